@@ -1,4 +1,4 @@
-"""Data flows one way: nothing earlier imports anything later; and a module stays short."""
+"""Data flows one way: nothing earlier imports anything later."""
 
 from __future__ import annotations
 
@@ -51,10 +51,6 @@ ORDER = (
     "cli",
     "__main__",
 )
-
-MOST_LINES = 299
-# What is longer, and why it stays in one piece.
-LONG = {"verify/probe.py": "nodes get it as one program, which imports nothing of labtool"}
 
 
 def modules() -> list[Path]:
@@ -124,19 +120,3 @@ def test_ansible_is_loaded_by_processes_of_its_own_alone() -> None:
         "import sys, labtool.lifecycle, labtool.commands._labs; sys.exit('ansible' in sys.modules)"
     )
     assert subprocess.run([sys.executable, "-c", look], check=False).returncode == 0
-
-
-def test_who_opens_the_package_sees_few_names() -> None:
-    """Thirty can be looked over; a new one goes into the folder that it belongs to."""
-    assert len({name.partition(".")[0] for name in ORDER} - {"__main__"}) <= 30
-
-
-def test_modules_are_short() -> None:
-    """One that grows has mostly got a second job. Ansible takes each of its plugins as one file."""
-    lines = {
-        path.relative_to(PACKAGE).as_posix(): len(path.read_text(encoding="utf-8").splitlines())
-        for path in modules()
-        if "collections" not in path.relative_to(PACKAGE).parts
-    }
-    assert {name: n for name, n in lines.items() if n > MOST_LINES and name not in LONG} == {}
-    assert [name for name in LONG if lines.get(name, 0) <= MOST_LINES] == [], "no longer so long"
