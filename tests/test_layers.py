@@ -31,7 +31,7 @@ ORDER = (
     "plan",
     "pki",
     "state",
-    "etcd.api",
+    "etcd_client",
     "artifacts",
     "collections",
     "ansible",
@@ -86,7 +86,7 @@ def test_the_walk_sees_imports() -> None:
     """A check that can't fail is a defect."""
     found = {name.partition(".")[0] for name in imports(PACKAGE / "plan/planning.py")}
     assert {"host", "plan", "spec"} <= found
-    assert place("etcd.api.client") < place("artifacts.store") < place("etcd.backup.snapshot")
+    assert place("etcd_client.client") < place("artifacts.store") < place("etcd.backup.snapshot")
     with pytest.raises(ValueError, match="tuple"):
         place("unknown.module")
 

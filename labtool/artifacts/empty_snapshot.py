@@ -27,7 +27,7 @@ def make(etcd: Path) -> bytes:
         LabtoolError: it doesn't run here.
     """
     # Its HTTP client, only where an image is made.
-    from labtool.etcd.api import standalone  # noqa: PLC0415
+    from labtool.etcd_client import standalone  # noqa: PLC0415
 
     folder = Path(tempfile.mkdtemp(prefix="labtool-"))
     try:

@@ -18,7 +18,7 @@ from labtool.certs.install import InstallStep, bring_up_to_date
 from labtool.certs.renew import in_order, open_store, refresh_kubeconfigs
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd.api import alarms
+from labtool.etcd_client import alarms
 from labtool.kube import power, readiness, restart_workloads
 from labtool.machines import Provider, require_running
 from labtool.pki import Store

@@ -1,6 +1,5 @@
 """Everything about etcd: a lab's, or any.
 
-api/             one member, asked over its ports
 health/          one look at all members, and the table of checks
 backup/          snapshots, restores, and a quorum that was lost
 drill/           faults under load, and the verdict on what clients saw

@@ -8,11 +8,11 @@ from typing import Any
 
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
-from labtool.etcd.api.answers import Alarm
 from labtool.etcd.health import quorum
 from labtool.etcd.health.observe import ClusterStatus, MemberStatus, look
 from labtool.etcd.quantities import seconds_text, size_text
 from labtool.etcd.target import Target
+from labtool.etcd_client.answers import Alarm
 from labtool.wait import poll
 
 HEALTHY_SECONDS = 60.0

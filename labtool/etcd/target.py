@@ -8,8 +8,8 @@ from dataclasses import dataclass, replace
 from urllib.parse import urlsplit
 
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd.api.client import Client
-from labtool.etcd.api.credentials import ClientTLS
+from labtool.etcd_client.client import Client
+from labtool.etcd_client.credentials import ClientTLS
 from labtool.machines import Provider
 from labtool.plan.node import Node, client_url
 from labtool.plan.topology import Topology

@@ -20,9 +20,9 @@ from lightkube.resources.core_v1 import Node as KubeNode
 from lightkube.resources.core_v1 import Pod
 
 from labtool.errors import LabtoolError
-from labtool.etcd.api.answers import Status
-from labtool.etcd.api.client import Client
-from labtool.etcd.api.credentials import ClientTLS
+from labtool.etcd_client.answers import Status
+from labtool.etcd_client.client import Client
+from labtool.etcd_client.credentials import ClientTLS
 from labtool.kube import api_client, readiness, workloads
 from labtool.machines import Provider
 from labtool.plan.components import ELECTED

@@ -49,7 +49,7 @@ def waker(topology: Topology, provider: Provider) -> Callable[[str], None]:
 def wait_ready(topology: Topology, console: Console, restarted: Restarted | None = None) -> None:
     """Wait until the cluster serves, showing what is still missing; tell of etcd's alarms."""
     # The Kubernetes client costs a third of a second; only commands that wait pay it.
-    from labtool.etcd.api import alarms  # noqa: PLC0415
+    from labtool.etcd_client import alarms  # noqa: PLC0415
     from labtool.kube import readiness  # noqa: PLC0415
 
     with console.step("Cluster ready") as step:

@@ -14,7 +14,7 @@ from lightkube.core.exceptions import ApiError
 from lightkube.resources.core_v1 import Node as KubeNode
 
 from labtool.errors import WaitTimeoutError
-from labtool.etcd.api import alarms
+from labtool.etcd_client import alarms
 from labtool.kube import api_client, stale_state, workloads
 from labtool.plan.components import ETCD_READY
 from labtool.plan.node import API_PORT, Node, client_url, peer_url

@@ -7,7 +7,7 @@ from enum import Enum, auto
 from typing import Any
 
 from labtool.errors import LabtoolError
-from labtool.etcd.api import alarms
+from labtool.etcd_client import alarms
 from labtool.nodes import journal, node_objects, retire, topology_change, voter_change
 from labtool.nodes.change import Work, alone, converge, play, wait_for_balancers
 from labtool.nodes.etcd_members import Etcd, Member

@@ -15,8 +15,8 @@ from http import HTTPStatus
 from typing import Any
 
 from labtool.errors import LabtoolError, ProviderError, WaitTimeoutError
-from labtool.etcd.api import refusals
-from labtool.etcd.api.answers import Status, members_of
+from labtool.etcd_client import refusals
+from labtool.etcd_client.answers import Status, members_of
 from labtool.machines import Provider
 from labtool.nodes.voter_change import needed
 from labtool.plan.components import ETCD_READY

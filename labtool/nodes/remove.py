@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace as changed
 
-from labtool.etcd.api import alarms
+from labtool.etcd_client import alarms
 from labtool.kube import drain
 from labtool.kube.drain import DrainOptions
 from labtool.nodes import journal, node_objects, retire, topology_change, voter_change

@@ -15,7 +15,7 @@ from contextlib import suppress
 from typing import Any
 
 from labtool.errors import ProviderError
-from labtool.etcd.api.answers import Status, members_of
+from labtool.etcd_client.answers import Status, members_of
 from labtool.machines import Provider
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology

@@ -13,9 +13,9 @@ from labtool.artifacts import node_archive
 from labtool.console import Console
 from labtool.errors import LabtoolError, WaitTimeoutError
 from labtool.etcd import target
-from labtool.etcd.api import alarms
 from labtool.etcd.backup import snapshot
 from labtool.etcd.health.observe import look
+from labtool.etcd_client import alarms
 from labtool.host import engine
 from labtool.host.resources import require_room
 from labtool.kube import readiness

@@ -16,10 +16,6 @@ from harness import CommandLine, Done, execute, until
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.etcd import programs
-from labtool.etcd.api import standalone
-from labtool.etcd.api.answers import Hash, Json
-from labtool.etcd.api.client import Client
-from labtool.etcd.api.etcd_errors import EtcdError
 from labtool.etcd.backup import recover, restore_state, restore_steps, snapshot, snapshot_check
 from labtool.etcd.drill import local, registers, workload
 from labtool.etcd.drill.judge import judge
@@ -31,6 +27,10 @@ from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level
 from labtool.etcd.health.observe import look
 from labtool.etcd.programs import Programs
+from labtool.etcd_client import standalone
+from labtool.etcd_client.answers import Hash, Json
+from labtool.etcd_client.client import Client
+from labtool.etcd_client.etcd_errors import EtcdError
 from labtool.pki import CertSpec
 from labtool.pki.cert_specs import SERVER
 from labtool.plan.components import ETCD_READY

@@ -12,15 +12,15 @@ from typing import Any
 from cryptography import x509
 from plans import plan
 
-from labtool.etcd.api.answers import Hash, Member, Status
-from labtool.etcd.api.credentials import ClientTLS
-from labtool.etcd.api.metrics import Metrics
-from labtool.etcd.api.tls import Shown
 from labtool.etcd.backup.snapshot_check import Compared, FileStatus, Trial
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.machine_facts import Machine
 from labtool.etcd.health.observe import ClusterStatus, MemberStatus, Read
 from labtool.etcd.target import Target
+from labtool.etcd_client.answers import Hash, Member, Status
+from labtool.etcd_client.credentials import ClientTLS
+from labtool.etcd_client.metrics import Metrics
+from labtool.etcd_client.tls import Shown
 from labtool.pki import CertSpec
 from labtool.pki.cert_specs import CLIENT, SERVER
 from labtool.pki.certificates import Authority, issue, new_key, self_signed

@@ -9,9 +9,9 @@ import made_up
 import pytest
 
 from labtool.errors import LabtoolError
-from labtool.etcd.api import alarms
-from labtool.etcd.api.answers import Status
-from labtool.etcd.api.etcd_errors import EtcdError
+from labtool.etcd_client import alarms
+from labtool.etcd_client.answers import Status
+from labtool.etcd_client.etcd_errors import EtcdError
 from labtool.state import lab
 
 

@@ -9,13 +9,13 @@ import made_up
 import pytest
 from made_up import BOTH, CA, CLIENT, MEMBERS, NODES, OTHER_CA, SERVER, evidence, seen, sight
 
-from labtool.etcd.api.answers import Hash, Member
-from labtool.etcd.api.tls import Shown
 from labtool.etcd.backup.snapshot_check import Trial
 from labtool.etcd.health import checks
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level
 from labtool.etcd.health.observe import Read
+from labtool.etcd_client.answers import Hash, Member
+from labtool.etcd_client.tls import Shown
 
 GIB = 1024**3
 FAILED, WARNING, SKIPPED = Level.FAILED, Level.WARNING, Level.SKIPPED

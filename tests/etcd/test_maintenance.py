@@ -12,9 +12,9 @@ from made_up import seen
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.etcd import maintenance
-from labtool.etcd.api.answers import Alarm, Status
 from labtool.etcd.health.observe import MemberStatus
 from labtool.etcd.target import Target
+from labtool.etcd_client.answers import Alarm, Status
 
 
 @dataclass

@@ -16,17 +16,17 @@ from labtool.ansible import inventory
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import target
-from labtool.etcd.api import client, etcd_errors
-from labtool.etcd.api.answers import Alarm, Hash, Member, Status
-from labtool.etcd.api.client import Client
-from labtool.etcd.api.credentials import ClientTLS
-from labtool.etcd.api.etcd_errors import DistrustError, EtcdError, NotReachedError
 from labtool.etcd.backup import recover, restore, restore_proof, restore_state, snapshot
 from labtool.etcd.health import observe, overview, quorum
 from labtool.etcd.health.machine_facts import flags
 from labtool.etcd.health.observe import MemberStatus, Read
 from labtool.etcd.quantities import seconds_text, size_text
 from labtool.etcd.target import Target
+from labtool.etcd_client import client, etcd_errors
+from labtool.etcd_client.answers import Alarm, Hash, Member, Status
+from labtool.etcd_client.client import Client
+from labtool.etcd_client.credentials import ClientTLS
+from labtool.etcd_client.etcd_errors import DistrustError, EtcdError, NotReachedError
 from labtool.state import lab
 
 HANGS = Read(3.0, "timed out")

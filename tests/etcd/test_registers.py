@@ -12,9 +12,9 @@ from lightkube.core.exceptions import ApiError
 from lightkube.models.meta_v1 import ObjectMeta
 from lightkube.resources.core_v1 import ConfigMap
 
-from labtool.etcd.api.etcd_errors import EtcdError, NotDoneError, NotReachedError
-from labtool.etcd.api.refusals import NO_SPACE
 from labtool.etcd.drill.registers import ApiRegisters, Found, Wrote
+from labtool.etcd_client.etcd_errors import EtcdError, NotDoneError, NotReachedError
+from labtool.etcd_client.refusals import NO_SPACE
 
 
 class Api:

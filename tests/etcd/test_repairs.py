@@ -8,11 +8,11 @@ import made_up
 import pytest
 
 from labtool.errors import WaitTimeoutError
-from labtool.etcd.api.answers import Json, Member
-from labtool.etcd.api.etcd_errors import EtcdError
 from labtool.etcd.drill import injector, repairs
 from labtool.etcd.health import quorum
 from labtool.etcd.health.observe import Read
+from labtool.etcd_client.answers import Json, Member
+from labtool.etcd_client.etcd_errors import EtcdError
 
 
 class Leader:

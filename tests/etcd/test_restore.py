@@ -15,7 +15,6 @@ from made_up import absent, seen, sight
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import target
-from labtool.etcd.api.answers import Alarm, Hash
 from labtool.etcd.backup import (
     recover,
     restore,
@@ -27,6 +26,7 @@ from labtool.etcd.backup import (
 )
 from labtool.etcd.backup.restore_state import RestoreState
 from labtool.etcd.health.observe import ClusterStatus, Read
+from labtool.etcd_client.answers import Alarm, Hash
 from labtool.kube import readiness, restart_workloads
 from labtool.machines import Provider
 from labtool.nodes import node_objects

@@ -13,8 +13,8 @@ import pytest
 from nacl.secret import SecretBox
 
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd.api.client import Client
 from labtool.etcd.backup import snapshot_keys
+from labtool.etcd_client.client import Client
 from labtool.pki import Store
 from labtool.state import lab
 

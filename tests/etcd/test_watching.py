@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from labtool.etcd.api.answers import Event
 from labtool.etcd.drill.history import Operation
 from labtool.etcd.drill.watching import WatchLog, complaints
+from labtool.etcd_client.answers import Event
 
 
 def write(value: int, revision: int | None) -> Operation:

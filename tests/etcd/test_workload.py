@@ -10,14 +10,14 @@ import made_up
 import pytest
 
 from labtool.etcd import target
-from labtool.etcd.api.client import decode
-from labtool.etcd.api.etcd_errors import EtcdError, NoSpaceError, NotReachedError
 from labtool.etcd.drill import workload
 from labtool.etcd.drill.judge import judge
 from labtool.etcd.drill.leadership import longest_gap
 from labtool.etcd.drill.linearizability import Verdict
 from labtool.etcd.drill.registers import ways_to_etcd
 from labtool.etcd.drill.workload import Workload
+from labtool.etcd_client.client import decode
+from labtool.etcd_client.etcd_errors import EtcdError, NoSpaceError, NotReachedError
 
 
 class Store:

@@ -12,7 +12,7 @@ import pytest
 from labtool import cli
 from labtool.commands import _labs, status
 from labtool.errors import UsageError
-from labtool.etcd.api.answers import Status
+from labtool.etcd_client.answers import Status
 from labtool.kube import lab_status
 from labtool.plan.topology import Topology
 from labtool.state import lab, operations

@@ -15,8 +15,8 @@ from labtool.artifacts import node_archive
 from labtool.artifacts.node_archive import Bundle
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
-from labtool.etcd.api.credentials import ClientTLS
 from labtool.etcd.target import Target
+from labtool.etcd_client.credentials import ClientTLS
 from labtool.kube import readiness
 from labtool.kube.drain import DrainOptions
 from labtool.machines import Provider

@@ -54,7 +54,7 @@ def target(name: str | None, options: dict[str, Any]) -> Target:
         raise UsageError(f"either the lab {name} or --endpoints, not both")
     if ("cert" in files) != ("key" in files):
         raise UsageError("--cert and --key belong together")
-    from labtool.etcd.api.credentials import ClientTLS  # noqa: PLC0415 - as above
+    from labtool.etcd_client.credentials import ClientTLS  # noqa: PLC0415 - as above
 
     proof = ClientTLS(files.get("cacert"), files.get("cert"), files.get("key"))
     return targets.of_endpoints(options["endpoints"].split(","), proof)

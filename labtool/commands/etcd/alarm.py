@@ -28,7 +28,7 @@ def command(
     Exit code 1 where there are alarms.
     """
     from labtool.etcd import maintenance  # noqa: PLC0415 - httpx, only here
-    from labtool.etcd.api import alarms  # noqa: PLC0415 - httpx, only here
+    from labtool.etcd_client import alarms  # noqa: PLC0415 - httpx, only here
 
     wanted, rest = target_and_words(words, options, "labtool etcd alarm LAB disarm")
     if rest not in {(), ("disarm",)}:

@@ -23,7 +23,6 @@ from pathlib import Path
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.etcd import programs, target
-from labtool.etcd.api import standalone
 from labtool.etcd.backup import restore_state as plans
 from labtool.etcd.backup import snapshot
 from labtool.etcd.backup.restore import BESIDE, Restored, beside, carry_out, prepare, start_machines
@@ -31,6 +30,7 @@ from labtool.etcd.backup.restore_steps import Hands
 from labtool.etcd.health import quorum
 from labtool.etcd.health.observe import ClusterStatus, MemberStatus, look
 from labtool.etcd.target import Target
+from labtool.etcd_client import standalone
 from labtool.machines import Provider
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology

@@ -10,7 +10,7 @@ import time
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from labtool.etcd.api.answers import Hash
+from labtool.etcd_client.answers import Hash
 from labtool.plan.topology import Topology
 from labtool.state import lab, operations
 from labtool.state.operations import Kind

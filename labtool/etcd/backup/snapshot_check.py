@@ -14,14 +14,14 @@ from pathlib import Path
 from labtool import process
 from labtool.errors import CommandError, LabtoolError
 from labtool.etcd import programs
-from labtool.etcd.api import standalone
-from labtool.etcd.api.answers import Hash
-from labtool.etcd.api.client import Client
-from labtool.etcd.api.etcd_errors import EtcdError
 from labtool.etcd.health.observe import ClusterStatus, MemberStatus
 from labtool.etcd.programs import Programs
 from labtool.etcd.quantities import size_text
 from labtool.etcd.target import Target
+from labtool.etcd_client import standalone
+from labtool.etcd_client.answers import Hash
+from labtool.etcd_client.client import Client
+from labtool.etcd_client.etcd_errors import EtcdError
 
 # A larger one would take longer than a look may; `labtool etcd snapshot` tries out any.
 LARGEST = 128 * 1024**2

@@ -18,7 +18,7 @@ from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
 
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd.api.client import LONG_SECONDS, Client, encode
+from labtool.etcd_client.client import LONG_SECONDS, Client, encode
 from labtool.paths import write_private
 from labtool.pki import Store
 from labtool.plan.topology import Topology

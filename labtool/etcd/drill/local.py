@@ -12,9 +12,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtool.errors import LabtoolError, WaitTimeoutError
-from labtool.etcd.api.credentials import ClientTLS
 from labtool.etcd.drill.links import HOST, Links
 from labtool.etcd.target import Target, of_endpoints
+from labtool.etcd_client.credentials import ClientTLS
 from labtool.paths import private_dir, write_private
 from labtool.pki import CertSpec
 from labtool.pki.cert_specs import CLIENT, SERVER

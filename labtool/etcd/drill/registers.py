@@ -19,10 +19,10 @@ from lightkube.core.exceptions import ApiError
 from lightkube.models.meta_v1 import ObjectMeta
 from lightkube.resources.core_v1 import ConfigMap
 
-from labtool.etcd.api.answers import Json, revision_of
-from labtool.etcd.api.client import Client, encode
-from labtool.etcd.api.etcd_errors import EtcdError, NotReachedError
 from labtool.etcd.drill.history import Value, text_of
+from labtool.etcd_client.answers import Json, revision_of
+from labtool.etcd_client.client import Client, encode
+from labtool.etcd_client.etcd_errors import EtcdError, NotReachedError
 from labtool.kube import api_client
 from labtool.plan.topology import Topology
 

@@ -11,15 +11,15 @@ from pathlib import Path
 from labtool.console import Console
 from labtool.errors import LabtoolError, WaitTimeoutError
 from labtool.etcd import maintenance
-from labtool.etcd.api import refusals
-from labtool.etcd.api.answers import Json, Member, revision_of
-from labtool.etcd.api.client import Client, encode
-from labtool.etcd.api.etcd_errors import EtcdError, NoSpaceError
-from labtool.etcd.api.tls import inspect_tls
 from labtool.etcd.backup import snapshot, snapshot_check
 from labtool.etcd.drill.injector import FaultInjector, settled
 from labtool.etcd.health.observe import look
 from labtool.etcd.target import Target
+from labtool.etcd_client import refusals
+from labtool.etcd_client.answers import Json, Member, revision_of
+from labtool.etcd_client.client import Client, encode
+from labtool.etcd_client.etcd_errors import EtcdError, NoSpaceError
+from labtool.etcd_client.tls import inspect_tls
 from labtool.wait import poll
 
 MIB = 1024**2

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 
 from labtool.console import Console
 from labtool.errors import LabtoolError
-from labtool.etcd.api.answers import Hash
 from labtool.etcd.drill import drill_result, leadership, watching
 from labtool.etcd.drill.drill_result import Drill, Figures, Window
 from labtool.etcd.drill.faults import Fault
@@ -20,6 +19,7 @@ from labtool.etcd.drill.watching import Watcher
 from labtool.etcd.drill.workload import Workload
 from labtool.etcd.health.evidence import hashes
 from labtool.etcd.health.observe import look
+from labtool.etcd_client.answers import Hash
 
 # Before the first fault and after each one, so that there is something to compare with.
 CALM_SECONDS = 1.0

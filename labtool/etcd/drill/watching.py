@@ -16,10 +16,10 @@ from itertools import pairwise
 from typing import Self
 
 from labtool.errors import LabtoolError
-from labtool.etcd.api.answers import Event, revision_of
 from labtool.etcd.drill.background import Background
 from labtool.etcd.drill.history import Operation, text_of
 from labtool.etcd.target import Target
+from labtool.etcd_client.answers import Event, revision_of
 
 _PAUSE_SECONDS = 0.1
 

@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from functools import partial
 
 from labtool.errors import LabtoolError
-from labtool.etcd.api.etcd_errors import NotDoneError
 from labtool.etcd.drill.background import Background
 from labtool.etcd.drill.history import Operation, Value
 from labtool.etcd.drill.registers import Found, Registers, Way
+from labtool.etcd_client.etcd_errors import NotDoneError
 
 # Between two requests of one client; the judge's search grows with what is under way at once.
 _REST_SECONDS = 0.02

@@ -15,13 +15,13 @@ from cryptography import x509
 from labtool import parallel
 from labtool.certs.observe import certificates
 from labtool.errors import LabtoolError
-from labtool.etcd.api.answers import Hash
-from labtool.etcd.api.tls import Shown, inspect_tls
 from labtool.etcd.backup.snapshot_check import Trial, try_out
 from labtool.etcd.health import machine_facts
 from labtool.etcd.health.machine_facts import Machine
 from labtool.etcd.health.observe import ClusterStatus, MemberStatus, look
 from labtool.etcd.target import Target
+from labtool.etcd_client.answers import Hash
+from labtool.etcd_client.tls import Shown, inspect_tls
 
 TRIES = 3
 _TRY_EVERY = 1.0

@@ -10,11 +10,11 @@ from dataclasses import dataclass, field, replace
 
 from labtool import parallel
 from labtool.errors import LabtoolError
-from labtool.etcd.api.answers import Member, Status, revision_of
-from labtool.etcd.api.client import Client
-from labtool.etcd.api.etcd_errors import GatewayError, NotReachedError, SilentError
-from labtool.etcd.api.metrics import Metrics
 from labtool.etcd.target import Target
+from labtool.etcd_client.answers import Member, Status, revision_of
+from labtool.etcd_client.client import Client
+from labtool.etcd_client.etcd_errors import GatewayError, NotReachedError, SilentError
+from labtool.etcd_client.metrics import Metrics
 from labtool.plan.node import client_url
 
 # Never written: reads of it prove that reading works, and tell how long it takes.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
-from labtool.etcd.api import answers
+from labtool.etcd_client import answers
 from labtool.plan.components import ETCD_READY
 from labtool.plan.skew import is_patch
 from labtool.verify.answers import is_ok, said

@@ -8,9 +8,9 @@ from urllib.parse import urlsplit
 
 from cryptography import x509
 
-from labtool.etcd.api.tls import Shown
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level, judged
+from labtool.etcd_client.tls import Shown
 from labtool.pki.certificates import RENEW_BEFORE
 from labtool.pki.x509_info import days_left, missing, signed_by, usages
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from labtool.etcd.api.alarms import MEANINGS
-from labtool.etcd.api.answers import Hash, Member
 from labtool.etcd.health.evidence import TRIES, Evidence
 from labtool.etcd.health.finding import Finding, Level, judged, skipped
 from labtool.etcd.health.observe import MemberStatus
 from labtool.etcd.health.quorum import quorum, words
+from labtool.etcd_client.alarms import MEANINGS
+from labtool.etcd_client.answers import Hash, Member
 
 _PEER_PORT = 2380
 

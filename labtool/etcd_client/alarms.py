@@ -7,8 +7,8 @@ member, until somebody takes them back (etcd, server/etcdserver/apply/capped.go 
 from __future__ import annotations
 
 from labtool.errors import LabtoolError
-from labtool.etcd.api.client import Client
-from labtool.etcd.api.credentials import ClientTLS
+from labtool.etcd_client.client import Client
+from labtool.etcd_client.credentials import ClientTLS
 from labtool.plan.node import client_url
 from labtool.plan.topology import Topology
 from labtool.state import lab

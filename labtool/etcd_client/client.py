@@ -22,8 +22,8 @@ from typing import IO, Any, Self
 
 import httpx2
 
-from labtool.etcd.api import etcd_errors
-from labtool.etcd.api.answers import (
+from labtool.etcd_client import etcd_errors
+from labtool.etcd_client.answers import (
     Alarm,
     Hash,
     Json,
@@ -33,8 +33,8 @@ from labtool.etcd.api.answers import (
     members_of,
     revision_of,
 )
-from labtool.etcd.api.etcd_errors import CompactedError, EtcdError
-from labtool.etcd.api.metrics import Metrics
+from labtool.etcd_client.etcd_errors import CompactedError, EtcdError
+from labtool.etcd_client.metrics import Metrics
 
 # A machine that is off answers nothing: quorum loss must be said within seconds.
 CONNECT_SECONDS = 2.0

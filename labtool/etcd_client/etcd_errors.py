@@ -7,8 +7,8 @@ from http import HTTPStatus
 import httpx2
 
 from labtool.errors import LabtoolError
-from labtool.etcd.api.refusals import COMPACTED, NO_SPACE
-from labtool.etcd.api.tls import inspect_tls
+from labtool.etcd_client.refusals import COMPACTED, NO_SPACE
+from labtool.etcd_client.tls import inspect_tls
 from labtool.pki.x509_info import usages
 
 

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from labtool.errors import CommandError, LabtoolError, WaitTimeoutError
-from labtool.etcd.api.client import Client
+from labtool.etcd_client.client import Client
 from labtool.process import clean_environment
 from labtool.wait import poll
 
