@@ -24,8 +24,8 @@ from labtool.plan.node import API_PORT, Node
 from labtool.plan.topology import Topology
 from labtool.restart.pods_and_units import Restart
 from labtool.state import lab
-from labtool.verify.ask import ask
-from labtool.verify.probe_job import ADMIN, web
+from labtool.verify.probing.ask import ask
+from labtool.verify.probing.probe_job import ADMIN, web
 from labtool.wait import poll
 
 # Files are watched, and read again every minute whatever the watch says

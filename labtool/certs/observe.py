@@ -22,8 +22,8 @@ from labtool.plan.components import CLUSTER, Component, RunsAs
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.spec.networks import in_url
-from labtool.verify.ask import ask
-from labtool.verify.probe_job import Jobs
+from labtool.verify.probing.ask import ask
+from labtool.verify.probing.probe_job import Jobs
 
 CURRENT = f"{KUBELET_PKI}/kubelet-client-current.pem"
 KUBELET_CONF = "/etc/kubernetes/kubelet.conf"

@@ -9,7 +9,7 @@ from labtool.machines import Provider
 from labtool.pki import CertSpec, Store
 from labtool.plan.topology import Topology
 from labtool.state import lab
-from labtool.verify import probe
+from labtool.verify.probing import probe
 
 
 def show(topology: Topology, provider: Provider) -> tuple[list[CertRow], dict[str, str]]:

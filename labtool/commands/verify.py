@@ -83,7 +83,7 @@ def _list(
     *,
     as_json: bool,
 ) -> None:
-    from labtool.verify import runner  # noqa: PLC0415 - the suite is only read when used
+    from labtool.verify.running import runner  # noqa: PLC0415 - the suite is only read when used
 
     chosen = runner.choose(topology, selection, also)
     listed = [

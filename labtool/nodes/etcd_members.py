@@ -22,9 +22,9 @@ from labtool.nodes.voter_change import needed
 from labtool.plan.components import ETCD_READY
 from labtool.plan.node import Node, peer_url
 from labtool.plan.topology import Topology
-from labtool.verify.ask import ask
-from labtool.verify.etcd_jobs import etcdctl
-from labtool.verify.probe_job import ETCD_CLIENT, ETCD_PKI, web
+from labtool.verify.probing.ask import ask
+from labtool.verify.probing.etcd_jobs import etcdctl
+from labtool.verify.probing.probe_job import ETCD_CLIENT, ETCD_PKI, web
 from labtool.wait import poll
 
 # It refuses to take a member until all voters have been connected for 5 s

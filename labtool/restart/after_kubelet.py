@@ -15,8 +15,8 @@ from labtool.machines import Provider
 from labtool.plan.components import RunsAs
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.verify.ask import ask
-from labtool.verify.probe_job import ADMIN, command, web
+from labtool.verify.probing.ask import ask
+from labtool.verify.probing.probe_job import ADMIN, command, web
 from labtool.wait import poll
 
 SECONDS = 180

@@ -19,9 +19,9 @@ from labtool.etcd_client.answers import Status, members_of
 from labtool.machines import Provider
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.verify.ask import ask
-from labtool.verify.etcd_jobs import etcdctl
-from labtool.verify.probe_job import command
+from labtool.verify.probing.ask import ask
+from labtool.verify.probing.etcd_jobs import etcdctl
+from labtool.verify.probing.probe_job import command
 
 HOLD_SECONDS = 1.5
 # What is under way when the balancers stop is answered by then.

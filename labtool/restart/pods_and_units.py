@@ -15,8 +15,8 @@ from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.restart import leader
 from labtool.spec.networks import in_url
-from labtool.verify.ask import ask
-from labtool.verify.probe_job import command, web
+from labtool.verify.probing.ask import ask
+from labtool.verify.probing.probe_job import command, web
 from labtool.wait import poll
 
 READY_SECONDS = 120

@@ -18,7 +18,7 @@ from labtool.process import Executed
 from labtool.scenarios.model import Scenario, Step, Trait
 from labtool.spec.networks import IPV4
 from labtool.spec.topology_word import parse_topology
-from labtool.verify.objects import agnhost
+from labtool.verify.resources.objects import agnhost
 
 STEP_SECONDS = 240
 TIMED_OUT = (124, 137)

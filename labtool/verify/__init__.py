@@ -1,13 +1,14 @@
-"""Proves a lab: pytest-testinfra acts on every component and port of it.
+"""Verifies every component and port of a lab. Each entry imports only those above it.
 
-suite/              the checks: a new one is a function there (docs/verify.md)
-check_registry.py   the list of them, and the rows that each has on a lab
-node_jobs.py        what is looked at on nodes, all at once by probe.py, which runs there
-objects.py          what is made in the cluster for checks to act on, by object_maker.py
-fixtures.py         what checks act on the cluster with
-causes/             which broken part explains what failed
-runner.py           a run, from the command to the report
-user_tests.py       pytest-testinfra files of the user's own, beside ours
+probing/            the script that runs a batch of jobs on a node
+model.py            checks, and the nodes that each runs on
+check_registry.py   the list of checks, and selection by name
+node/               what checks use to inspect nodes
+resources/          the Kubernetes objects that checks deploy
+cluster/            what checks use to act on the cluster
+suite/              the checks (docs/verify.md)
+causes/             root-cause analysis of failed checks
+running/            a run, from selecting checks to writing the report
 """
 
 from __future__ import annotations
@@ -31,8 +32,8 @@ def run(  # noqa: PLR0913 - one for each option of the command
     *,
     every: bool = False,
 ) -> Report:
-    """Prove a lab; see `labtool.verify.runner.run`."""
+    """Prove a lab; see `labtool.verify.running.runner.run`."""
     # Imported when used: `labtool list` must not pay for it.
-    from labtool.verify import runner  # noqa: PLC0415
+    from labtool.verify.running import runner  # noqa: PLC0415
 
     return runner.run(topology, selection, console, report_dir, also, every=every)

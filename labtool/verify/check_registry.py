@@ -15,7 +15,7 @@ from labtool.plan.cni import NETWORKS
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.verify.model import PREFIX, Check, Row, Where, once
-from labtool.verify.probe_job import Jobs
+from labtool.verify.probing.probe_job import Jobs
 
 # In this order they are shown; an area that isn't named here comes last. Those that need objects
 # in the cluster run after all others, so that pods start while files and ports are looked at.

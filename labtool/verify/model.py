@@ -12,7 +12,7 @@ from labtool.plan.cni import PodNetwork
 from labtool.plan.components import Role
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.verify.probe_job import Jobs
+from labtool.verify.probing.probe_job import Jobs
 
 PREFIX = "V-"
 # The most nodes of which each talks with each.
@@ -175,7 +175,7 @@ class Check:
         claim: one sentence that is true of a lab in order.
         component: whose log helps when it is not; a name of labtool.plan.components.
         where: the rows it has.
-        uses: the objects in the cluster that it acts on (labtool.verify.manifests).
+        uses: the objects in the cluster that it acts on (labtool.verify.resources.manifests).
         looks: jobs of the probe that it alone reads, on the nodes of its rows.
         function: the name of its test function, and the module that holds it.
     """

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from harness import AGNHOST, Lab, until
 
-from labtool.verify import routes, webhook
+from labtool.verify.resources import routes, webhook
 
 pytestmark = [pytest.mark.e2e, pytest.mark.addons]
 

@@ -18,7 +18,7 @@ from labtool.kube import api_client
 from labtool.kubeconfig import user_config
 from labtool.plan.topology import Topology
 from labtool.state import lab
-from labtool.verify.api import Api
+from labtool.verify.cluster.api import Api
 
 KIND = """\
 - cluster: {server: "https://127.0.0.1:1"}

@@ -11,9 +11,9 @@ import httpx2
 import pytest
 
 from labtool.plan.topology import Topology
-from labtool.verify.api import Api
+from labtool.verify.cluster.api import Api
 from labtool.verify.model import node_of
-from labtool.verify.node_view import NodeView
+from labtool.verify.node.node_view import NodeView
 
 See = Callable[..., NodeView]
 TalkingTo = Callable[[Callable[[httpx2.Request], httpx2.Response]], Api]

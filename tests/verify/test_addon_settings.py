@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from labtool.plan.topology import Topology
-from labtool.verify import outside
 from labtool.verify.model import CheckFailed
+from labtool.verify.resources import outside
 from labtool.verify.suite import test_metallb, test_metrics
 
 

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from labtool.plan.topology import Topology
-from labtool.verify import admission, manifests
+from labtool.verify.cluster import admission
+from labtool.verify.resources import manifests
 
 Json = dict[str, Any]
 SENT = {

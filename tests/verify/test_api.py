@@ -7,8 +7,8 @@ from collections.abc import Callable
 import httpx2
 import pytest
 
-from labtool.verify.api import Api, ApiRefused
-from labtool.verify.pod_streams import read_answer
+from labtool.verify.cluster.api import Api, ApiRefused
+from labtool.verify.cluster.pod_streams import read_answer
 
 BODY = {"metadata": {"name": "c"}}
 TalkingTo = Callable[[Callable[[httpx2.Request], httpx2.Response]], Api]

@@ -11,8 +11,10 @@ from plans import plan
 from labtool.errors import UsageError
 from labtool.plan.components import COMPONENTS
 from labtool.plan.topology import Topology
-from labtool.verify import check_registry, logs, manifests
+from labtool.verify import check_registry
 from labtool.verify.model import POD_NETWORK, POLICY_ENFORCER, once
+from labtool.verify.resources import manifests
+from labtool.verify.running import logs
 
 ROWS_OF_REQUIREMENTS = (
     "APISERVER", "APISERVER-ADMISSION", "APISERVER-AUDIT", "APISERVER-ENCRYPTION", "ETCD",

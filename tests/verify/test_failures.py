@@ -8,9 +8,10 @@ import pytest
 
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.verify import check_registry, logs
-from labtool.verify.failures import Failures
+from labtool.verify import check_registry
 from labtool.verify.model import CheckFailed
+from labtool.verify.running import logs
+from labtool.verify.running.failures import Failures
 
 
 @pytest.mark.parametrize(

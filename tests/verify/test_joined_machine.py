@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 
 from labtool.plan.topology import Topology
-from labtool.verify import volumes, waits
-from labtool.verify.node_view import NodeView
+from labtool.verify import waits
+from labtool.verify.node.node_view import NodeView
+from labtool.verify.resources import volumes
 from labtool.verify.suite import test_calico, test_workloads
 
 

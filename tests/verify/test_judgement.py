@@ -16,8 +16,9 @@ from labtool.plan.planning import with_addons
 from labtool.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.model import CheckFailed, node_of
-from labtool.verify.node_jobs import jobs
-from labtool.verify.node_view import Lab, NodeView
+from labtool.verify.node.node_jobs import jobs
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.resources.webhook import self_signed
 from labtool.verify.suite import (
     test_apiserver,
     test_dns,
@@ -31,7 +32,6 @@ from labtool.verify.suite import (
     test_pki,
     test_ports,
 )
-from labtool.verify.webhook import self_signed
 
 See = Callable[..., NodeView]
 

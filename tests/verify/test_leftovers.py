@@ -9,9 +9,11 @@ from typing import Any
 import httpx2
 import pytest
 
-from labtool.verify import leftovers, waits, webhook
-from labtool.verify.api import Api
-from labtool.verify.objects import NAMESPACE
+from labtool.verify import waits
+from labtool.verify.cluster import leftovers
+from labtool.verify.cluster.api import Api
+from labtool.verify.resources import webhook
+from labtool.verify.resources.objects import NAMESPACE
 
 DISCOVERY = {"type": "NamespaceDeletionDiscoveryFailure", "status": "True"}
 EMPTY = {"type": "NamespaceContentRemaining", "status": "False"}

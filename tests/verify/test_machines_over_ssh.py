@@ -15,9 +15,9 @@ from labtool.machines.remote import ssh_config
 from labtool.plan.topology import Topology
 from labtool.state import lab
 from labtool.verify import check_registry
-from labtool.verify.failures import Failures
 from labtool.verify.model import CheckFailed
-from labtool.verify.node_view import NodeView
+from labtool.verify.node.node_view import NodeView
+from labtool.verify.running.failures import Failures
 
 
 @pytest.fixture

@@ -8,9 +8,10 @@ from typing import Any
 import pytest
 
 from labtool.plan.topology import Topology
-from labtool.verify import manifests, waits
+from labtool.verify import waits
 from labtool.verify.model import CheckFailed
-from labtool.verify.objects import Json
+from labtool.verify.resources import manifests
+from labtool.verify.resources.objects import Json
 from labtool.verify.suite import test_scheduler
 
 CLOSED = "0/4 nodes are available: 1 node(s) were unschedulable, 3 had untolerated taint(s)."

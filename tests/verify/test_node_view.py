@@ -18,16 +18,18 @@ from labtool.host import container_exec
 from labtool.host.endpoint import EngineError
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.verify import check_registry, logs, node_view
-from labtool.verify import session as session_module
-from labtool.verify.api import Api
-from labtool.verify.connect import background
-from labtool.verify.fixtures import Cluster
+from labtool.verify import check_registry
+from labtool.verify.cluster.api import Api
+from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.model import CheckFailed, Row
-from labtool.verify.node_jobs import jobs
-from labtool.verify.node_view import NodeView, Unseen
-from labtool.verify.probe_job import Jobs
-from labtool.verify.session import Order, Session
+from labtool.verify.node import node_view
+from labtool.verify.node.connect import background
+from labtool.verify.node.node_jobs import jobs
+from labtool.verify.node.node_view import NodeView, Unseen
+from labtool.verify.probing.probe_job import Jobs
+from labtool.verify.running import logs
+from labtool.verify.running import session as session_module
+from labtool.verify.running.session import Order, Session
 from labtool.verify.suite import test_encryption, test_etcd
 
 TalkingTo = Callable[[Callable[[httpx2.Request], httpx2.Response]], Api]
@@ -125,16 +127,16 @@ def test_what_acts_in_vain_acts_again(
     for row in rows:
         with pytest.raises(CheckFailed, match="failed at try 1") as failed:
             session.outcome(row)
-        assert session.doubts(SimpleNamespace(row=row), failed.value)
+        assert session.doubts(row, failed.value)
     hidden_then = CheckFailed("no answer", got="message too long", final=True)
-    assert not session.doubts(SimpleNamespace(row=None), hidden_then)
-    session.doubted.remove(SimpleNamespace(row=unlucky))
+    assert not session.doubts(None, hidden_then)
+    session.doubted.remove(unlucky)
     session.try_again()
     assert session.outcome(late) > 0
     with pytest.raises(CheckFailed, match="failed at try 1"):
         session.outcome(broken)
     monkeypatch.setattr(session_module, "AGAIN_SECONDS", -1.0)
-    session.doubted = [SimpleNamespace(row=unlucky)]
+    session.doubted = [unlucky]
     session.try_again()
     with pytest.raises(CheckFailed, match="failed at try 1"):
         session.outcome(unlucky)

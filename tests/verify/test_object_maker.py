@@ -9,8 +9,8 @@ import httpx2
 import pytest
 
 from labtool.plan.topology import Topology
-from labtool.verify.api import Api
-from labtool.verify.fixtures import Cluster
+from labtool.verify.cluster.api import Api
+from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.model import CheckFailed
 
 TalkingTo = Callable[[Callable[[httpx2.Request], httpx2.Response]], Api]

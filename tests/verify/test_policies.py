@@ -6,8 +6,9 @@ import pytest
 from plans import plan
 
 from labtool.plan.topology import Topology
-from labtool.verify import check_registry, policies
+from labtool.verify import check_registry
 from labtool.verify.model import CheckFailed
+from labtool.verify.resources import policies
 from labtool.verify.suite import test_policies as suite
 from labtool.verify.suite.test_policies import Way
 

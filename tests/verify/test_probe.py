@@ -19,8 +19,8 @@ import pytest
 
 from labtool.pki import Store
 from labtool.pki.cert_specs import identity_leaves
-from labtool.verify import probe
-from labtool.verify.webhook import self_signed
+from labtool.verify.probing import probe
+from labtool.verify.resources.webhook import self_signed
 
 
 class Handler(http.server.BaseHTTPRequestHandler):

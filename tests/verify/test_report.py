@@ -11,9 +11,9 @@ from xml.etree import ElementTree as ET
 import pytest
 
 from labtool.console import Console
-from labtool.verify import report
 from labtool.verify.causes.model import Cause
 from labtool.verify.results import Failure, Report, Result
+from labtool.verify.running import report
 
 FAILURE = Failure(
     what="etcd on m2 is not healthy",

@@ -20,8 +20,8 @@ from labtool.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.causes import facts
 from labtool.verify.causes.model import Machine
-from labtool.verify.runner import WEIGHTLESS, _patient, _portions
-from labtool.verify.webhook import self_signed
+from labtool.verify.resources.webhook import self_signed
+from labtool.verify.running.runner import WEIGHTLESS, _patient, _portions
 
 
 def give_kubeconfig(lab: Topology) -> None:

@@ -10,7 +10,7 @@ import pytest
 
 from labtool.plan.topology import Topology
 from labtool.verify.model import CheckFailed, node_of
-from labtool.verify.node_view import Lab, NodeView
+from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.suite import test_skew
 
 MASTERS = ("m1", "m2", "m3")

@@ -17,10 +17,10 @@ from labtool import verify
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.plan.topology import Topology
-from labtool.verify import runner, user_plugin
 from labtool.verify.causes import facts
 from labtool.verify.causes.model import Machine
 from labtool.verify.results import Report, Result
+from labtool.verify.running import runner, user_plugin
 
 HABITS = '''
 """Files as people write them."""

@@ -10,9 +10,9 @@ from plans import plan
 
 from labtool.plan.topology import Topology
 from labtool.verify import check_registry
-from labtool.verify.balancer_jobs import KEEPALIVED, TRACKED, TRACKED_AS
 from labtool.verify.model import CheckFailed
-from labtool.verify.node_view import Lab, NodeView
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.probing.balancer_jobs import KEEPALIVED, TRACKED, TRACKED_AS
 from labtool.verify.suite import test_virtual_address as suite
 
 CONFIG = f'enable_script_security\nscript_user {TRACKED_AS} {TRACKED_AS}\nscript "{TRACKED}"\n'

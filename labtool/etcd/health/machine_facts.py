@@ -16,7 +16,7 @@ from labtool.pki.cert_specs import PKI
 from labtool.plan.components import Role
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.verify.ask import ask
+from labtool.verify.probing.ask import ask
 
 DATA = "/var/lib/etcd"
 API_CLIENT = f"{PKI}/apiserver-etcd-client.crt"

@@ -84,7 +84,7 @@ class Facts:
     Attributes:
         machines: those that aren't at work, by node.
         changed: what an object looks like that the API changed on its way in, by set of objects
-            (labtool.verify.manifests).
+            (labtool.verify.resources.manifests).
         changers: the webhooks and policies that change objects.
         load: how many processes wait for each core of this host.
     """

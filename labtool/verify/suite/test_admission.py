@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from labtool.verify.api import ApiRefused
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.api import ApiRefused
 from labtool.verify.model import CheckFailed, expect, once, with_pods
-from labtool.verify.objects import CORE, LIMITS, NONCE, meta, pause, pod_spec
+from labtool.verify.resources.objects import CORE, LIMITS, NONCE, meta, pause, pod_spec
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 FORBIDDEN = 403
 # The balancer may choose an API server whose node doesn't know the webhook's Service yet.

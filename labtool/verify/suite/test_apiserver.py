@@ -7,17 +7,17 @@ from typing import TYPE_CHECKING, Any
 
 from labtool.plan.skew import is_patch
 from labtool.spec.networks import in_url
-from labtool.verify import cert_checks
-from labtool.verify.answers import expect_ok, expect_status, failing_parts, is_ok, said
 from labtool.verify.check_registry import check
 from labtool.verify.model import cluster as cluster_nodes
 from labtool.verify.model import expect, masters, with_pods
-from labtool.verify.node_view import NodeView
-from labtool.verify.objects import HTTP, pod_on
-from labtool.verify.probe_job import KUBELET_CA
+from labtool.verify.node import cert_checks
+from labtool.verify.node.answers import expect_ok, expect_status, failing_parts, is_ok, said
+from labtool.verify.node.node_view import NodeView
+from labtool.verify.probing.probe_job import KUBELET_CA
+from labtool.verify.resources.objects import HTTP, pod_on
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 
 def flags(node: NodeView) -> dict[str, str]:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 
-from labtool.verify.answers import said
 from labtool.verify.check_registry import check
 from labtool.verify.model import expect, masters
-from labtool.verify.node_jobs import AUDIT_LOG, AUDIT_MARK
-from labtool.verify.node_view import NodeView
+from labtool.verify.node.answers import said
+from labtool.verify.node.node_jobs import AUDIT_LOG, AUDIT_MARK
+from labtool.verify.node.node_view import NodeView
 from labtool.verify.suite.test_apiserver import base_url, flags
 
 ROTATION = ("--audit-log-maxage=", "--audit-log-maxbackup=", "--audit-log-maxsize=")

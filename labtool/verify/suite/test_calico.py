@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 from labtool.plan.cni.calico import CALICO
 from labtool.plan.topology import Topology
 from labtool.spec import networks
-from labtool.verify.answers import expect_ok
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
     Where,
@@ -18,12 +17,13 @@ from labtool.verify.model import (
     per_family,
     with_network,
 )
-from labtool.verify.node_view import Lab, NodeView
-from labtool.verify.objects import pod_on
+from labtool.verify.node.answers import expect_ok
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.resources.objects import pod_on
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Api, Json
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.api import Api, Json
+    from labtool.verify.cluster.fixtures import Cluster
 
 VNI, PORT = 4096, 4789
 MODES = {"vxlan": "Always", "cross-subnet": "CrossSubnet", "bgp": "Never"}

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from labtool.plan.cni.cilium import CILIUM
 from labtool.spec import networks
-from labtool.verify.answers import expect_ok
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.pod_ranges import pod_cidr_of
 from labtool.verify.model import (
     CheckFailed,
     Where,
@@ -19,15 +19,15 @@ from labtool.verify.model import (
     per_family,
     with_network,
 )
-from labtool.verify.node_view import Lab, NodeView
-from labtool.verify.objects import NAMESPACE, pod_on
-from labtool.verify.pod_ranges import pod_cidr_of
+from labtool.verify.node.answers import expect_ok
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.resources.objects import NAMESPACE, pod_on
 from labtool.verify.suite.test_scheduler import expect_leader
 from labtool.verify.waits import WaitedInVain, wait
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Api
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.api import Api
+    from labtool.verify.cluster.fixtures import Cluster
 
 PORT = 8472
 KNOWN_SECONDS = 8

@@ -10,19 +10,19 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from labtool.verify import cert_checks
-from labtool.verify.answers import expect_ok, expect_status
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.pod_state import is_gone, is_ready
 from labtool.verify.model import CheckFailed, expect, masters, once, with_pods
-from labtool.verify.node_view import Lab, NodeView
-from labtool.verify.objects import APPS, CORE, CSRS, NAMESPACE, NONCE, meta
-from labtool.verify.pod_state import is_gone, is_ready
+from labtool.verify.node import cert_checks
+from labtool.verify.node.answers import expect_ok, expect_status
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.resources.objects import APPS, CORE, CSRS, NAMESPACE, NONCE, meta
 from labtool.verify.suite.test_scheduler import expect_leader
 from labtool.verify.waits import WaitedInVain, wait
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Api, Json
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.api import Api, Json
+    from labtool.verify.cluster.fixtures import Cluster
 
 
 @check(

@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING
 from labtool.spec import networks
 from labtool.spec.networks import IPV4, IPV6
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.pod_state import should_run
 from labtool.verify.model import cluster, expect, family_of, once, per_family, with_pods
-from labtool.verify.node_view import NodeView
-from labtool.verify.objects import NAMESPACE, pod_on
-from labtool.verify.pod_state import should_run
+from labtool.verify.node.node_view import NodeView
+from labtool.verify.resources.objects import NAMESPACE, pod_on
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Api, Json
-    from labtool.verify.fixtures import Cluster
-    from labtool.verify.node_view import Lab
+    from labtool.verify.cluster.api import Api, Json
+    from labtool.verify.cluster.fixtures import Cluster
+    from labtool.verify.node.node_view import Lab
 
 QUICK_SECONDS = 2.0
 LABEL = "labelSelector=k8s-app%3Dkube-dns"

@@ -8,14 +8,14 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from labtool.verify.check_registry import check
-from labtool.verify.etcd_jobs import etcdctl
 from labtool.verify.model import etcd_members, expect
-from labtool.verify.node_view import Lab, NodeView
-from labtool.verify.objects import NAMESPACE, SECRET_TEXT
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.probing.etcd_jobs import etcdctl
+from labtool.verify.resources.objects import NAMESPACE, SECRET_TEXT
 from labtool.verify.suite.test_apiserver import flags
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 
 @check(

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 from labtool.etcd_client import answers
 from labtool.plan.components import ETCD_READY
 from labtool.plan.skew import is_patch
-from labtool.verify.answers import is_ok, said
 from labtool.verify.check_registry import check
-from labtool.verify.etcd_jobs import etcdctl
 from labtool.verify.model import CURE, etcd_members, expect, once
-from labtool.verify.node_view import Lab, NodeView
+from labtool.verify.node.answers import is_ok, said
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.probing.etcd_jobs import etcdctl
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 
 def members(node: NodeView) -> dict[str, tuple[str, ...]]:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from labtool.verify import cert_checks
-from labtool.verify.answers import expect_ok, expect_refused, is_ok, said
 from labtool.verify.check_registry import check
-from labtool.verify.etcd_jobs import members_tried_from
 from labtool.verify.model import etcd_members, etcd_nodes, expect
-from labtool.verify.node_view import Lab, NodeView
-from labtool.verify.probe_job import ETCD_PKI
+from labtool.verify.node import cert_checks
+from labtool.verify.node.answers import expect_ok, expect_refused, is_ok, said
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.probing.etcd_jobs import members_tried_from
+from labtool.verify.probing.probe_job import ETCD_PKI
 
 DATA = "/var/lib/etcd"
 UNIT = "etcd.service"

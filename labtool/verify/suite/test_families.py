@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 from labtool.spec import networks
 from labtool.verify.check_registry import check
 from labtool.verify.model import dual_stack, expect, once
-from labtool.verify.objects import FAMILIES
+from labtool.verify.resources.objects import FAMILIES
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 
 @check(

@@ -11,14 +11,14 @@ from labtool.plan.cni.flannel import FLANNEL
 from labtool.spec import networks
 from labtool.spec.networks import IPV4, IPV6
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.pod_ranges import pod_cidr_of
 from labtool.verify.model import Where, cluster, expect, family_of, per_family, with_network
-from labtool.verify.node_view import NodeView
-from labtool.verify.objects import pod_on
-from labtool.verify.pod_ranges import pod_cidr_of
+from labtool.verify.node.node_view import NodeView
+from labtool.verify.resources.objects import pod_on
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Api
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.api import Api
+    from labtool.verify.cluster.fixtures import Cluster
 
 
 @dataclass(frozen=True, slots=True)

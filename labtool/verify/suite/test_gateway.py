@@ -9,9 +9,8 @@ from typing import TYPE_CHECKING
 
 from labtool.plan.addons.gateway import GATEWAY
 from labtool.plan.topology import Topology
-from labtool.verify import routes
 from labtool.verify.check_registry import check
-from labtool.verify.default_class import INGRESS_GROUP, default_class
+from labtool.verify.cluster.default_class import INGRESS_GROUP, default_class
 from labtool.verify.model import (
     Where,
     expect,
@@ -21,12 +20,13 @@ from labtool.verify.model import (
     with_add_on,
     with_pods,
 )
-from labtool.verify.objects import CORE
+from labtool.verify.resources import routes
+from labtool.verify.resources.objects import CORE
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
-    from labtool.verify.node_view import NodeView
+    from labtool.verify.cluster.fixtures import Cluster
+    from labtool.verify.node.node_view import NodeView
 
 # Routes follow an object within a second; a crowded machine takes longer to start the pods.
 SECONDS = 20

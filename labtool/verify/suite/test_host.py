@@ -9,7 +9,7 @@ import yaml
 from labtool.spec.networks import IPV4, IPV6
 from labtool.verify.check_registry import check
 from labtool.verify.model import CheckFailed, cluster, expect, machines
-from labtool.verify.node_view import Lab, NodeView
+from labtool.verify.node.node_view import Lab, NodeView
 
 # etcd warns from there on (server/etcdserver/api/rafthttp/probing_status.go).
 CLOCK_SECONDS = 1.0

@@ -11,18 +11,18 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from labtool.verify.answers import said
 from labtool.verify.check_registry import check
 from labtool.verify.model import expect, masters, once
-from labtool.verify.node_view import Lab, NodeView
-from labtool.verify.objects import meta
-from labtool.verify.probe_job import web
+from labtool.verify.node.answers import said
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.probing.probe_job import web
+from labtool.verify.resources.objects import meta
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
     from labtool.plan.topology import Topology
-    from labtool.verify.api import Api
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.api import Api
+    from labtool.verify.cluster.fixtures import Cluster
 
 SYSTEM = "/api/v1/namespaces/kube-system"
 PUBLIC = "/api/v1/namespaces/kube-public/configmaps/cluster-info"

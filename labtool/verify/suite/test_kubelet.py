@@ -10,18 +10,18 @@ import yaml
 
 from labtool.plan.components import RunsAs
 from labtool.plan.skew import is_patch
-from labtool.verify import cert_checks
-from labtool.verify.answers import expect_ok, expect_status, is_ok, said
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import cluster, expect, has_pod_network, masters
-from labtool.verify.node_jobs import KUBELET_CERT
-from labtool.verify.node_view import NodeView
-from labtool.verify.pod_state import is_ready
-from labtool.verify.probe_job import KUBELET_CA
+from labtool.verify.node import cert_checks
+from labtool.verify.node.answers import expect_ok, expect_status, is_ok, said
+from labtool.verify.node.node_jobs import KUBELET_CERT
+from labtool.verify.node.node_view import NodeView
+from labtool.verify.probing.probe_job import KUBELET_CA
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Api
+    from labtool.verify.cluster.api import Api
 
 UNIT = "/etc/systemd/system/kubelet.service"
 DROP_IN = f"{UNIT}.d/10-kubeadm.conf"

@@ -8,15 +8,15 @@ import urllib.parse
 from typing import TYPE_CHECKING, Any
 
 from labtool.verify.check_registry import check
-from labtool.verify.fixtures import LISTEN_SECONDS
+from labtool.verify.cluster.fixtures import LISTEN_SECONDS
+from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import cluster, expect, once, with_pods
-from labtool.verify.node_view import NodeView
-from labtool.verify.objects import CORE, HTTP, READY_FILE, pod_on
-from labtool.verify.pod_state import is_ready
+from labtool.verify.node.node_view import NodeView
+from labtool.verify.resources.objects import CORE, HTTP, READY_FILE, pod_on
 from labtool.verify.waits import STEP, wait
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 
 @check(

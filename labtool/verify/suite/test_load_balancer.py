@@ -7,15 +7,15 @@ import io
 import re
 from typing import TYPE_CHECKING
 
-from labtool.verify.answers import is_ok, said
-from labtool.verify.balancer_jobs import HAPROXY
 from labtool.verify.check_registry import check
 from labtool.verify.model import balancers, expect
-from labtool.verify.node_view import Lab, NodeView
+from labtool.verify.node.answers import is_ok, said
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.probing.balancer_jobs import HAPROXY
 from labtool.verify.suite.test_kubelet import units
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Api
+    from labtool.verify.cluster.api import Api
 
 HOUR = 3600.0
 _UNITS = {"us": 1e-6, "ms": 1e-3, "": 1e-3, "s": 1, "m": 60, "h": 3600, "d": 86400}

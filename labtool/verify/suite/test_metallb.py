@@ -10,15 +10,15 @@ from labtool.plan.addons.load_balancer import LOAD_BALANCER
 from labtool.spec import networks
 from labtool.verify.check_registry import check
 from labtool.verify.model import Where, expect, family_of, once, per_family, with_add_on, with_pods
-from labtool.verify.objects import CORE
-from labtool.verify.outside import ANY, ASKING, asking, last_addresses
-from labtool.verify.probe_job import command
+from labtool.verify.probing.probe_job import command
+from labtool.verify.resources.objects import CORE
+from labtool.verify.resources.outside import ANY, ASKING, asking, last_addresses
 from labtool.verify.suite.test_outside import ask
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
     from labtool.plan.topology import Topology
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 SECONDS = 20
 _POOL = "/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools/lab"

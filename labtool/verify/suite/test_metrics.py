@@ -7,17 +7,17 @@ import re
 from typing import TYPE_CHECKING
 
 from labtool.plan.addons.metrics import METRICS
-from labtool.verify.api import ApiRefused
-from labtool.verify.autoscaling import BUSY, IDLE
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.api import ApiRefused
 from labtool.verify.model import cluster, expect, once, with_add_on
-from labtool.verify.objects import APPS, NAMESPACE, pod_on
+from labtool.verify.resources.autoscaling import BUSY, IDLE
+from labtool.verify.resources.objects import APPS, NAMESPACE, pod_on
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Api, Json
-    from labtool.verify.fixtures import Cluster
-    from labtool.verify.node_view import NodeView
+    from labtool.verify.cluster.api import Api, Json
+    from labtool.verify.cluster.fixtures import Cluster
+    from labtool.verify.node.node_view import NodeView
 
 _GROUP = "/apis/metrics.k8s.io/v1beta1"
 _PODS = "/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dmetrics-server"

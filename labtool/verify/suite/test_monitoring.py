@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING
 from labtool.plan.addons.monitoring import MONITORING, NAMESPACE, PORT
 from labtool.spec.networks import in_url
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import etcd_members, expect, masters, once, with_add_on
-from labtool.verify.objects import pod_on
-from labtool.verify.pod_state import is_ready
+from labtool.verify.resources.objects import pod_on
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Api, Json
-    from labtool.verify.fixtures import Cluster
-    from labtool.verify.node_view import NodeView
+    from labtool.verify.cluster.api import Api, Json
+    from labtool.verify.cluster.fixtures import Cluster
+    from labtool.verify.node.node_view import NodeView
 
 _COMPONENT = "victoria-metrics"
 _BASE = f"/api/v1/namespaces/{NAMESPACE}"

@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING
 
 from labtool.spec import networks
 from labtool.spec.networks import IPV4, IPV6, host_port
-from labtool.verify.answers import expect_ok
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
     POD_NETWORK,
@@ -17,11 +16,12 @@ from labtool.verify.model import (
     per_family,
     with_pods,
 )
-from labtool.verify.node_view import NodeView
-from labtool.verify.objects import HTTP, UDP, pod_on
+from labtool.verify.node.answers import expect_ok
+from labtool.verify.node.node_view import NodeView
+from labtool.verify.resources.objects import HTTP, UDP, pod_on
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 # Of UDP and of IP.
 UDP_HEADERS = {IPV4: 28, IPV6: 48}

@@ -9,7 +9,7 @@ from labtool.verify.check_registry import check
 from labtool.verify.model import expect
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Api
+    from labtool.verify.cluster.api import Api
 
 
 def _without(topology: Topology) -> tuple[str, ...]:

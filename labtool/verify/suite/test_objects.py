@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from labtool.verify.check_registry import check
 from labtool.verify.model import expect, once, with_pods
-from labtool.verify.objects import (
+from labtool.verify.resources.objects import (
     CORE,
     NAMESPACE,
     NONCE,
@@ -17,7 +17,7 @@ from labtool.verify.objects import (
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 
 @check(

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 from labtool.spec.networks import host_port
 from labtool.verify.check_registry import check
 from labtool.verify.model import Where, cluster, expect, family_of, per_family, with_pods
-from labtool.verify.node_view import NodeView
+from labtool.verify.node.node_view import NodeView
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
     from labtool.plan.topology import Topology
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 # Rules follow a Service within a second or two; on a crowded machine 8 s were too few.
 SECONDS = 20

@@ -8,7 +8,6 @@ import shlex
 from collections.abc import Iterable
 from typing import Any
 
-from labtool.verify import cert_checks
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
     CURE,
@@ -21,8 +20,9 @@ from labtool.verify.model import (
     masters,
     workers,
 )
-from labtool.verify.node_view import Lab, NodeView
-from labtool.verify.probe_job import PKI
+from labtool.verify.node import cert_checks
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.probing.probe_job import PKI
 
 DAYS = 30
 # Each leaf, its CA and its name (cmd/kubeadm/app/phases/certs/certlist.go).

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
-from labtool.verify import policies
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
     POLICY_ENFORCER,
@@ -19,12 +18,13 @@ from labtool.verify.model import (
     per_family,
     with_policies,
 )
-from labtool.verify.objects import CORE, HTTP, pod_on
-from labtool.verify.policies import GUARDED, ISOLATED, Gate
+from labtool.verify.resources import policies
+from labtool.verify.resources.objects import CORE, HTTP, pod_on
+from labtool.verify.resources.policies import GUARDED, ISOLATED, Gate
 from labtool.verify.waits import WaitedInVain, wait
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 # Rules may follow a pod or a policy within a moment; a busy node may be late to answer.
 SECONDS = 6

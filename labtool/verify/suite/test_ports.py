@@ -10,11 +10,11 @@ from labtool.plan.components import Bind, Component, Port, RunsAs
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.spec.networks import IPV4, LOOPBACK
-from labtool.verify.answers import ERRORS
 from labtool.verify.check_registry import check
 from labtool.verify.model import CheckFailed, expect, machines, node_of
-from labtool.verify.node_view import Lab, NodeView
-from labtool.verify.probe_job import command
+from labtool.verify.node.answers import ERRORS
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.probing.probe_job import command
 
 ENGINE_RESOLVER = "127.0.0.11"
 # `ss` writes so of sockets for both families, for IPv6, and for IPv4.

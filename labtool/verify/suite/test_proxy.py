@@ -6,7 +6,6 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from labtool.spec.networks import host_port
-from labtool.verify.answers import expect_ok
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
     CheckFailed,
@@ -17,12 +16,13 @@ from labtool.verify.model import (
     per_family,
     with_pods,
 )
-from labtool.verify.node_view import NodeView
-from labtool.verify.objects import CORE, READY_FILE, pod_on
+from labtool.verify.node.answers import expect_ok
+from labtool.verify.node.node_view import NodeView
+from labtool.verify.resources.objects import CORE, READY_FILE, pod_on
 from labtool.verify.waits import WaitedInVain, wait
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 STICKY_TRIES = 8
 # Of one request, which has to end in time on a busy machine too.

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from labtool.verify.api import ApiRefused
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.api import ApiRefused
 from labtool.verify.model import expect, once
-from labtool.verify.objects import (
+from labtool.verify.resources.objects import (
     LIMITS,
     meta,
     pause,
@@ -16,7 +16,7 @@ from labtool.verify.objects import (
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 
 @check(

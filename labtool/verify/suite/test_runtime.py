@@ -9,12 +9,12 @@ import yaml
 from labtool.plan.skew import not_older
 from labtool.verify.check_registry import check
 from labtool.verify.model import cluster, expect, has_pod_network, with_pods
-from labtool.verify.node_view import NodeView
-from labtool.verify.objects import CORE, pause, pod_on
-from labtool.verify.probe_job import command
+from labtool.verify.node.node_view import NodeView
+from labtool.verify.probing.probe_job import command
+from labtool.verify.resources.objects import CORE, pause, pod_on
 
 if TYPE_CHECKING:
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.fixtures import Cluster
 
 _POD_CGROUPS = "find /sys/fs/cgroup -maxdepth 3 -type d -name 'kubepods*' | head -3"
 

@@ -6,16 +6,16 @@ import datetime as dt
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from labtool.verify.answers import expect_ok, expect_status
 from labtool.verify.check_registry import check
 from labtool.verify.model import CURE, CheckFailed, expect, masters, once, with_pods
-from labtool.verify.node_view import Lab, NodeView
-from labtool.verify.objects import CORE
+from labtool.verify.node.answers import expect_ok, expect_status
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.resources.objects import CORE
 from labtool.verify.waits import WaitedInVain, wait
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Api
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.api import Api
+    from labtool.verify.cluster.fixtures import Cluster
 
 # Upstream's lease lasts 15 s and is renewed every 2 s.
 LEASE_SECONDS = 15.0

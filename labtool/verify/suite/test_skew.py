@@ -11,7 +11,7 @@ import re
 from labtool.plan import skew
 from labtool.verify.check_registry import check
 from labtool.verify.model import CheckFailed, cluster, expect, is_master, masters
-from labtool.verify.node_view import Lab, NodeView
+from labtool.verify.node.node_view import Lab, NodeView
 
 _KUBELET_TRIED = "--version of the running kubelet, GET /version of the API servers"
 

@@ -6,19 +6,19 @@ from typing import TYPE_CHECKING
 
 from labtool.plan.addons.storage import STORAGE
 from labtool.verify.check_registry import check
-from labtool.verify.default_class import STORAGE_GROUP, default_class
-from labtool.verify.leftovers import VOLUMES
+from labtool.verify.cluster.default_class import STORAGE_GROUP, default_class
+from labtool.verify.cluster.leftovers import VOLUMES
+from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import cluster, expect, node_of, once, with_add_on
-from labtool.verify.objects import CORE, NONCE, pod_on
-from labtool.verify.pod_state import is_ready
-from labtool.verify.probe_job import command
-from labtool.verify.volumes import CLASSLESS, DEFAULT, KEPT, PLACE, RETAINS, UNUSED
+from labtool.verify.probing.probe_job import command
+from labtool.verify.resources.objects import CORE, NONCE, pod_on
+from labtool.verify.resources.volumes import CLASSLESS, DEFAULT, KEPT, PLACE, RETAINS, UNUSED
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Json
-    from labtool.verify.fixtures import Cluster
-    from labtool.verify.node_view import NodeView
+    from labtool.verify.cluster.api import Json
+    from labtool.verify.cluster.fixtures import Cluster
+    from labtool.verify.node.node_view import NodeView
 
 _COMPONENT = "local-path-provisioner"
 _CLAIMS = f"{CORE}/persistentvolumeclaims"

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 from labtool.plan.addons.tools import TOOLS
 from labtool.verify.check_registry import check
 from labtool.verify.model import cluster, expect, with_add_on
-from labtool.verify.tools_jobs import COMPLETED
+from labtool.verify.probing.tools_jobs import COMPLETED
 
 if TYPE_CHECKING:
     from labtool.plan.topology import Topology
-    from labtool.verify.node_view import NodeView
+    from labtool.verify.node.node_view import NodeView
 
 
 def _with_our_shell(topology: Topology) -> tuple[str, ...]:

@@ -6,11 +6,11 @@ import json
 import re
 from collections.abc import Sequence
 
-from labtool.verify.answers import expect_ok
-from labtool.verify.balancer_jobs import KEEPALIVED, TRACKED, TRACKED_AS
 from labtool.verify.check_registry import check
 from labtool.verify.model import balancers, cluster, expect, once, paired
-from labtool.verify.node_view import Lab, NodeView
+from labtool.verify.node.answers import expect_ok
+from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.probing.balancer_jobs import KEEPALIVED, TRACKED, TRACKED_AS
 from labtool.verify.suite.test_kubelet import units
 
 # `IP 172.30.0.6 > 172.30.0.7: VRRPv3, Advertisement, vrid 51, prio 101, ...`

@@ -7,21 +7,21 @@ import time
 from typing import TYPE_CHECKING
 
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.pod_state import is_gone, is_ready
 from labtool.verify.model import CheckFailed, expect, once, with_pods
-from labtool.verify.objects import (
+from labtool.verify.resources.objects import (
     APPS,
     BATCH,
     CORE,
     NAMESPACE,
     pod_on,
 )
-from labtool.verify.pod_state import is_gone, is_ready
 from labtool.verify.suite.test_dns import answers, lookup
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.api import Json
-    from labtool.verify.fixtures import Cluster
+    from labtool.verify.cluster.api import Json
+    from labtool.verify.cluster.fixtures import Cluster
 
 SECONDS = 25
 COMPONENT = "kube-controller-manager"

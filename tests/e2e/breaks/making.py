@@ -13,7 +13,7 @@ from harness import RELEASE, Lab, engine, until
 
 from breaks.model import Batch
 from breaks.shell import PRELUDE
-from labtool.verify.objects import NAMESPACE
+from labtool.verify.resources.objects import NAMESPACE
 
 SETTLE_SECONDS = 120
 # What has to hold before the next batch; all of it is judged by looking.

@@ -1,0 +1,282 @@
+"""What checks act on the cluster with: its pods, waited for and asked, and looks from nodes."""
+
+from __future__ import annotations
+
+import json
+import threading
+import time
+import urllib.parse
+from collections.abc import Iterable
+from typing import Any
+
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.spec import networks
+from labtool.verify.cluster import pod_state, reach_jobs
+from labtool.verify.cluster.api import Api, ApiRefused, Json
+from labtool.verify.cluster.object_maker import START_SECONDS, ObjectMaker
+from labtool.verify.model import CheckFailed
+from labtool.verify.node.node_view import Look
+from labtool.verify.resources.objects import CORE, HTTP, pod_on
+from labtool.verify.waits import BUDGET, STEP, wait
+
+READY_SECONDS = 40.0
+# How long after the last pod that came up no wait is given up: a crowd of nodes takes minutes.
+CALM_SECONDS = 15.0
+LISTEN_SECONDS = 10.0
+_CACHE_SECONDS = 0.2
+
+
+class Cluster:
+    """What checks that act on the cluster do so with.
+
+    Attributes:
+        api: for calls that have no helper here.
+        listen_seconds: how long after its start a container's program may begin to listen.
+    """
+
+    def __init__(self, topology: Topology, api: Api, uses: Iterable[str]) -> None:
+        self.topology = topology
+        self.api = api
+        self.listen_seconds = LISTEN_SECONDS * topology.patience
+        self._objects = ObjectMaker(topology, api, uses)
+        self._pods: dict[str, Json] = {}
+        self._pods_at = 0.0
+        self._came: set[str] = set()
+        self._came_at = 0.0
+        self._pods_lock = threading.Lock()
+        self._reach: dict[str, Look] = {}
+        self._reach_lock = threading.Lock()
+
+    # --- life ---------------------------------------------------------------
+
+    def begin(self) -> None:
+        """Start making the objects in use."""
+        calm = CALM_SECONDS * self.topology.patience
+        BUDGET.busy_until = lambda: self._came_at + calm
+        self._objects.begin()
+
+    def made(self) -> None:
+        """Wait until all objects were accepted by the API.
+
+        Raises:
+            CheckFailed: they could not be made.
+        """
+        self._objects.wait_until_made()
+
+    def require(self, uses: Iterable[str]) -> None:
+        """See that the API took these sets of objects.
+
+        Raises:
+            CheckFailed: it didn't, or could not be asked.
+        """
+        self._objects.require(uses)
+
+    def has(self, name: str) -> bool:
+        """Whether this set of objects was made."""
+        return self._objects.has(name)
+
+    def settle(self) -> None:
+        """Wait until no more pods come up: some are yet to be made, by controllers."""
+        if not self._objects.begun:
+            return
+        self.made()
+        calm = START_SECONDS * self.topology.patience
+        while time.monotonic() < max(self._came_at, self._objects.made_at) + calm:
+            self.pods()
+            time.sleep(STEP * self.topology.patience)
+
+    def changes(self) -> dict[str, str]:
+        """By set of objects: one that the API didn't take as it was sent, in words."""
+        return self._objects.changes()
+
+    def end(self) -> bool:
+        """Have all removed; whether the API agreed."""
+        return self._objects.end()
+
+    # --- pods ---------------------------------------------------------------
+
+    def pods(self) -> dict[str, Json]:
+        """Our pods by name; one list serves all checks that wait at the same time."""
+        self.made()
+        with self._pods_lock:
+            if time.monotonic() - self._pods_at > _CACHE_SECONDS:
+                items = self.api.items(f"{CORE}/pods?resourceVersion=0")
+                self._pods = {item["metadata"]["name"]: item for item in items}
+                self._pods_at = time.monotonic()
+                # Not those of a CronJob, which come for ever.
+                ours = [p for p in items if "ownerReferences" not in p["metadata"]]
+                came = {p["metadata"]["name"] for p in ours if pod_state.is_ready(p)}
+                if came - self._came:
+                    self._came |= came
+                    self._came_at = self._pods_at
+            return self._pods
+
+    def ready(self, name: str, seconds: float = READY_SECONDS) -> Json:
+        """Wait until a pod is ready, so many seconds after all pods were made; return it.
+
+        Where a pod never comes up, only the first checks that need it wait for it.
+        """
+        self.made()
+        patience = self.topology.patience
+        left = max(self._objects.made_at + seconds * patience - time.monotonic(), 0.5) / patience
+
+        def look_now() -> Json | None:
+            found = self.pods().get(name)
+            return found if found and pod_state.is_ready(found) else None
+
+        return wait(
+            f"pod {name} is ready",
+            look_now,
+            seconds=left,
+            last=lambda: self.condition(name),
+            hopeless=self._none_comes,
+        )
+
+    def _none_comes(self) -> bool:
+        """Whether others came up, and none has for a while: what is missing then stays away."""
+        calm = CALM_SECONDS * self.topology.patience
+        return (
+            bool(self._came) and time.monotonic() > max(self._came_at, self._objects.made_at) + calm
+        )
+
+    def condition(self, name: str) -> str:
+        """In what state a pod is, in one line, with its last event."""
+        found = self.pods().get(name)
+        if found is None:
+            return f"there is no pod {name}"
+        status = found["status"]
+        states = [json.dumps(c.get("state", {})) for c in status.get("containerStatuses", [])]
+        node = found["spec"].get("nodeName", "no node yet")
+        return "; ".join(
+            [f"pod {name} on {node}: {status.get('phase')}", *states, self._event(name)]
+        )
+
+    def _event(self, name: str) -> str:
+        query = urllib.parse.urlencode({"fieldSelector": f"involvedObject.name={name}"})
+        items = self.api.items(f"{CORE}/events?{query}")
+        return str(items[-1].get("message", "")) if items else "no event"
+
+    def address(self, name: str, family: str = "") -> str:
+        """A pod's address, the primary one if no family is named."""
+        found = [str(each["ip"]) for each in self.ready(name)["status"]["podIPs"]]
+        return _of_family(found, family, f"pod {name}")
+
+    def service_address(self, name: str, family: str = "") -> str:
+        """A Service's address, the primary one if no family is named."""
+        return _of_family(self.service(name)["clusterIPs"], family, f"Service {name}")
+
+    def service(self, name: str) -> Json:
+        """A Service's specification."""
+        self.made()
+        return dict(self.api.get(f"{CORE}/services/{name}")["spec"])
+
+    # --- acting from pods -----------------------------------------------------
+
+    def ask(self, pod: str, path: str, **query: str | int) -> str:
+        """What a netexec pod answers to a request, through the API."""
+        self.ready(pod)
+        words = f"?{urllib.parse.urlencode(query)}" if query else ""
+        deadline = time.monotonic() + self.listen_seconds
+        while True:
+            try:
+                return self.api.text(f"{CORE}/pods/{pod}:{HTTP}/proxy/{path}{words}")
+            except ApiRefused as refused:
+                # A container runs a moment before its program listens.
+                if "connection refused" not in refused.got or time.monotonic() > deadline:
+                    raise
+                time.sleep(STEP)
+
+    def dial(
+        self, pod: str, host: str, port: int, *, once: bool = False, **query: str | int
+    ) -> list[str]:
+        """Let a pod connect somewhere; the answers it got.
+
+        Args:
+            pod: where from.
+            host: an address or a name.
+            port: a port.
+            once: whether a refusal counts at once. Else it is asked again for a while, since a
+                container runs a moment before its program listens.
+            query: `protocol` (http, udp), `request`, `tries`, as netexec has them.
+
+        Raises:
+            CheckFailed: a try got no answer.
+        """
+        wanted: dict[str, str | int] = {
+            "request": "hostname",
+            "protocol": "http",
+            "tries": 1,
+            **query,
+        }
+        tried = f"{wanted['protocol']} from pod {pod} to {host}:{port}"
+        deadline = time.monotonic() + (0 if once else self.listen_seconds)
+        while True:
+            try:
+                said = json.loads(self.ask(pod, "dial", host=host, port=port, **wanted))
+            except ApiRefused as error:
+                what = f"no answer over {tried}"
+                raise CheckFailed(what, tried=tried, got=error.message) from error
+            # An answer that is none, such as 404 from who knows whom, is in neither list.
+            if not said.get("errors") and said.get("responses"):
+                return list(said["responses"])
+            got = (said.get("errors") or ["neither an answer nor an error"])[0]
+            if "connection refused" not in got or time.monotonic() > deadline:
+                # Who was told that a packet was too long cuts up the next one.
+                final = "message too long" in got
+                raise CheckFailed(f"no answer over {tried}", tried=tried, got=got, final=final)
+            time.sleep(STEP)
+
+    def shell(self, pod: str, line: str) -> tuple[str, str]:
+        """Run a shell line in a netexec pod: what it printed, and its error."""
+        said = json.loads(self.ask(pod, "shell", cmd=line))
+        return str(said.get("output", "")), str(said.get("error", ""))
+
+    # --- acting from nodes ------------------------------------------------------
+
+    def reach(self, name: str) -> dict[str, Any]:
+        """What a node itself can reach in the cluster; all nodes are asked at once."""
+        self.made()
+        with self._reach_lock:
+            if not self._reach:
+                jobs = reach_jobs.jobs(self.topology, _addresses(self))
+                for node in self.topology.cluster_nodes:
+                    self._reach[node.name] = Look(self.topology, node, jobs)
+        return self._reach[name].answers()
+
+    def forget(self) -> None:
+        """Nothing was looked at from nodes."""
+        with self._reach_lock:
+            self._reach = {}
+
+    def look_from(self, node: Node, key: str, job: dict[str, Any]) -> dict[str, Any]:
+        """One more look from a node, for what only exists by now."""
+        self.made()
+        return dict(Look(self.topology, node, {key: job}).answers()[key])
+
+
+def _addresses(cluster: Cluster) -> dict[str, tuple[str, int]]:
+    """Where the pods and Services of the set `probes` are, by the key of the answer from there.
+
+    The NodePorts too, where a check wants them and the API took such a Service.
+    """
+    topology = cluster.topology
+    found = {
+        f"cluster_ip:{networks.family(a)}": (a, 80) for a in cluster.service("probe")["clusterIPs"]
+    }
+    if cluster.has("node-ports"):
+        port = cluster.service("probe-nodes")["ports"][0]["nodePort"]
+        for node in topology.cluster_nodes:
+            for address in node.addresses:
+                found[f"node_port:{node.name}:{networks.family(address)}"] = (address, port)
+    for node in topology.cluster_nodes:
+        for each in cluster.ready(pod_on("probe", node.name))["status"]["podIPs"]:
+            found[f"pod:{node.name}:{networks.family(each['ip'])}"] = (each["ip"], HTTP)
+    return found
+
+
+def _of_family(addresses: list[str], family: str, who: str) -> str:
+    found = [a for a in addresses if not family or networks.family(a) == family]
+    if not found:
+        raise CheckFailed(f"{who} has no {family} address", got=", ".join(addresses))
+    return found[0]

@@ -1,0 +1,25 @@
+"""Which addresses a node's pods may have."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from labtool.spec import networks
+from labtool.verify.model import expect
+from labtool.verify.node.node_view import NodeView
+
+if TYPE_CHECKING:
+    from labtool.verify.cluster.api import Api
+
+
+def pod_cidr_of(api: Api, node: NodeView, family: str) -> str:
+    """The node's podCIDR of a family."""
+    spec = api.get(f"/api/v1/nodes/{node.name}")["spec"]
+    found = [cidr for cidr in spec.get("podCIDRs", []) if networks.family(cidr) == family]
+    expect(
+        len(found) == 1,
+        f"node {node.name} was given no {family} podCIDR",
+        tried=f"GET nodes/{node.name}",
+        got=spec.get("podCIDRs"),
+    )
+    return str(found[0])

@@ -1,0 +1,24 @@
+"""What nodes themselves can reach in the cluster: which jobs the probe does there for it."""
+
+from __future__ import annotations
+
+from labtool.plan.topology import Topology
+from labtool.spec.networks import host_port
+from labtool.verify.probing.probe_job import Jobs, web
+from labtool.verify.resources.objects import NAMESPACE, pod_on
+
+
+def jobs(topology: Topology, known: dict[str, tuple[str, int]]) -> Jobs:
+    """What each node tries, given the addresses of the probe pods and Services."""
+    again = {"until": 200, "seconds": 6, "timeout": 2}
+    first = topology.cluster_nodes[0].name
+    return {
+        **{key: web(f"http://{host_port(*at)}/hostname", **again) for key, at in known.items()},
+        "dns": {
+            "kind": "resolve",
+            "server": topology.dns_address,
+            "name": f"{pod_on('probe', first)}.pods.{NAMESPACE}.svc.{topology.domain}",
+            # The pod is new: one who asked too early hears for 5 s that there is no such name.
+            "seconds": 8,
+        },
+    }

@@ -1,0 +1,229 @@
+"""Looks at nodes: which jobs the probe does there, and its answers.
+
+Checks of one node read from here. All nodes are looked at at the same time when verify
+begins, for what the chosen checks read; what comes back is plain data, so that every check of this
+kind can be tested without a node.
+"""
+
+from __future__ import annotations
+
+import json
+import shlex
+import threading
+import time
+from collections.abc import Iterable, Mapping
+from contextlib import nullcontext, suppress
+from pathlib import Path
+from typing import Any, cast
+
+from testinfra.backend.base import CommandResult
+
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.spec.networks import in_url
+from labtool.verify.model import CheckFailed
+from labtool.verify.node.connect import background, host_of
+from labtool.verify.node.node_jobs import jobs
+from labtool.verify.probing import probe
+from labtool.verify.probing.probe_job import Jobs
+
+ANSWER_SECONDS = 40.0
+# Twenty probes at a time would starve the control plane that they look at.
+_AT_ONCE = threading.BoundedSemaphore(8)
+_PROGRAM = Path(probe.__file__).read_text(encoding="utf-8")
+
+
+def look(topology: Topology, node: Node, wanted: Jobs) -> dict[str, Any]:
+    """Have the probe do these jobs on the node.
+
+    Raises:
+        CheckFailed: the node did not answer.
+    """
+    line = shlex.join(["python3", "-c", _PROGRAM, json.dumps(wanted), str(topology.patience)])
+    # Machines over SSH have cores of their own.
+    with nullcontext() if topology.over_ssh else _AT_ONCE:
+        sent, done = _send(topology, node, line)
+        if done.rc == 0 and not str(done.stdout).endswith("}"):
+            # `docker exec` loses output now and then (github.com/moby/moby/issues/27289).
+            sent, done = _send(topology, node, line)
+    if done.rc != 0:
+        raise CheckFailed(
+            f"{node.name} (machine {node.machine}) did not answer",
+            tried="to run the probe with python3 on the node",
+            got="\n".join(str(done.stderr).strip().splitlines()[-4:]),
+            node=node.name,
+        )
+    answers = cast("dict[str, Any]", json.loads(str(done.stdout)))
+    if "clock" in answers:
+        answers["clock"] |= {"sent": sent, "received": time.time()}
+    return answers
+
+
+def _send(topology: Topology, node: Node, line: str) -> tuple[float, CommandResult]:
+    """Run a shell line on a node; when it began, and how it went."""
+    began = time.time()  # a node's clock may be as far off as this is too early
+    return began, host_of(topology, node).run(line)
+
+
+class Look:
+    """A look under way; its deadline counts from its beginning, however many wait for it."""
+
+    def __init__(self, topology: Topology, node: Node, wanted: Jobs) -> None:
+        self._node = node
+        self._seconds = ANSWER_SECONDS * topology.patience
+        self._end = time.monotonic() + self._seconds
+        self._future = background(look, topology, node, wanted)
+
+    def answers(self) -> dict[str, Any]:
+        """What the probe answered to each job.
+
+        Raises:
+            CheckFailed: the node did not answer, or not in time.
+        """
+        try:
+            return self._future.result(timeout=max(self._end - time.monotonic(), 0))
+        except TimeoutError as error:
+            raise CheckFailed(
+                f"{self._node.name} (machine {self._node.machine}) did not answer within "
+                f"{self._seconds:.0f} s",
+                tried="to run the probe with python3 on the node",
+                node=self._node.name,
+            ) from error
+
+
+class NodeView:
+    """A node and what was seen on it.
+
+    Args:
+        topology: the lab.
+        node: the node.
+        answers: what is known already, by the job.
+        peers: the views of all nodes. What a check reads of one it soon reads of the others.
+    """
+
+    def __init__(
+        self,
+        topology: Topology,
+        node: Node,
+        answers: Mapping[str, Any] | None = None,
+        peers: Mapping[str, NodeView] | None = None,
+    ) -> None:
+        self.topology = topology
+        self.node = node
+        self.name = node.name
+        self.address = node.address
+        self.url_host = node.url_host
+        self.loopback = in_url(topology.loopback)
+        self._answers = answers or {}
+        self._peers = peers or {}
+        self._looks: dict[str, Look] = {}
+        self._lock = threading.Lock()
+
+    def begin(self, wanted: Iterable[str] | None = None) -> None:
+        """Start one look for these jobs, or for all that there are; none is done twice."""
+        every = jobs(self.topology, self.node)
+        with self._lock:
+            new = (every if wanted is None else every.keys() & set(wanted)) - self._looks.keys()
+            if new:
+                look = Look(self.topology, self.node, {key: every[key] for key in new})
+                self._looks |= dict.fromkeys(new, look)
+
+    def settle(self) -> None:
+        """Wait until the looks that have begun are over, however they went."""
+        for look in set(self._looks.values()):
+            with suppress(CheckFailed):
+                look.answers()
+
+    def __getitem__(self, key: str) -> Any:
+        """The probe's answer to one job; it is done now where it wasn't yet."""
+        if key in self._answers:
+            return self._good(key, self._answers[key])
+        if key not in self._looks:
+            for view in (self, *self._peers.values()):
+                view.begin([key])
+        return self._good(key, self._looks[key].answers()[key])
+
+    def _good(self, key: str, answer: Any) -> Any:
+        if isinstance(answer, dict) and "failed" in answer:
+            raise CheckFailed(
+                f"the probe's job {key!r} failed on {self.name}", got=answer["failed"]
+            )
+        return answer
+
+    def text(self, path: str) -> str:
+        """What is in a file.
+
+        Raises:
+            CheckFailed: the node has no such file.
+        """
+        found = self["text"].get(path)
+        if found is None:
+            raise CheckFailed(f"{self.name} has no file {path}", tried=f"to read {path}")
+        return str(found)
+
+    def output(self, key: str) -> str:
+        """What a command printed.
+
+        Raises:
+            CheckFailed: it ended with an error.
+        """
+        done = self[key]
+        if done["code"] != 0:
+            argv = jobs(self.topology, self.node)[key]["argv"]
+            raise CheckFailed(
+                f"{argv[0]} failed on {self.name} with exit code {done['code']}",
+                tried=" ".join(argv),
+                got=done["err"] or done["out"],
+            )
+        return str(done["out"])
+
+    def json(self, key: str) -> Any:
+        """What a command printed, as JSON."""
+        return json.loads(self.output(key))
+
+    def device(self) -> tuple[str, int]:
+        """The device that has the node's address: its name and its MTU in bytes."""
+        found = next(device for device in self.json("device") if device)
+        return str(found["ifname"]), int(found["mtu"])
+
+
+class Unseen(NodeView):
+    """A node that nobody looks at: it notes what a check would read there, and fails it.
+
+    Args:
+        topology: the lab.
+        node: the node.
+        read: gets the jobs.
+    """
+
+    def __init__(self, topology: Topology, node: Node, read: set[str]) -> None:
+        super().__init__(topology, node)
+        self._read = read
+
+    def __getitem__(self, key: str) -> Any:
+        """No answer."""
+        self._read.add(key)
+        raise CheckFailed(f"nobody has looked at {self.name}")
+
+
+class Lab:
+    """All machines of the lab, for checks that compare them."""
+
+    def __init__(self, topology: Topology, nodes: Mapping[str, NodeView]) -> None:
+        self.topology = topology
+        self.nodes = nodes
+
+    @property
+    def masters(self) -> list[NodeView]:
+        """The control-plane nodes."""
+        return [self.nodes[n.name] for n in self.topology.masters]
+
+    @property
+    def etcd_members(self) -> list[NodeView]:
+        """The machines that hold a member of etcd."""
+        return [self.nodes[n.name] for n in self.topology.etcd_members]
+
+    @property
+    def cluster(self) -> list[NodeView]:
+        """The Kubernetes nodes."""
+        return [self.nodes[n.name] for n in self.topology.cluster_nodes]

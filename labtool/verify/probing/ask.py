@@ -1,0 +1,34 @@
+"""Has one machine answer the probe, through its provider."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+from labtool.errors import ProviderError
+from labtool.machines import Provider
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.verify.probing import probe
+from labtool.verify.probing.probe_job import Jobs
+
+_PROGRAM = Path(probe.__file__).read_text(encoding="utf-8")
+
+
+def ask(provider: Provider, topology: Topology, node: Node, wanted: Jobs) -> dict[str, Any]:
+    """Have the probe do these jobs on a machine.
+
+    Raises:
+        ProviderError: it doesn't run, or has no Python.
+    """
+    done = provider.execute(topology, node, ["python3", "-c", _PROGRAM, json.dumps(wanted)])
+    try:
+        answers: dict[str, Any] = json.loads(done.output)
+    except ValueError as error:
+        raise ProviderError(
+            f"{node.machine} did not answer the probe",
+            cause="\n".join(done.output.splitlines()[-5:]),
+            next_step="labtool status",
+        ) from error
+    return answers

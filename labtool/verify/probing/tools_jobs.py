@@ -1,0 +1,48 @@
+"""What the probe does with the programs of the add-on tools, and leaves nothing of."""
+
+from __future__ import annotations
+
+from labtool.plan.addons.tools import TOOLS
+from labtool.plan.topology import Topology
+from labtool.verify.probing.probe_job import Jobs, command
+
+_CHART = """
+set -e
+chart=$(mktemp -d); trap 'rm -rf "$chart"' EXIT
+export HOME="$chart/home"
+mkdir "$chart/templates"
+printf 'apiVersion: v2\\nname: chart\\nversion: 1.0.0\\n' > "$chart/Chart.yaml"
+cat > "$chart/templates/map.yaml" <<'END'
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: "{{ .Release.Name }}-map"}
+END
+helm template rendered "$chart"
+"""
+# What Tab makes of the beginning of a word: the function that Bash would call, called here.
+_TAB = """
+shopt -s expand_aliases
+. ~/.bashrc
+tab() {
+  complete -p "$1" >/dev/null 2>&1 || _completion_loader "$1"
+  COMP_WORDS=("$@") COMP_CWORD=1 COMP_LINE="$*" COMPREPLY=()
+  COMP_POINT=${#COMP_LINE}
+  $(complete -p "$1" | sed 's/.* -F \\([^ ]*\\).*/\\1/') "$1" "$2" "$1"
+  echo "$1 ${COMPREPLY[*]}"
+}
+tab helm insta
+tab yq eval-a
+tab k descr
+"""
+COMPLETED = ("helm install", "yq eval-all", "k describe")
+
+
+def tools_jobs(topology: Topology) -> Jobs:
+    """The jobs for a node, where the lab has the add-on."""
+    if TOOLS not in topology.addons:
+        return {}
+    return {
+        "tools:helm": command("sh", "-c", _CHART),
+        "tools:yq": command("sh", "-c", "echo '{a: {b: 3}}' | yq .a.b"),
+        "tools:tab": command("bash", "-c", _TAB),
+    }

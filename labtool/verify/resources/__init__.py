@@ -1,0 +1,1 @@
+"""The Kubernetes objects that checks deploy, as plain data."""

@@ -1,0 +1,126 @@
+"""Routes by host and path, as an Ingress and as a Gateway, and how this host asks them."""
+
+from __future__ import annotations
+
+import http.client
+import socket
+import ssl
+from typing import NamedTuple
+
+from labtool.plan.topology import Topology
+from labtool.verify.resources.objects import CORE, NAMESPACE, Json, Made, meta
+from labtool.verify.resources.webhook import self_signed
+
+INGRESS, GATEWAY = "ingress", "gateway"
+# An Ingress that leaves its class to the cluster.
+CLASSLESS = "classless"
+INGRESSES = f"/apis/networking.k8s.io/v1/namespaces/{NAMESPACE}/ingresses"
+_GROUP = "gateway.networking.k8s.io"
+_GATEWAYS = f"/apis/{_GROUP}/v1/namespaces/{NAMESPACE}"
+CLASS = "traefik"
+_SECONDS = 3
+
+
+class Route(NamedTuple):
+    """Where a request belongs. Pods answer both paths with their names, which say the Service."""
+
+    word: str
+    path: str
+    service: str
+    pods: str
+
+    def host(self, kind: str) -> str:
+        """The name that clients ask for; it's in no DNS."""
+        return f"{self.word}.{kind}.example"
+
+
+ROUTES = (
+    Route("one", "/hostname", "probe", "probe-"),
+    Route("one", "/hostName", "peer-nodes", "peer-"),
+    Route("two", "/hostname", "peer-nodes", "peer-"),
+)
+
+
+def objects(topology: Topology) -> Made:
+    """An Ingress of Traefik's, one that names no class, and the certificates for TLS.
+
+    Another controller may have the default class: only Traefik's own answers on each node.
+    """
+    del topology
+    rules: dict[str, list[Json]] = {}
+    for route in ROUTES:
+        backend = {"service": {"name": route.service, "port": {"number": 80}}}
+        path = {"path": route.path, "pathType": "Prefix", "backend": backend}
+        rules.setdefault(route.host(INGRESS), []).append(path)
+    spec = {
+        "ingressClassName": CLASS,
+        "tls": [{"hosts": list(rules), "secretName": INGRESS}],
+        "rules": [{"host": host, "http": {"paths": paths}} for host, paths in rules.items()],
+    }
+    bare = {"rules": [{"host": f"{CLASSLESS}.{INGRESS}.example"}]}
+    return [
+        _certificate(INGRESS),
+        _certificate(GATEWAY),
+        _ingress(INGRESS, spec),
+        _ingress(CLASSLESS, bare),
+    ]
+
+
+def _ingress(name: str, spec: Json) -> tuple[str, Json]:
+    body = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": meta(name)}
+    return INGRESSES, {**body, "spec": spec}
+
+
+def _certificate(kind: str) -> tuple[str, Json]:
+    crt, key = self_signed(f"*.{kind}.example")
+    data = {"tls.crt": crt.decode(), "tls.key": key.decode()}
+    body = {"apiVersion": "v1", "kind": "Secret", "metadata": meta(kind), "stringData": data}
+    return f"{CORE}/secrets", {**body, "type": "kubernetes.io/tls"}
+
+
+def moved() -> Made:
+    """The Ingress's routes as a Gateway with HTTPRoutes, one for each host."""
+    tls = {"mode": "Terminate", "certificateRefs": [{"name": GATEWAY}]}
+    listeners = [
+        {"name": "http", "port": 80, "protocol": "HTTP"},
+        {"name": "https", "port": 443, "protocol": "HTTPS", "tls": tls},
+    ]
+    hosts: dict[str, list[Json]] = {}
+    for route in ROUTES:
+        match = {"path": {"type": "PathPrefix", "value": route.path}}
+        rule = {"matches": [match], "backendRefs": [{"name": route.service, "port": 80}]}
+        hosts.setdefault(route.word, []).append(rule)
+    gateway = {"gatewayClassName": CLASS, "listeners": listeners}
+    made = [_of_group("Gateway", "gateways", GATEWAY, gateway)]
+    for word, rules in hosts.items():
+        names = [f"{word}.{GATEWAY}.example"]
+        spec = {"parentRefs": [{"name": GATEWAY}], "hostnames": names, "rules": rules}
+        made.append(_of_group("HTTPRoute", "httproutes", word, spec))
+    return made
+
+
+def _of_group(kind: str, plural: str, name: str, spec: Json) -> tuple[str, Json]:
+    body = {"apiVersion": f"{_GROUP}/v1", "kind": kind, "metadata": meta(name), "spec": spec}
+    return f"{_GATEWAYS}/{plural}", body
+
+
+def ask(address: str, host: str, path: str, certificate: str = "") -> tuple[int, str]:
+    """Ask port 80 of an address, or 443 where a certificate is expected; the status and the body.
+
+    Raises:
+        OSError: nobody answers, or with another certificate.
+        HTTPException: what answers isn't HTTP.
+    """
+    port = 443 if certificate else 80
+    connection = http.client.HTTPConnection(host, port, timeout=_SECONDS)
+    connection.sock = socket.create_connection((address, port), timeout=_SECONDS)
+    try:
+        if certificate:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.load_verify_locations(cadata=certificate)
+            connection.sock = context.wrap_socket(connection.sock, server_hostname=host)
+        connection.request("GET", path, headers={"Host": host})
+        answer = connection.getresponse()
+        return answer.status, answer.read().decode(errors="replace")
+    finally:
+        connection.close()

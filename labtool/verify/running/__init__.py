@@ -1,0 +1,1 @@
+"""A run of `labtool verify`, from selecting checks to writing the report."""

@@ -1,0 +1,70 @@
+"""The last lines that a component logged, fetched only when a check failed."""
+
+from __future__ import annotations
+
+import shlex
+
+from labtool.machines import switch_on
+from labtool.plan import components
+from labtool.plan.components import RunsAs
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.verify.model import POD_NETWORK, POLICY_ENFORCER, Row, node_of
+from labtool.verify.node.connect import NO_COMMAND, tail
+
+LINES = 12
+SECONDS = 4.0
+# `where` of a pod in the component table is namespace/kind/name.
+_POD_LOGS = "/var/log/pods"
+_CUT = "cut -c1-300"
+
+
+def component(topology: Topology, row: Row) -> str:
+    """Whose log helps with a failed row: the check's, or where that isn't there, the node's own."""
+    of_this_lab = {POD_NETWORK: topology.pod_network, POLICY_ENFORCER: topology.policy_enforcer}
+    wanted = of_this_lab.get(row.check.component, row.check.component)
+    here = [[c.name for c in topology.components(node_of(topology, n))] for n in row.nodes]
+    return here[0][0] if here and not any(wanted in names for names in here) else wanted
+
+
+def roams(component: str, node: Node) -> bool:
+    """Whether the scheduler decides which nodes have a pod of a component."""
+    return components.named(component, node.role).runs_as is RunsAs.DEPLOYMENT
+
+
+def last_lines(topology: Topology, component: str, node: Node) -> str:
+    """A component's last log lines on a node; an empty string where it has no log."""
+    line = command(component, node)
+    return tail(topology, node, line, SECONDS).rstrip() if line else ""
+
+
+def command(component: str, node: Node) -> str:
+    """The shell command that prints a component's last log lines on a node."""
+    found = components.named(component, node.role)
+    if found.runs_as is RunsAs.SYSTEMD_UNIT:
+        unit = shlex.quote(component)
+        return f"journalctl --no-pager -o cat -n {LINES} -u {unit} 2>&1 | {_CUT}"
+    if found.runs_as is RunsAs.STATIC_POD:
+        pattern = f"kube-system_{component}-{node.name}_*"
+    elif found.runs_as in {RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT}:
+        namespace, _, name = found.where.split("/")
+        pattern = f"{namespace}_{name}-*"
+    else:
+        return ""
+    # The newest file is the running container's, or the last one that ran.
+    newest = f"ls -t {_POD_LOGS}/{pattern}/*/*.log 2>/dev/null | head -1"
+    return f'f=$({newest}); if [ -n "$f" ]; then tail -n {LINES} "$f" | cut -d" " -f4- | {_CUT}; fi'
+
+
+def next_step(topology: Topology, component: str, node: Node | None, row_id: str, log: str) -> str:
+    """What to do for a machine that was stopped meanwhile, else to see more than `log`."""
+    again = f"labtool verify {topology.name} '{row_id}'"
+    if node is None or not command(component, node):
+        return again
+    if log.startswith(NO_COMMAND):
+        return f"{switch_on(topology, [node.name])}; then {again}"
+    if not log and roams(component, node):
+        namespace, _, name = components.named(component, node.role).where.split("/")
+        look = f"labtool kubectl {topology.name} -- -n {namespace} describe deployment {name}"
+        return f"{look}; then {again}"
+    return f"labtool logs {topology.name} {node.name} {component}; then {again}"

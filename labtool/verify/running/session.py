@@ -1,0 +1,252 @@
+"""One run of checks: what they act with, the looks at nodes, and the checks that run ahead.
+
+Checks that act on objects in the cluster mostly wait, so they run ahead in threads, several at a
+time, while pytest (`plugin.py`) goes through the others and then picks up how they went.
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+import math
+import os
+import threading
+import time
+from collections.abc import Iterable, Iterator, Mapping
+from concurrent.futures import Future
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+from labtool import paths
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.verify.cluster import admission
+from labtool.verify.cluster.api import Api
+from labtool.verify.cluster.fixtures import Cluster
+from labtool.verify.model import ALL_WAYS, CheckFailed, Row
+from labtool.verify.node.connect import background
+from labtool.verify.node.node_view import Lab, NodeView, Unseen
+from labtool.verify.running.failures import Failures
+from labtool.verify.waits import BUDGET
+
+AHEAD = 16
+AHEAD_ON_SLOW = 2
+# So many checks read but a part of what there is to see.
+FEW = 60
+# A check that hangs; autoscalers alone take more than a minute.
+ROW_SECONDS = 150.0
+# After so much of the second round no check that acts is begun: a lab in ruins has many.
+AGAIN_SECONDS = 20.0
+
+
+class Order:
+    """What the parent process wants: a lab, rows, and where to report."""
+
+    def __init__(self, text: str) -> None:
+        data = json.loads(text)
+        self.topology = Topology.from_dict(data["topology"])
+        self.rows = frozenset(data["rows"])
+        self.events = int(data["events"])
+        self.off: dict[str, str] = data["off"]
+
+
+class Session:
+    """Everything that checks act with, and the checks that run ahead."""
+
+    def __init__(self, order: Order) -> None:
+        self.topology = order.topology
+        BUDGET.stretch(order.topology.patience)
+        self.wanted = order.rows
+        self._off = order.off
+        self._events = order.events
+        self._lock = threading.Lock()
+        self.nodes: dict[str, NodeView] = {}
+        self._forget(order.topology.nodes)
+        self.functions: dict[str, Any] = {}
+        self._api: Api | None = None
+        self._cluster: Cluster | None = None
+        self._ahead: dict[str, Future[float]] = {}
+        self.doubted: list[Row] = []
+        self._first: dict[str, BaseException] = {}
+        self.failures = Failures(order.topology, order.off)
+
+    def say(self, event: str, **more: Any) -> None:
+        """Report an event; a parent that is gone doesn't matter."""
+        line = json.dumps({"event": event, **more}) + "\n"
+        try:
+            with self._lock:
+                os.write(self._events, line.encode())
+        except OSError:
+            pass
+
+    # --- what checks act with --------------------------------------------------
+
+    @property
+    def api(self) -> Api:
+        """The lab's API."""
+        with self._lock:
+            if self._api is None:
+                path = paths.lab_dir(self.topology.name) / "pki" / "admin.conf"
+                try:
+                    self._api = Api(path, self.topology.context, self.topology.patience)
+                except OSError as error:
+                    raise CheckFailed(
+                        f"the lab's kubeconfig {path} can't be read: {error}"
+                    ) from error
+            return self._api
+
+    def _forget(self, nodes: Iterable[Node]) -> None:
+        """Nothing was seen on these nodes."""
+        for node in nodes:
+            self.nodes[node.name] = NodeView(self.topology, node, peers=self.nodes)
+
+    def give(self, name: str, row: Row, nodes: Mapping[str, NodeView] | None = None) -> Any:
+        """What a check's parameter of this name stands for; `nodes` in place of the real ones."""
+        nodes = nodes or self.nodes
+        if name == "where":
+            return row.label
+        if name == "node":
+            return nodes[row.nodes[0]]
+        if name == "lab":
+            return Lab(self.topology, nodes)
+        if name == "api":
+            return self.api
+        if name == "cluster":
+            if self._cluster is None:
+                raise CheckFailed("nothing was made in the cluster", got=f"{row.id} uses nothing")
+            return self._cluster
+        raise LookupError(f"{row.check.function}: checks have no parameter {name!r}")
+
+    def acts(self, row: Row) -> bool:
+        """Whether a check calls the API, and so mostly waits."""
+        return bool({"api", "cluster"} & self._takes(row))
+
+    def _takes(self, row: Row) -> set[str]:
+        return set(inspect.signature(self.functions[row.id]).parameters)
+
+    def run(self, row: Row, nodes: Mapping[str, NodeView] | None = None) -> float:
+        """Do one check; how many seconds it took."""
+        began = time.monotonic()
+        if off := self.failures.off_for(row):
+            raise CheckFailed(f"{off} {self._off[off]}", node=off, final=True)
+        if row.check.uses and self._cluster is not None:
+            self._cluster.require(row.check.uses)
+        function = self.functions[row.id]
+        function(**{name: self.give(name, row, nodes) for name in self._takes(row)})
+        return time.monotonic() - began
+
+    def _look(self, rows: list[Row]) -> None:
+        """Look at the nodes that checks read from, all at once.
+
+        For few checks only what they read: each is tried on nodes that nobody looks at, and what
+        it asks for first is what is done. What it reads after that is done when it does.
+        """
+        looking = [row for row in rows if {"node", "lab"} & self._takes(row)]
+        wanted = self._read_first(looking) if len(looking) <= FEW else None
+        for name in {name for row in looking for name in row.nodes or self.nodes}:
+            self.nodes[name].begin(wanted)
+
+    def _read_first(self, rows: list[Row]) -> set[str]:
+        read: set[str] = set()
+        unseen = {n.name: Unseen(self.topology, n, read) for n in self.topology.nodes}
+        for row in rows:
+            if not self.acts(row):
+                with suppress(CheckFailed):
+                    self.run(row, unseen)
+        return read
+
+    # --- the run ----------------------------------------------------------------
+
+    def begin(self, rows: list[Row]) -> None:
+        """Start looking at nodes and making objects, and the checks that run ahead."""
+        self._look(rows)
+        acting = [row for row in rows if self.acts(row)]
+        if not acting:
+            return
+        slow = self.topology.patience > 1
+        # So many, or slow ones, would starve each other's pods, and the probes.
+        if slow or len(self.nodes) > ALL_WAYS:
+            for view in self.nodes.values():
+                view.settle()
+        try:
+            uses = [name for row in acting for name in row.check.uses]
+            self._cluster = Cluster(self._at_work(), self.api, uses)
+            self._cluster.begin()
+            if slow:
+                self._cluster.settle()
+        except CheckFailed as error:
+            for row in acting:
+                self._ahead[row.id] = Future()
+                self._ahead[row.id].set_exception(error)
+            return
+        self._run_ahead(acting)
+
+    def _run_ahead(self, rows: list[Row], until: float = math.inf) -> None:
+        """Begin checks that act, as many at a time as the lab carries, and none after `until`."""
+        ahead: dict[str, Future[float]] = {row.id: Future() for row in rows}
+        self._ahead |= ahead
+        queue = iter([(row, ahead[row.id]) for row in rows])
+        for _ in range(AHEAD_ON_SLOW if self.topology.patience > 1 else AHEAD):
+            background(self._work, queue, until)
+
+    def _work(self, queue: Iterator[tuple[Row, Future[float]]], until: float) -> None:
+        while True:
+            with self._lock:
+                row, future = next(queue, (None, None))
+            if row is None or future is None:
+                return
+            first, began = self._first.get(row.id), time.monotonic()
+            if first and began > until:
+                future.set_exception(first)
+                continue
+            try:
+                future.set_result(self.run(row))
+            except BaseException as error:  # noqa: BLE001 - handed to pytest, which judges it
+                # What a check acts on may be used up the second time: the first error counts.
+                told = first or error
+                told.seconds = time.monotonic() - began  # type: ignore[attr-defined]
+                future.set_exception(told)
+
+    def outcome(self, row: Row) -> float:
+        """Do a check now, or pick up how it went."""
+        future = self._ahead.get(row.id)
+        if future is None:
+            return self.run(row)
+        allowed = ROW_SECONDS * self.topology.patience
+        try:
+            return future.result(timeout=allowed)
+        except TimeoutError as error:
+            raise CheckFailed(f"the check did not end within {allowed:.0f} s") from error
+
+    def doubts(self, row: Row, error: BaseException) -> bool:
+        """Whether a failed row is tried again; it is noted if so."""
+        off = getattr(error, "node", "") in self._off
+        if off or row in self.doubted or getattr(error, "final", False):
+            return False
+        self.doubted.append(row)
+        self._first[row.id] = error
+        return True
+
+    def try_again(self) -> None:
+        """Repeat the checks in doubt: forget what was seen on nodes, look there again, and act."""
+        BUDGET.hurry()
+        rows = self.doubted
+        self._forget(self.topology.nodes)
+        self._look(rows)
+        if self._cluster is not None:
+            self._cluster.forget()
+        until = time.monotonic() + AGAIN_SECONDS * self.topology.patience
+        self._run_ahead([row for row in rows if self.acts(row)], until)
+
+    def _at_work(self) -> Topology:
+        """The lab without the machines that are off: no pod is waited for there."""
+        nodes = tuple(n for n in self.topology.nodes if n.name not in self._off)
+        return replace(self.topology, nodes=nodes)
+
+    def end(self) -> None:
+        """Remove what was made, and say which of it the API changed."""
+        if self._cluster is not None and (changes := self._cluster.changes()):
+            self.say("changed", sets=changes, by=admission.changers(self.api))
+        if self._cluster is not None and not self._cluster.end():
+            self.say("left", what="namespace labtool-verify is left; the next verify removes it")

@@ -1,0 +1,140 @@
+"""The pytest plugin that runs a user's own tests, with testinfra's `host` for each node.
+
+It is loaded by the child process that `user_tests` starts, beside the user's own
+conftest.py and plugins; results leave as lines of JSON on the file descriptor that the order names.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import signal
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from types import FrameType
+from typing import Any
+
+import pytest
+from testinfra.host import Host
+
+# What pytest-testinfra itself adds to pytest, but for the choice of hosts, which is the lab's.
+from testinfra.plugin import host, pytest_addoption
+
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.verify.node.connect import host_of
+from labtool.verify.running.child import ORDER
+from labtool.verify.running.outcome import Reporter, describe
+
+__all__ = ["host", "pytest_addoption"]
+
+HOSTS = "testinfra_hosts"
+# What a test without a choice of its own is run on.
+DEFAULT = ("cluster",)
+TEST_SECONDS = 600
+_FIXTURE = "_testinfra_host"
+
+
+class Order:
+    """What the parent process wants: a lab, a choice of its nodes, and where to report."""
+
+    def __init__(self, text: str) -> None:
+        data = json.loads(text)
+        self.topology = Topology.from_dict(data["topology"])
+        self.only = frozenset(data["nodes"])
+        self.off: dict[str, str] = data["off"]
+        self.events = int(data["events"])
+
+    def nodes(self, names: Sequence[str]) -> tuple[Node, ...]:
+        """The nodes of these groups, or with these names; each once, in the order of the lab.
+
+        Raises:
+            CollectError: the lab has no such group or node.
+        """
+        lab = self.topology
+        known = {
+            "all": lab.nodes,
+            "cluster": lab.cluster_nodes,
+            **lab.groups,
+            **{name: (node,) for node in lab.nodes for name in (node.name, node.machine)},
+        }
+        # As testinfra writes a group of an inventory: ansible://masters?force_ansible=True
+        bare = [re.sub(r"^ansible://|\?.*$", "", name) for name in names]
+        if unknown := [name for name in bare if name not in known]:
+            groups = ", ".join(name for name in known if name not in {n.machine for n in lab.nodes})
+            raise pytest.Collector.CollectError(
+                f"{HOSTS}: lab {lab.name} has no {', '.join(unknown)}; it has {groups}"
+            )
+        chosen = {node.name for name in bare for node in known[name]}
+        return tuple(node for node in lab.nodes if node.name in chosen)
+
+
+KEY = pytest.StashKey[Order]()
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Read the order; results are reported by the process that all of them reach."""
+    order = Order(Path(os.environ[ORDER]).read_text(encoding="utf-8"))
+    config.stash[KEY] = order
+    config.addinivalue_line(
+        "markers", f"{HOSTS}(name, ...): run on these groups or nodes of the lab"
+    )
+    if not hasattr(config, "workerinput"):  # a worker of pytest-xdist
+        config.pluginmanager.register(Reporter(order.events), "labtool-reporter")
+
+
+@pytest.fixture(scope="module")
+def _testinfra_host(request: pytest.FixtureRequest) -> Host:
+    order = request.config.stash[KEY]
+    if why := order.off.get(request.param.name):
+        pytest.fail(f"{request.param.name} {why}", pytrace=False)
+    return host_of(order.topology, request.param)
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """Run a test that takes `host` once for each node that it, or its module, names."""
+    if _FIXTURE not in metafunc.fixturenames:
+        return
+    marker = metafunc.definition.get_closest_marker(HOSTS)
+    names = marker.args if marker else getattr(metafunc.module, HOSTS, DEFAULT)
+    order = metafunc.config.stash[KEY]
+    nodes: list[Any] = list(order.nodes(names))
+    if not nodes:
+        reason = f"lab {order.topology.name} has no {' or '.join(names)}"
+        nodes = [pytest.param(None, marks=pytest.mark.skip(reason=reason), id=names[0])]
+    metafunc.parametrize(
+        _FIXTURE, nodes, indirect=True, scope="module", ids=lambda node: getattr(node, "name", None)
+    )
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Leave out what concerns other nodes than those that were asked for."""
+    only, chosen = config.stash[KEY].only, []
+    for item in items:
+        callspec = getattr(item, "callspec", None)
+        node = callspec.params.get(_FIXTURE) if callspec else None
+        name = node.name if node else ""
+        describe(item, name)
+        if not only or name in only:
+            chosen.append(item)
+    if left := [item for item in items if item not in chosen]:
+        config.hook.pytest_deselected(items=left)
+        items[:] = chosen
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
+    """End a test that never ends by itself."""
+    seconds = TEST_SECONDS * item.config.stash[KEY].topology.patience
+
+    def expire(_number: int, _frame: FrameType | None) -> None:
+        pytest.fail(f"the test did not end within {seconds} s")
+
+    earlier = signal.signal(signal.SIGALRM, expire)
+    signal.alarm(seconds)
+    try:
+        return (yield)
+    finally:
+        signal.alarm(0)
+        signal.signal(signal.SIGALRM, earlier)

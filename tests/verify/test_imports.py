@@ -1,0 +1,28 @@
+"""The modules and subpackages of verify import each other without cycles."""
+
+import graphlib
+
+import pytest
+
+from tests.test_layers import PACKAGE, imports
+
+MODULES = {
+    ".".join(path.relative_to(PACKAGE).with_suffix("").parts): path
+    for path in (PACKAGE / "verify").rglob("[a-z]*.py")
+}
+
+
+def subpackage(module):
+    """`causes.model` is plain data that reports embed, so it is a layer of its own."""
+    return module if module == "verify.causes.model" else module.split(".")[1]
+
+
+@pytest.mark.parametrize("group", [str, subpackage])
+def test_no_import_cycles(group):
+    """Imports for type checking count too."""
+    graph = graphlib.TopologicalSorter()
+    for module, path in MODULES.items():
+        used = {name for full in imports(path) for name in (full, full.rpartition(".")[0])}
+        graph.add(group(module), *{group(m) for m in used & MODULES.keys()} - {group(module)})
+    order = list(graph.static_order())
+    assert order.index(group("verify.model")) < order.index(group("verify.running.runner"))
