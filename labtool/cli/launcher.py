@@ -42,7 +42,7 @@ def run(argv: list[str] | None) -> int:
         if words and not asks_for_help:
             _prepare(words, own, install=install)
     except KeyboardInterrupt:
-        Console().error("interrupted; the same command resumes")
+        Console().error("interrupted; run the same command again to resume")
         return cli.EXIT_INTERRUPTED
     except LabtoolError as error:
         Console().error(str(error))

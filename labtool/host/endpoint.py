@@ -52,7 +52,7 @@ def url() -> str:
         return str(about["Endpoints"]["docker"]["Host"])
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise PreflightError(
-            f"Docker's context {name} is chosen, and can't be read",
+            f"cannot read the current Docker context, {name}",
             cause=f"{type(error).__name__}: {error}",
             next_step="docker context ls; docker context use default, or unset DOCKER_CONTEXT",
         ) from error
@@ -148,4 +148,4 @@ def refusal(status: int, said: bytes) -> EngineError:
         words = str(json.loads(said)["message"])
     except (ValueError, KeyError, TypeError):
         words = said[:200].decode(errors="replace")
-    return EngineError(status, words or f"it answers {status}")
+    return EngineError(status, words or f"HTTP status {status}")

@@ -37,13 +37,17 @@ def send_out(save: Save, file: Path, console: Console, *, replace: bool) -> None
         LabtoolError: the save is damaged, or there is no room.
     """
     if not file.absolute().parent.is_dir():
-        raise UsageError(f"{file.absolute().parent} is no folder", next_step="mkdir it first")
+        raise UsageError(
+            f"{file.absolute().parent} is not a directory", next_step="create it first"
+        )
     if file.exists() and not replace:
-        raise UsageError(f"{file} is there already", next_step="choose another name, or --replace")
+        raise UsageError(
+            f"{file} already exists", next_step="choose another name, or use --replace"
+        )
     partial = file.with_name(f".{file.name}.partial")
     with console.step(f"Write {file.name}") as step:
         catalog.require_whole(save)
-        require_room(file.absolute().parent, save.size, "the file, at the most,")
+        require_room(file.absolute().parent, save.size, "the exported save")
         try:
             partial.unlink(missing_ok=True)
             partial.touch(mode=0o600)
@@ -73,8 +77,8 @@ def _member(name: str, size: int) -> tarfile.TarInfo:
 
 
 def _no_room(file: Path, error: OSError) -> LabtoolError:
-    step = "make room, or choose another folder" if error.errno == errno.ENOSPC else ""
-    return LabtoolError(f"{file} could not be written", cause=str(error), next_step=step)
+    step = "free disk space, or choose another directory" if error.errno == errno.ENOSPC else ""
+    return LabtoolError(f"failed to write {file}", cause=str(error), next_step=step)
 
 
 def take_in(file: Path, console: Console, *, replace: bool = False) -> Save:
@@ -95,11 +99,11 @@ def take_in(file: Path, console: Console, *, replace: bool = False) -> Save:
                         _take_all(tar, save, folder)
         except (tarfile.TarError, zlib.error, EOFError, ValueError, PreflightError) as error:
             raise UsageError(
-                f"{file} is no save of a lab, or damaged: {error}",
-                next_step="make one with: labtool saves export LAB NAME FILE",
+                f"{file} is not a lab save, or is damaged: {error}",
+                next_step="create one with: labtool saves export LAB NAME FILE",
             ) from error
         except OSError as error:
-            raise LabtoolError(f"{file} can't be read", cause=str(error)) from error
+            raise LabtoolError(f"cannot read {file}", cause=str(error)) from error
     return save
 
 
@@ -112,7 +116,7 @@ def _about(tar: tarfile.TarFile) -> Save:
     first = tar.next()
     stream = tar.extractfile(first) if first and first.size <= _ABOUT_MAX else None
     if first is None or first.name != catalog.ABOUT or stream is None:
-        raise ValueError(f"it doesn't begin with {catalog.ABOUT}")
+        raise ValueError(f"the first entry is not {catalog.ABOUT}")
     save = Save.read(stream.read().decode())
     topology = save.topology
     if wrong := names.complaint(save.lab):
@@ -120,7 +124,7 @@ def _about(tar: tarfile.TarFile) -> Save:
     catalog.require_name(save.name)
     wanted = {catalog.STATE, *(catalog.archive(n) for n in topology.nodes)}
     if save.lab != topology.name or {one.file for one in save.kept} != wanted:
-        raise ValueError("its parts are not those of its lab")
+        raise ValueError("the archives do not match the lab's nodes")
     return save
 
 
@@ -136,8 +140,8 @@ def _is_there(save: Save, *, replace: bool) -> bool:
     if mine and mine.kept == save.kept:
         return True
     raise UsageError(
-        f"lab {save.lab} has another save {save.name!r} already",
-        next_step=f"labtool saves delete {save.lab} {save.name}, then the same command again",
+        f"lab {save.lab} already has a different save named {save.name!r}",
+        next_step=f"labtool saves delete {save.lab} {save.name}, then retry",
     )
 
 
@@ -148,11 +152,11 @@ def _take_all(tar: tarfile.TarFile, save: Save, folder: Path) -> None:
         wanted = missing.pop(member.name, None)
         stream = tar.extractfile(member)
         if wanted is None or stream is None:
-            raise ValueError(f"{member.name!r} is no part of it")
+            raise ValueError(f"unexpected entry {member.name!r}")
         if _copied(stream, folder / wanted.file) != wanted:
-            raise ValueError(f"{member.name} isn't what its digest says")
+            raise ValueError(f"checksum mismatch for {member.name}")
     if missing:
-        raise ValueError(f"it lacks {', '.join(missing)}")
+        raise ValueError(f"missing entries: {', '.join(missing)}")
     about = folder / catalog.ABOUT
     about.touch(mode=0o600)
     about.write_text(save.as_json(), encoding="utf-8")

@@ -25,9 +25,7 @@ from labtool.plan.topology import Topology
 SCHEMA = 1
 ABOUT = "save.json"
 STATE = "state.tar"
-RULE = (
-    "letters, digits, hyphens, dots and underscores, beginning with a letter or digit, at most 63"
-)
+RULE = "at most 63 letters, digits, hyphens, dots and underscores, starting with a letter or digit"
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 _PARTIAL = ".partial"
 _REPLACED = ".replaced-"
@@ -112,13 +110,13 @@ class Save:
         """
         data = json.loads(text)
         if not isinstance(data, dict) or data.get("schema") != SCHEMA:
-            raise ValueError("it is of another version of labtool, or no save at all")
+            raise ValueError("it is not a save, or was written by another version of labtool")
         try:
             kept = tuple(Kept(**one) for one in data["kept"])
             removed = {node: tuple(gone) for node, gone in data["removed"].items()}
             return cls(**{**data, "kept": kept, "removed": removed, "lacks": tuple(data["lacks"])})
         except (KeyError, TypeError, AttributeError) as error:
-            raise ValueError(f"{ABOUT} lacks or has too much: {error}") from error
+            raise ValueError(f"{ABOUT} has missing or unknown fields: {error}") from error
 
 
 def archive(node: Node) -> str:
@@ -133,7 +131,7 @@ def require_name(name: str) -> None:
         UsageError: it can't; says the rule.
     """
     if not _NAME.fullmatch(name):
-        raise UsageError(f"{name!r} can't be a save's name: {RULE}")
+        raise UsageError(f"invalid save name {name!r}: use {RULE}")
 
 
 def folder(lab: str) -> Path:
@@ -185,13 +183,13 @@ def find(lab: str, name: str) -> Save:
     except FileNotFoundError as error:
         there = ", ".join(s.name for s in saves(lab)) or "none"
         raise UsageError(
-            f"lab {lab} has no save {name!r}; there is: {there}",
+            f"lab {lab} has no save {name!r}; available: {there}",
             next_step=f"labtool save {lab} {name}, or labtool saves list",
         ) from error
     except ValueError as error:
         raise UsageError(
-            f"save {name} of lab {lab} can't be read: {error}",
-            next_step=f"use the labtool that made it; or another one: labtool saves list {lab}",
+            f"cannot read save {name} of lab {lab}: {error}",
+            next_step=f"use the labtool version that created it, or see labtool saves list {lab}",
         ) from error
 
 
@@ -287,12 +285,12 @@ def require_whole(save: Save) -> None:
         raise _damaged(save, str(error)) from error
     wrong = [one.file for one, now in zip(save.kept, found, strict=True) if one != now]
     if wrong:
-        raise _damaged(save, f"not what was written: {', '.join(wrong)} in {here}")
+        raise _damaged(save, f"checksum mismatch for {', '.join(wrong)} in {here}")
 
 
 def _damaged(save: Save, cause: str) -> LabtoolError:
     return LabtoolError(
         f"save {save.name} of lab {save.lab} is damaged; nothing was changed",
         cause=cause,
-        next_step=f"another one: labtool saves list {save.lab}",
+        next_step=f"choose another save: labtool saves list {save.lab}",
     )

@@ -40,7 +40,7 @@ def take(topology: Topology, console: Console, name: str, *, replace: bool) -> S
         lab.require_keys(topology)
         if catalog.place(topology.name, name).exists() and not replace:
             raise UsageError(
-                f"lab {topology.name} has a save {name!r} already",
+                f"lab {topology.name} already has a save named {name!r}",
                 next_step=f"choose another name, or labtool save {topology.name} {name} --replace",
             )
         provider = DockerProvider()
@@ -52,7 +52,7 @@ def take(topology: Topology, console: Console, name: str, *, replace: bool) -> S
             images = {n.name: provider.image(n) for n in topology.nodes}
             with PausedMachines(provider, topology, images[topology.nodes[0].name]) as paused:
                 made, seconds, removed = _copy(topology, paused, states, folder, console)
-            with console.step("Digests") as step:
+            with console.step("Compute checksums") as step:
                 kept = catalog.measured(sorted(folder.glob("*.tar")))
                 step.update(f"{sum(one.size for one in kept) / 1e6:.0f} MB")
             save = Save(
@@ -75,9 +75,8 @@ def require_containers(topology: Topology) -> None:
     """
     if topology.over_ssh:
         raise UsageError(
-            f"the machines of lab {topology.name} were there before it, and so are their disks: "
-            "labtool saves labs of containers",
-            next_step="take snapshots where the machines come from, all at one moment",
+            f"lab {topology.name} runs on SSH hosts; only container labs can be saved",
+            next_step="snapshot all hosts at the same time with your hypervisor or cloud provider",
         )
 
 
@@ -90,14 +89,14 @@ def _require_as_left(topology: Topology, states: dict[str, str]) -> None:
     name = topology.name
     if missing := [node for node, word in states.items() if word == "missing"]:
         raise UsageError(
-            f"{', '.join(missing)} of lab {name} is missing and can't be saved",
-            next_step=f"labtool start {name}, which makes it again",
+            f"cannot save lab {name}: missing nodes: {', '.join(missing)}",
+            next_step=f"labtool start {name}, which recreates missing nodes",
         )
     paused = [node for node, word in states.items() if word == "paused"]
     if paused and catalog.has_half_one(name):
         raise UsageError(
-            f"{', '.join(paused)} of lab {name} is still paused by a save that was killed",
-            next_step=f"labtool start {name}, then the same command again",
+            f"lab {name} has nodes still paused by a save that was killed: {', '.join(paused)}",
+            next_step=f"labtool start {name}, then retry",
         )
 
 
@@ -110,7 +109,7 @@ def _lacks(topology: Topology, states: dict[str, str]) -> list[str]:
     """What keeps the lab from serving, so that a load need not wait for what never came."""
     off = [f"{node} ({word})" for node, word in states.items() if word != "running"]
     if off:
-        return [f"machines that run: {', '.join(off)}"]
+        return [f"running nodes: {', '.join(off)}"]
     from labtool.kube import readiness  # noqa: PLC0415 - a third of a second, only here
 
     return readiness.lacks(topology)
@@ -125,7 +124,7 @@ def _copy(
 ) -> tuple[str, float, dict[str, tuple[str, ...]]]:
     """Copy all machines; return the moment, how long they were paused, and what each removed."""
     files = {n: folder / catalog.archive(n) for n in topology.nodes}
-    with console.step("Pause machines") as step:
+    with console.step("Pause nodes") as step:
         with paused.frozen(states):
             made, began = dt.datetime.now(dt.UTC), time.monotonic()
             changes = parallel.each(paused.changes, topology.nodes)
@@ -133,7 +132,7 @@ def _copy(
             parallel.each(lambda n: paused.stage(n, found[n], files[n]), topology.nodes)
             seconds = time.monotonic() - began
         step.update(f"{seconds:.1f} s")
-    with console.step("Archives"):
+    with console.step("Write archives"):
         sizes = parallel.each(lambda n: paused.size(n, found[n]), topology.nodes)
         require_room(paths.state_dir(), sum(sizes), f"a save of lab {topology.name}")
         parallel.each(lambda n: paused.finish(n, found[n], files[n]), topology.nodes)

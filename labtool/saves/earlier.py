@@ -58,8 +58,8 @@ def images(save: Save, console: Console) -> dict[str, str]:
         return save.images
     now = _successor(save)
     console.say(
-        f"The node image of save {save.name} can't be made any more: its files are written over "
-        f"that of {now.kubernetes} (docs/saves.md)."
+        f"The node image of save {save.name} can no longer be built; restoring onto the current "
+        f"{now.kubernetes} image (docs/saves.md)."
     )
     return dict.fromkeys(save.images, ensure_node_image(now, console, cni))
 
@@ -69,10 +69,10 @@ def _successor(save: Save) -> Versions:
     if now := successor(save.topology.versions):
         return now
     raise LabtoolError(
-        f"save {save.name} of lab {save.lab} is of Kubernetes {release}, and nothing of that minor "
-        "is offered any more; nothing was changed",
-        cause=f"there is {', '.join(RELEASES)}",
-        next_step=f"load it with labtool {save.labtool}, which made it, and there: "
+        f"save {save.name} of lab {save.lab} uses Kubernetes {release}, and that minor version "
+        "is no longer supported; nothing was changed",
+        cause=f"supported versions: {', '.join(RELEASES)}",
+        next_step=f"load it with labtool {save.labtool}, which created it, and run "
         f"labtool upgrade {save.lab}, then labtool save",
     )
 
@@ -105,13 +105,15 @@ def bring_to_date(topology: Topology, console: Console) -> Topology:
     state = lab.state(then)
     inventory.write(then, state)
     try:
-        with console.step(f"Roles of {then.versions.kubernetes}") as step:
+        with console.step(f"Run roles for {then.versions.kubernetes}") as step:
             done = Playbook("create", state).start(keep_changed=True).follow(step.update)
             step.update(f"{len(done.changed)} changed")
         power.wait_ready(then, console)
     except LabtoolError as error:
         release = then.versions.kubernetes
-        error.next_step = f"the lab is back; then: labtool upgrade {then.name} --to {release}"
+        error.next_step = (
+            f"the lab is restored; finish with labtool upgrade {then.name} --to {release}"
+        )
         raise
     lab.save(then)
     return then

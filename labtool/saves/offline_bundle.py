@@ -72,14 +72,14 @@ class Contents:
         """
         data: Any = json.loads(text)
         if not isinstance(data, dict) or data.get("schema") != _SCHEMA:
-            raise ValueError("it is of another version of labtool")
+            raise ValueError("it was written by another version of labtool")
         try:
             kept = tuple(Kept(**one) for one in data["kept"])
             found = cls(**{**data, "kept": kept, "images": tuple(data["images"])})
         except (KeyError, TypeError) as error:
-            raise ValueError(f"{CONTENTS} lacks or has too much: {error}") from error
+            raise ValueError(f"{CONTENTS} has missing or unknown fields: {error}") from error
         if wrong := [one.file for one in kept if not _NAME.fullmatch(one.file)]:
-            raise ValueError(f"no bundle has {wrong[0]!r}")
+            raise ValueError(f"invalid entry name {wrong[0]!r}")
         return found
 
 
@@ -96,15 +96,19 @@ def create(
         LabtoolError: something can't be had, or there is no room.
     """
     if not file.absolute().parent.is_dir():
-        raise UsageError(f"{file.absolute().parent} is no folder", next_step="mkdir it first")
+        raise UsageError(
+            f"{file.absolute().parent} is not a directory", next_step="create it first"
+        )
     if file.exists() and not replace:
-        raise UsageError(f"{file} is there already", next_step="choose another name, or --replace")
+        raise UsageError(
+            f"{file} already exists", next_step="choose another name, or use --replace"
+        )
     tags = {artifacts.ensure_node_image(versions, console)}
     # Of a save whose own image is gone it is the one over which it is loaded.
     tags |= {tag for save in saves for tag in earlier.images(save, console).values()}
     artifacts.build_parts(versions, console)
     with _scratch() as scratch:
-        with console.step("take the node images out of the engine") as step:
+        with console.step("Export node images") as step:
             for number, tag in enumerate(sorted(tags)):
                 step.update(tag)
                 engines.export_image(tag, scratch / "images" / f"{number}.tar")
@@ -112,11 +116,11 @@ def create(
             name = f"{number}-{save.lab}-{save.name}.labtool"
             archive.send_out(save, scratch / "saves" / name, console, replace=False)
         files = _files(versions, scratch)
-        with console.step(f"write {file.name}") as step:
+        with console.step(f"Write {file.name}") as step:
             about = (__version__, versions.kubernetes, platform.machine(), tuple(sorted(tags)))
             kept = tuple(_kept(name, path, step.update) for name, path in files.items())
             contents = Contents(*about, kept)
-            require_room(file.absolute().parent, contents.size, "the file, at the most,")
+            require_room(file.absolute().parent, contents.size, "the bundle")
             _write(file, contents, files, step.update)
             step.update(f"{file.stat().st_size / 1e6:.0f} MB")
     return contents
@@ -169,7 +173,7 @@ def _write(
                     tar.addfile(info, stream)
         partial.replace(file)
     except OSError as error:
-        raise LabtoolError(f"{file} could not be written", cause=str(error)) from error
+        raise LabtoolError(f"failed to write {file}", cause=str(error)) from error
     finally:
         partial.unlink(missing_ok=True)
 
@@ -195,7 +199,7 @@ def load(file: Path, console: Console) -> Contents:
     if answer is not engine.Answer.READY:
         raise engines.no_engine(why)
     with _scratch() as scratch:
-        with console.step(f"read {file.name}") as step:
+        with console.step(f"Read {file.name}") as step:
             try:
                 with tarfile.open(file, "r|gz") as tar:
                     contents = _contents(tar)
@@ -204,12 +208,12 @@ def load(file: Path, console: Console) -> Contents:
                     _unpack(tar, contents, scratch, step.update)
             except (tarfile.TarError, zlib.error, EOFError, ValueError) as error:
                 raise UsageError(
-                    f"{file} is no bundle, or damaged: {error}",
-                    next_step="make one with: labtool bundle create FILE",
+                    f"{file} is not a bundle, or is damaged: {error}",
+                    next_step="create one with: labtool bundle create FILE",
                 ) from error
             except OSError as error:
-                raise LabtoolError(f"{file} can't be read", cause=str(error)) from error
-        with console.step("give the node images to the engine") as step:
+                raise LabtoolError(f"cannot read {file}", cause=str(error)) from error
+        with console.step("Import node images") as step:
             for number, tag in enumerate(contents.images):
                 if not engine.has_image(tag):
                     step.update(tag)
@@ -226,17 +230,17 @@ def _contents(tar: tarfile.TarFile) -> Contents:
     first = tar.next()
     stream = tar.extractfile(first) if first and first.size <= _CONTENTS_MAX else None
     if first is None or first.name != CONTENTS or stream is None:
-        raise ValueError(f"it doesn't begin with {CONTENTS}")
+        raise ValueError(f"the first entry is not {CONTENTS}")
     return Contents.read(stream.read())
 
 
 def _require_fit(file: Path, contents: Contents) -> None:
     if contents.machine != platform.machine():
         raise UsageError(
-            f"{file} is for {contents.machine} machines; this one is {platform.machine()}",
-            next_step="make it on a machine of this kind: labtool bundle create FILE",
+            f"{file} is for {contents.machine} hosts; this host is {platform.machine()}",
+            next_step="create it on a host with this architecture: labtool bundle create FILE",
         )
-    require_room(paths.cache_dir(), contents.size, "the bundle's content")
+    require_room(paths.cache_dir(), contents.size, "the unpacked bundle")
 
 
 def _unpack(
@@ -248,7 +252,7 @@ def _unpack(
         wanted = missing.pop(member.name, None)
         stream = tar.extractfile(member)
         if wanted is None or stream is None:
-            raise ValueError(f"{member.name!r} is no part of it")
+            raise ValueError(f"unexpected entry {member.name!r}")
         tell(member.name)
         target = scratch / wanted.file
         target.parent.mkdir(exist_ok=True)
@@ -258,10 +262,10 @@ def _unpack(
                 digest.update(chunk)
                 out.write(chunk)
         if (target.stat().st_size, digest.hexdigest()) != (wanted.size, wanted.sha256):
-            raise ValueError(f"{member.name} isn't what its digest says")
+            raise ValueError(f"checksum mismatch for {member.name}")
         target.chmod(member.mode & _MODE)
     if missing:
-        raise ValueError(f"it lacks {', '.join(missing)}")
+        raise ValueError(f"missing entries: {', '.join(missing)}")
 
 
 def _adopt(folder: Path) -> None:

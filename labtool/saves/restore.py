@@ -57,7 +57,7 @@ def load(save: Save, console: Console) -> Loaded:
         images = earlier.images(save, console)
         another = images != save.images
         files = catalog.place(save.lab, save.name)
-        with lab.planning(), console.step("Remove what there is"):
+        with lab.planning(), console.step("Remove the current lab"):
             _require_fitting(save, provider)
             inspection.restore_settings(save.topology, console)
             machines.refuse_anothers(save.lab, provider, "labtool list")
@@ -68,14 +68,14 @@ def load(save: Save, console: Console) -> Loaded:
         for remark in remarks:
             console.warn(remark)
         ran = [n for n in topology.nodes if n.name in save.ran]
-        with console.step("Machines and their files") as step:
+        with console.step("Restore nodes") as step:
             with ThreadPoolExecutor(max_workers=1) as beside:
                 made = beside.submit(provider.make, topology, images)
                 with PausedMachines(provider, topology, images[topology.nodes[0].name]) as paused:
                     made.result()
                     _fill(topology, save, paused, another=another)
                     paused.switch_off([n for n in topology.nodes if n not in ran])
-            step.update(f"{len(topology.nodes)} machines")
+            step.update(f"{len(topology.nodes)} nodes")
         restarted = power.power_on(topology, ran, provider, console)
         waited = not save.lacks
         if waited:
@@ -98,8 +98,8 @@ def _refuse_over_ssh(save: Save) -> None:
     """
     if any(there.over_ssh for there in lab.known() if there.name == save.lab):
         raise UsageError(
-            f"lab {save.lab} is on machines over SSH now, and its save is one of containers",
-            next_step=f"labtool delete {save.lab} --keep-saves, then the same command again",
+            f"lab {save.lab} now runs on SSH hosts, but the save is from a container lab",
+            next_step=f"labtool delete {save.lab} --keep-saves, then retry",
         )
 
 
@@ -112,16 +112,16 @@ def _require_fitting(save: Save, provider: DockerProvider) -> None:
     topology, here = save.topology, host_facts.gather()
     reasons = []
     if save.machine != platform.machine():
-        reasons.append(f"it is of a machine with {save.machine}, and this is {platform.machine()}")
+        reasons.append(f"it was saved on {save.machine}, but this host is {platform.machine()}")
     if topology.cgroup_version != here.cgroup_version:
         reasons.append(
-            f"its kubelets are set up for control groups v{topology.cgroup_version}, "
-            f"and this machine has v{here.cgroup_version}"
+            f"its kubelets are configured for cgroup v{topology.cgroup_version}, "
+            f"but this host uses v{here.cgroup_version}"
         )
     reasons += _taken(topology, here, provider)
     if reasons:
         raise PreflightError(
-            f"save {save.name} of lab {save.lab} can't be loaded here; nothing was changed",
+            f"cannot load save {save.name} of lab {save.lab} on this host; nothing was changed",
             cause="\n".join(reasons),
         )
     facts = engine.facts()
@@ -133,12 +133,12 @@ def _taken(topology: Topology, here: host_facts.HostFacts, provider: DockerProvi
     """Why the lab's own range isn't free: addresses are in its certificates and in etcd."""
     own = provider.subnets(topology.name)  # what is there now, and goes away
     others = [
-        *(("a network of the container engine", s) for s in provider.used_subnets()),
-        *(("a route of this host", r) for r in here.routes),
+        *(("Docker network", s) for s in provider.used_subnets()),
+        *(("host route", r) for r in here.routes),
     ]
     return [
-        f"its network {topology.subnet}, which its certificates name, overlaps {what} {cidr}; "
-        "remove that one (docker network ls; labtool list)"
+        f"its subnet {topology.subnet}, which its certificates depend on, overlaps {what} {cidr}; "
+        "remove the conflicting network or route (docker network ls; labtool list)"
         for what, cidr in others
         if not any(networks.inside(cidr, mine) for mine in own)
         and networks.overlap(topology.subnet, cidr)
@@ -150,7 +150,7 @@ def _adopt(topology: Topology, console: Console) -> Topology:
     port = topology.api_port
     if port and not host_facts.port_is_free(port):
         topology = replace(topology, api_port=host_facts.free_port())
-        console.say(f"Port {port} is taken by others: the API is at {topology.api_server}")
+        console.say(f"Port {port} is in use; the API server is now at {topology.api_server}")
     folder = lab.save(topology)
     inventory.write(topology, folder)
     store = pki.Store(folder / "pki", topology.spec["pki"]["algorithm"])
@@ -181,6 +181,6 @@ def _tell_of_age(save: Save, console: Console) -> None:
     """Warn of certificates that have expired since the save."""
     if dt.datetime.fromisoformat(save.expires) < dt.datetime.now(dt.UTC):
         console.warn(
-            f"certificates have ended since it was saved, the first on {save.expires[:10]}. "
+            f"certificates have expired since the save, the first on {save.expires[:10]}. "
             f"next: labtool certs renew {save.lab}"
         )

@@ -7,12 +7,12 @@ SETS = {"cka": ("metrics", "storage", "gateway", "load-balancer", "tools")}
 _OTHERS = {"ingress": "gateway", "traefik": "gateway", "gateway-api": "gateway"}
 
 _INGRESS_NGINX = (
-    "ingress-nginx is archived upstream since March 2026 and gets no more fixes; gateway serves "
-    "Ingresses, but for its annotations, and the Gateway API, which is what comes after them"
+    "ingress-nginx was archived upstream in March 2026 and no longer receives fixes; use gateway, "
+    "which supports Ingress (without nginx annotations) and the Gateway API"
 )
 _DASHBOARD = (
-    "the Kubernetes dashboard is retired since January 2026; Headlamp took its place, and as "
-    "a program on your own machine it opens the lab by your kubeconfig"
+    "the Kubernetes Dashboard was retired in January 2026; use the Headlamp desktop application, "
+    "which connects to the lab through your kubeconfig"
 )
 _ENDED = {
     "ingress-nginx": _INGRESS_NGINX,

@@ -30,7 +30,7 @@ def _mirror(value: str) -> str:
     match = _MIRROR.fullmatch(value)
     if not match or not urllib.parse.urlsplit(match[2]).hostname:
         raise ValueError(
-            f"{value!r} is no mirror: write https://files.example for all hosts of files, or "
+            f"invalid mirror {value!r}: use https://files.example for all download hosts, or "
             "registry.k8s.io=https://mirror.example for one host"
         )
     return value.rstrip("/")
@@ -45,19 +45,19 @@ def _words(value: Any) -> Any:
 
 
 class Downloads(Strict):
-    """Where programs and images come from (docs/artifacts.md)."""
+    """Sources of binaries and images (docs/artifacts.md)."""
 
     source: Literal["auto", "release", "build"] = Field(
         "auto",
-        description="programs from upstream's releases, or built from pinned sources; auto builds "
-        "where no release can be had",
+        description="download upstream release binaries, or build them from pinned sources; auto "
+        "builds if a release cannot be downloaded",
     )
     mirrors: tuple[Annotated[str, AfterValidator(_mirror)], ...] = Field(
-        (), description="URL or HOST=URL, asked in this order before upstream's hosts"
+        (), description="URL or HOST=URL, tried in order before the upstream hosts"
     )
-    mirrors_only: bool = Field(default=False, description="never ask upstream's hosts themselves")
+    mirrors_only: bool = Field(default=False, description="never contact the upstream hosts")
     ca: ReadableFile = Field(
-        "", description="a file with a further CA, PEM; the system's are known anyway"
+        "", description="PEM file with a CA to trust in addition to the system CAs"
     )
 
     def bases(self, host: str, *, files: bool) -> list[str]:
@@ -99,5 +99,5 @@ def chosen() -> Downloads:
         name = _VARIABLES[str(first["loc"][0])]
         raise UsageError(
             f"{name}={os.environ.get(name, '')}: {first['msg'].removeprefix('Value error, ')}",
-            next_step="docs/artifacts.md, Where programs come from",
+            next_step="see docs/artifacts.md for the valid values",
         ) from error

@@ -61,7 +61,7 @@ def _readable(value: str, info: ValidationInfo) -> str:
         return value
     path = absolute(value, info)
     if not path.is_file() or not os.access(path, os.R_OK):
-        raise ValueError(f"there is no file {path} that can be read")
+        raise ValueError(f"file {path} does not exist or is not readable")
     return str(path)
 
 
@@ -73,8 +73,8 @@ def _private(value: str, info: ValidationInfo) -> str:
     path = _readable(value, info)
     if path and Path(path).stat().st_mode & _OTHERS:
         raise ValueError(
-            f"others may read {path}: chmod 600 {path}; on a drive of Windows, where that changes "
-            "nothing, move it to a folder of Linux's own"
+            f"{path} is accessible by other users: run chmod 600 {path} (on a Windows drive, "
+            "chmod has no effect: move the file to the Linux file system)"
         )
     if path:
         read_login(Path(path))
@@ -93,7 +93,7 @@ def read_login(path: Path) -> dict[str, str]:
         found = None
     wanted = {"username", "password"}
     if not isinstance(found, dict) or set(found) != wanted:
-        raise ValueError(f"{path} must hold two lines of YAML, `username: ...` and `password: ...`")
+        raise ValueError(f"{path} must contain two YAML keys, `username: ...` and `password: ...`")
     return {key: str(found[key]) for key in wanted}
 
 
@@ -107,12 +107,12 @@ LoginFile: TypeAlias = Annotated[str, AfterValidator(_private)]
 def _url(value: str) -> str:
     parts = urllib.parse.urlsplit(value)
     if parts.scheme not in {"http", "https"} or not parts.hostname:
-        raise ValueError(f"{value!r} is no URL such as https://mirror.example:5000")
+        raise ValueError(f"invalid URL {value!r} (example: https://mirror.example:5000)")
     if "@" in parts.netloc:
         plain = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
         raise ValueError(
-            f"a name and a password in a URL could be read in many places: write {plain}, and "
-            "`credentials: FILE` beside it, a file with `username:` and `password:`, mode 0600"
+            f"credentials in a URL can leak: use {plain} and add `credentials: FILE`, "
+            "a file with `username:` and `password:` and mode 0600"
         )
     return value
 

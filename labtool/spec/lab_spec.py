@@ -27,22 +27,21 @@ def _default(name: str) -> str:
 
 
 class Network(Strict):
-    """Address ranges. Each is one variable that feeds every component."""
+    """The cluster's IP family, CIDRs and DNS domain."""
 
-    family: Literal["ipv4", "ipv6", "dual"] = Field("ipv4", description="of every address")
+    family: Literal["ipv4", "ipv6", "dual"] = Field("ipv4", description="IP family")
     pods: str = Field(
         networks.AUTO,
         validate_default=True,
-        description="pod addresses; each node gets a /24 of it (IPv6: a /64); "
-        f"auto: {_default('pods')}",
+        description=f"pod CIDR; each node gets a /24 (IPv6: a /64); auto: {_default('pods')}",
     )
     services: str = Field(
         networks.AUTO,
         validate_default=True,
-        description=f"Service addresses; auto: {_default('services')}",
+        description=f"Service CIDR; auto: {_default('services')}",
     )
     nodes: str = Field(
-        networks.AUTO, description="node addresses: a /24 (IPv6: a /64), or auto for a free one"
+        networks.AUTO, description="node subnet: a /24 (IPv6: a /64), or auto for a free one"
     )
     domain: str = Field("cluster.local", description="the cluster's DNS domain")
 
@@ -62,54 +61,53 @@ class Network(Strict):
 
 
 class Pki(Strict):
-    """How certificates are made."""
+    """Certificate settings."""
 
     algorithm: Literal["ecdsa", "rsa"] = Field("ecdsa", description="ECDSA P-256 or RSA 2048")
-    extra_sans: tuple[str, ...] = Field((), description="more names or addresses of the API")
+    extra_sans: tuple[str, ...] = Field((), description="extra SANs for the API server certificate")
 
 
 class Ssh(Strict):
-    """How machines are reached that labtool did not make (docs/ssh.md)."""
+    """SSH access to existing hosts (docs/ssh.md)."""
 
     inventory: str = Field(
-        "", description="an Ansible inventory: masters, workers, etcd, load_balancers"
+        "", description="Ansible inventory with the groups masters, workers, etcd, load_balancers"
     )
-    accept_new: bool = Field(default=False, description="take host keys that aren't known yet")
-    api: str = Field("", description="host:port of the API from here, if not by its address")
+    accept_new: bool = Field(default=False, description="accept unknown host keys")
+    api: str = Field("", description="host:port of the API server, if it is not directly reachable")
 
     @field_validator("api")
     @classmethod
     def _host_and_port(cls, value: str) -> str:
         if value and not re.fullmatch(r"[\w.-]+:\d{1,5}", value):
-            raise ValueError(f"{value!r} is no host:port such as 127.0.0.1:16443")
+            raise ValueError(f"invalid host:port {value!r} (example: 127.0.0.1:16443)")
         return value
 
 
 class Calico(Strict):
-    """How Calico carries packets between nodes (docs/cni.md)."""
+    """Calico routing between nodes (docs/cni.md)."""
 
     routing: Literal["vxlan", "cross-subnet", "bgp"] = Field(
         "vxlan",
-        description="always in VXLAN; only between subnets; or none, with routes announced by BGP",
+        description="always use VXLAN, use it only between subnets, or use BGP routes instead",
     )
     mtu: Annotated[int, Field(ge=0, le=65535)] = Field(
-        0, description="of pods; 0 takes what the nodes' network leaves"
+        0, description="pod MTU; 0 derives it from the node network"
     )
 
 
 # Why a pod network that users know of isn't offered.
 _NO_CNI = {
-    "weave": "Weave Net is archived upstream since 2024 and gets no more fixes; "
-    "flannel is as simple, and calico enforces NetworkPolicy by itself as Weave did",
+    "weave": "Weave Net was archived upstream in 2024 and no longer receives fixes; "
+    "use flannel, or calico for built-in NetworkPolicy support",
 }
 # And a container runtime.
 _DOCKER = (
-    "the kubelet can't run containers by Docker since Kubernetes 1.24; containerd, which Docker "
-    "itself uses, runs the same images: leave runtime out"
+    "Kubernetes 1.24 removed dockershim; omit runtime to use containerd, which runs the same images"
 )
 _CRIO = (
-    "CRI-O can't read containerd's store, in which all nodes share their images; containerd "
-    "answers by the same interface (CRI) and takes the same crictl: leave runtime out"
+    "CRI-O is not supported because nodes share a containerd image store; omit runtime to use "
+    "containerd, which also implements the CRI and works with crictl"
 )
 _NO_RUNTIME = {"docker": _DOCKER, "dockershim": _DOCKER, "crio": _CRIO, "cri-o": _CRIO}
 
@@ -119,44 +117,42 @@ _IN_AUTHENTICATION = ("oidc-", "anonymous-auth")
 
 
 class LabSpec(Strict):
-    """A lab as its user describes it.
+    """The configuration of a lab.
 
-    Source of the words: kubeadm's ClusterConfiguration where it has one for the thing.
+    Field names follow kubeadm's ClusterConfiguration if it has an equivalent.
     """
 
-    name: str = Field("", description="the lab's name; the topology if left out")
+    name: str = Field("", description="lab name; defaults to the topology")
     topology: str = Field("3-master", description="N-master[-M-worker][-K-etcd] or 1-node")
     provider: Literal["docker", "ssh"] = Field(
-        "docker", description="containers of this machine's engine, or machines over SSH"
+        "docker", description="run nodes as containers, or use existing hosts over SSH"
     )
     ssh: Ssh = Ssh()
-    kubernetes: str = Field(versions.DEFAULT, description="a release, as v1.37 or v1.37.3")
-    cni: NetworkName = Field(versions.DEFAULT_CNI, description="the pod network (docs/cni.md)")
+    kubernetes: str = Field(versions.DEFAULT, description="version, such as v1.37 or v1.37.3")
+    cni: NetworkName = Field(versions.DEFAULT_CNI, description="CNI plugin (docs/cni.md)")
     calico: Calico = Calico()
     # There is one, so nothing of it is kept.
     runtime: Literal["containerd"] = Field(
-        "containerd", exclude=True, description="what runs the containers of pods"
+        "containerd", exclude=True, description="container runtime"
     )
     proxy_mode: Literal["nftables", "iptables"] = "nftables"
-    addons: tuple[AddOnName, ...] = Field(
-        (), description="what the lab runs beside what every one has (docs/addons.md)"
-    )
+    addons: tuple[AddOnName, ...] = Field((), description="add-ons to install (docs/addons.md)")
     network_policies: Literal["fail-closed", "fail-open", "none"] = Field(
         "fail-closed",
-        description="whether NetworkPolicies are enforced beside flannel, and what becomes of new "
-        "connections while their enforcer is away (docs/network-policies.md)",
+        description="NetworkPolicy enforcement with flannel, and how new connections are handled "
+        "while the policy agent is unavailable (docs/network-policies.md)",
     )
     api_port: Annotated[int, Field(ge=0, le=65535)] = Field(
-        0, description="the API's port on 127.0.0.1; 0 takes a free one"
+        0, description="API server port on 127.0.0.1; 0 picks a free port"
     )
     lb: Annotated[int, Field(ge=1, le=2)] = Field(
-        1, description="load balancers in front of several masters; 2 share a virtual address"
+        1, description="number of control-plane load balancers; 2 share a virtual IP"
     )
     network: Network = Network()
     pki: Pki = Pki()
     overrides: Overrides = ""
     patience: Annotated[int, Field(ge=1, le=30)] = Field(
-        1, description="how many times longer than usual to wait: 10 for emulated machines"
+        1, description="multiplier for timeouts and probe intervals; use 10 on emulated hosts"
     )
     extra_args: ExtraArgs = ExtraArgs()
     feature_gates: FeatureGates = Field({})
@@ -177,7 +173,7 @@ class LabSpec(Strict):
         value = value.lower()
         if versions.resolve(value) is None:
             raise ValueError(
-                f"Kubernetes {value!r} is not offered; there is {', '.join(versions.RELEASES)}"
+                f"Kubernetes {value!r} is not supported; available: {', '.join(versions.RELEASES)}"
             )
         return value if value.startswith("v") else f"v{value}"
 
@@ -210,9 +206,9 @@ class LabSpec(Strict):
             return value  # the file may be the user's own
         if refused := [f for f in value.apiserver if f.startswith(_IN_AUTHENTICATION)]:
             raise ValueError(
-                f"apiserver: --{refused[0]} is refused beside --authentication-config, which "
-                "labtool sets; say it in a control_plane/etc/kubernetes/authentication.yaml of "
-                "your own (docs/overrides.md)"
+                f"apiserver: --{refused[0]} conflicts with --authentication-config, which labtool "
+                "sets; override control_plane/etc/kubernetes/authentication.yaml instead "
+                "(docs/overrides.md)"
             )
         return value
 
@@ -227,23 +223,23 @@ class LabSpec(Strict):
     def _inventory_of_ssh(self) -> LabSpec:
         if self.provider != "ssh":
             if self.ssh != Ssh():
-                raise ValueError("ssh is for provider ssh; this lab's provider is docker")
+                raise ValueError("ssh requires provider ssh; this lab's provider is docker")
             return self
         if not self.ssh.inventory:
-            raise ValueError("provider ssh needs the machines: ssh.inventory or --inventory FILE")
+            raise ValueError("provider ssh requires ssh.inventory or --inventory FILE")
         if self.network.family != networks.IPV4:
-            raise ValueError("machines over SSH are used with IPv4 so far: network.family: ipv4")
+            raise ValueError("provider ssh supports only IPv4: set network.family: ipv4")
         if self.lb > 1:
-            raise ValueError("machines over SSH have one load balancer so far: leave lb out")
+            raise ValueError("provider ssh supports only one load balancer: omit lb")
         return self
 
     @model_validator(mode="after")
     def _settings_of_its_network(self) -> LabSpec:
         if self.cni != "calico" and self.calico != Calico():
-            raise ValueError(f"calico is for cni: calico; this lab's is {self.cni}")
+            raise ValueError(f"calico requires cni: calico; this lab uses {self.cni}")
         if NETWORKS[self.cni].enforces_policies and self.network_policies != "fail-closed":
             raise ValueError(
-                f"{self.cni.title()} enforces NetworkPolicies by itself: leave network_policies out"
+                f"{self.cni.title()} enforces NetworkPolicies natively: omit network_policies"
             )
         return self
 
@@ -251,16 +247,16 @@ class LabSpec(Strict):
     def _balanced(self) -> LabSpec:
         if self.lb > 1 and self.masters == 1:
             raise ValueError(
-                "lb: 2 balancers need several masters: with one, a master that is lost takes the "
-                "API with it whatever stands in front; use 3-master, or leave lb out"
+                "lb: 2 requires multiple control-plane nodes, because a single one remains a "
+                "single point of failure; use 3-master, or omit lb"
             )
         if self.lb > 1 and self.api_port:
             raise ValueError(
-                "api_port: two load balancers can't share a port of this host; the way in is "
-                "their virtual address, so leave api_port out"
+                "api_port: two load balancers cannot share a host port; omit api_port and "
+                "connect to their virtual IP"
             )
         if self.lb > 1 and networks.families(self.network.pods)[0] != networks.IPV4:
-            raise ValueError("lb: 2 balancers share an IPv4 address so far; put IPv4 first")
+            raise ValueError("lb: 2 supports only an IPv4 virtual IP; put IPv4 first")
         return self
 
     @property

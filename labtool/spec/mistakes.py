@@ -19,7 +19,7 @@ def note_places(node: yaml.MappingNode, above: tuple[str, ...], places: Places) 
         where = (*above, str(key.value))
         spot = f"{key.start_mark.line + 1}:{key.start_mark.column + 1}"
         if where in places:
-            repeated.append(f"{spot}: {'.'.join(where)}: stands twice; first at {places[where]}")
+            repeated.append(f"{spot}: {'.'.join(where)}: duplicate key; first at {places[where]}")
         else:
             places[where] = spot
         repeated += _note_below(value, where, places)
@@ -44,7 +44,7 @@ def sentence(item: Any, places: Places, model: type[BaseModel]) -> str:
     known = next((places[where[:n]] for n in range(len(where), 0, -1) if where[:n] in places), "")
     message = str(item["msg"]).removeprefix("Value error, ")
     if item["type"] == "extra_forbidden":
-        message = f"is not a field here{_did_you_mean(where, model)}"
+        message = f"unknown field{_did_you_mean(where, model)}"
     text = f"{'.'.join(where)}: {message}" if where else message
     return f"{known}: {text}" if known else text
 
@@ -57,4 +57,4 @@ def _did_you_mean(where: tuple[str, ...], model: type[BaseModel]) -> str:
         model = annotation
     near = difflib.get_close_matches(where[-1], model.model_fields, n=1)
     fields = ", ".join(model.model_fields)
-    return f"; did you mean {near[0]}?" if near else f"; there are: {fields}"
+    return f"; did you mean {near[0]}?" if near else f"; valid fields: {fields}"

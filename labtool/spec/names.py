@@ -18,7 +18,7 @@ KUBELET_NAME_MAX = 64 - len("system:node:")
 _LONGEST_NODE_SUFFIX = len("-w99")
 LAB_NAME_MAX = LABEL_MAX - _LONGEST_NODE_SUFFIX
 RULE = (
-    "lower-case letters a-z, digits and hyphens, "
+    "lowercase letters a-z, digits and hyphens, "
     f"starting and ending with a letter or digit, at most {LAB_NAME_MAX} characters"
 )
 
@@ -37,14 +37,14 @@ def complaint(name: str) -> str:
     """Why this can't be a lab's name, or an empty string if it can."""
     if len(name) > LAB_NAME_MAX:
         return (
-            f"the name has {len(name)} characters and the longest host name, "
-            f"{name[:12]}...-w99, must fit the {LABEL_MAX} of a DNS label: at most {LAB_NAME_MAX}"
+            f"the name has {len(name)} characters; use at most {LAB_NAME_MAX}, so that hostnames "
+            f"such as {name[:12]}...-w99 fit in a DNS label ({LABEL_MAX} characters)"
         )
     if _LABEL.fullmatch(name):
         return ""
     better = suggestion(name)
-    hint = f"; {better!r} would do" if better else ""
-    return f"{name!r} can't be a lab's name: {RULE}{hint}"
+    hint = f"; try {better!r}" if better else ""
+    return f"invalid lab name {name!r}: use {RULE}{hint}"
 
 
 def domain_complaint(domain: str) -> str:
@@ -56,11 +56,11 @@ def domain_complaint(domain: str) -> str:
     ''
     """
     if len(domain) > DOMAIN_MAX:
-        return f"a DNS domain has at most {DOMAIN_MAX} characters, and this one {len(domain)}"
+        return f"a DNS domain has at most {DOMAIN_MAX} characters; this one has {len(domain)}"
     wrong = [label for label in domain.split(".") if not _LABEL.fullmatch(label)]
     if not wrong:
         return ""
     return (
-        f"{domain!r} is no DNS domain: {wrong[0]!r} between its dots must be lower-case letters, "
+        f"invalid DNS domain {domain!r}: label {wrong[0]!r} must consist of lowercase letters, "
         "digits and hyphens, starting and ending with a letter or digit"
     )

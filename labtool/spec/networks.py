@@ -46,19 +46,19 @@ class _Sizes:
     not_smaller: str
 
 
-_POD_PARTS = "the controller manager divides it into 2^16 parts at most"
-_SERVICE_BITS = "kubeadm takes 20 bits at most"
-_MORE = "a cluster soon has more Services"
-_PLACES = "machines have fixed places in it"
+_POD_PARTS = "the controller manager allocates at most 2^16 node CIDRs"
+_SERVICE_BITS = "kubeadm allows at most 20 host bits"
+_MORE = "the cluster would run out of Service IPs"
+_PLACES = "nodes have fixed addresses in it"
 # Sources: pkg/controller/nodeipam/ipam/cidrset/cidr_set.go (clusterSubnetMaxDiff),
 # cmd/kubeadm/app/constants/constants.go (MaximumBitsForServiceSubnet), RFC 4291, 2.5.4.
 _SIZES: Mapping[tuple[str, str], _Sizes] = {
-    ("pods", IPV4): _Sizes(8, 19, _POD_PARTS, "each node takes a /24 of it"),
-    ("pods", IPV6): _Sizes(48, 59, _POD_PARTS, "each node takes a /64 of it"),
+    ("pods", IPV4): _Sizes(8, 19, _POD_PARTS, "each node needs a /24"),
+    ("pods", IPV6): _Sizes(48, 59, _POD_PARTS, "each node needs a /64"),
     ("services", IPV4): _Sizes(12, 24, _SERVICE_BITS, _MORE),
     ("services", IPV6): _Sizes(108, 120, _SERVICE_BITS, _MORE),
-    ("nodes", IPV4): _Sizes(8, 26, "one bridge holds all machines", _PLACES),
-    ("nodes", IPV6): _Sizes(64, 120, "a link has 64 bits of addresses", _PLACES),
+    ("nodes", IPV4): _Sizes(8, 26, "all nodes share one bridge", _PLACES),
+    ("nodes", IPV6): _Sizes(64, 120, "an IPv6 subnet has 64 host bits", _PLACES),
 }
 
 
@@ -209,25 +209,25 @@ def _parsed(text: str) -> list[_Network]:
         try:
             networks.append(ipaddress.ip_network(part))
         except ValueError as error:
-            raise ValueError(f"{part!r} is no network such as 10.244.0.0/16: {error}") from error
+            raise ValueError(f"invalid CIDR {part!r} (example: 10.244.0.0/16): {error}") from error
     return networks
 
 
 def _wrong_families(written: str, asked: str) -> str:
     found = " and ".join(_WORDS[one] for one in families(written))
     wanted = {
-        IPV4: "one IPv4 range, or set network.family to ipv6 or dual",
-        IPV6: "one IPv6 range, or set network.family to ipv4 or dual",
-        "dual": "an IPv4 and an IPv6 range with a comma between them",
+        IPV4: "one IPv4 CIDR, or set network.family to ipv6 or dual",
+        IPV6: "one IPv6 CIDR, or set network.family to ipv4 or dual",
+        "dual": "an IPv4 and an IPv6 CIDR, separated by a comma",
     }
-    return f"{written} is {found}, and network.family is {asked}: write {wanted[asked]}"
+    return f"{written} is {found}, but network.family is {asked}: specify {wanted[asked]}"
 
 
 def _wrong_order(name: str, written: str, earlier: Mapping[str, str]) -> str:
     other, theirs = next(iter(earlier.items()))
     words = [_WORDS[one] for one in families(written)]
     return (
-        f"network.{name} {written} begins with {words[0]} and network.{other} {theirs} with "
+        f"network.{name} {written} starts with {words[0]} and network.{other} {theirs} with "
         f"{words[1]}: the primary family must be the same in both"
     )
 

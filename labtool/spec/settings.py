@@ -40,7 +40,7 @@ def _template_folder(value: str, info: ValidationInfo) -> str:
         return value
     folder = absolute(value, info)
     if not folder.is_dir():
-        raise ValueError(f"there is no folder {folder}")
+        raise ValueError(f"directory {folder} does not exist")
     if wrong := _template_mistakes(folder):
         raise ValueError("; ".join(wrong))
     return str(folder)
@@ -54,7 +54,7 @@ def _template_mistakes(folder: Path) -> list[str]:
         if entry.name.startswith(".") or (entry.is_dir() and entry.name in roles):
             continue
         why = "is part of the node image, which all labs share" if entry.name == _NODE_IMAGE else (
-            f"is no role's folder; there are: {', '.join(roles)}"
+            f"is not a role directory; valid roles: {', '.join(roles)}"
         )  # fmt: skip
         found.append(f"{entry} {why}")
     import jinja2  # noqa: PLC0415 - most labs override nothing, and it takes its time
@@ -72,7 +72,7 @@ def _template_mistakes(folder: Path) -> list[str]:
 Overrides: TypeAlias = Annotated[
     str,
     AfterValidator(_template_folder),
-    Field(description="a folder of templates that win over labtool's own (docs/overrides.md)"),
+    Field(description="directory of templates that override the defaults (docs/overrides.md)"),
 ]
 
 
@@ -86,9 +86,9 @@ _BESIDE_CONFIG = re.compile(r"v|vmodule|log-.+|logging-format")
 
 def _flag(name: str) -> str:
     if name == "feature-gates":
-        raise ValueError("use the field feature_gates, which reaches every component")
+        raise ValueError("use the feature_gates field, which applies to every component")
     if not _FLAG.fullmatch(name):
-        raise ValueError("a flag is written without its dashes, as v or max-pods")
+        raise ValueError("write flags without leading dashes, such as v or max-pods")
     return name
 
 
@@ -101,7 +101,7 @@ def _text(value: Any) -> Any:
 def _plain(value: str) -> str:
     # It stands in a manifest and in a unit's environment, unquoted.
     if re.search(r"[\s\"'\\]|^$", value):
-        raise ValueError("the value of a flag has no white space, quotes or backslashes")
+        raise ValueError("flag values cannot be empty or contain whitespace, quotes or backslashes")
     return value
 
 
@@ -109,15 +109,15 @@ def _heeded(flags: dict[str, str]) -> dict[str, str]:
     for name in flags:
         if not _BESIDE_CONFIG.fullmatch(name):
             raise ValueError(
-                f"kube-proxy ignores --{name} beside its configuration file; it heeds v, vmodule "
-                "and logging flags. For its other settings override its template"
+                f"kube-proxy ignores --{name} when it has a configuration file; only v, vmodule "
+                "and logging flags apply. Override its template to change other settings"
             )
     return flags
 
 
 def _gate(name: str) -> str:
     if not _GATE.fullmatch(name):
-        raise ValueError("a feature gate is written as in upstream's list, such as HPAScaleToZero")
+        raise ValueError("invalid feature gate: use the upstream name, such as HPAScaleToZero")
     return name
 
 
@@ -127,14 +127,14 @@ Flags: TypeAlias = dict[
 ]
 FeatureGates: TypeAlias = Annotated[
     dict[Annotated[str, AfterValidator(_gate)], bool],
-    Field(description="feature gates of all Kubernetes components, such as HPAScaleToZero: true"),
+    Field(description="feature gates for all Kubernetes components, such as HPAScaleToZero: true"),
 ]
 
 
 class ExtraArgs(Strict):
-    """More flags for a component, as in kubeadm's extraArgs.
+    """Additional flags for each component, like kubeadm's extraArgs.
 
-    haproxy and CoreDNS have no flags worth the name: override their templates.
+    To configure HAProxy or CoreDNS, override their templates.
     """
 
     etcd: Flags = Field({})
@@ -153,21 +153,21 @@ class ExtraArgs(Strict):
 
 def _registry_host(name: str) -> str:
     if not re.fullmatch(r"[a-z0-9]([a-z0-9.-]*[a-z0-9])?(:\d{1,5})?", name):
-        raise ValueError("a registry is named as in an image, such as docker.io or reg.test:5000")
+        raise ValueError("invalid registry: use host[:port], such as docker.io or reg.test:5000")
     return name
 
 
 class Registry(Strict):
-    """How one registry's images are fetched.
+    """Pull settings for one registry.
 
     Source: https://github.com/containerd/containerd/blob/main/docs/hosts.md
     """
 
     mirrors: tuple[Url, ...] = Field(
-        (), description="URLs that are asked in this order, before the registry itself"
+        (), description="URLs to try in order, before the registry itself"
     )
-    ca: ReadableFile = Field("", description="a file with the CA of their certificates, PEM")
-    skip_verify: bool = Field(default=False, description="take any certificate")
+    ca: ReadableFile = Field("", description="PEM file with the CA of the registry and its mirrors")
+    skip_verify: bool = Field(default=False, description="skip TLS certificate verification")
     credentials: LoginFile = Field(
         "", description="a file with `username:` and `password:`, mode 0600"
     )
@@ -180,15 +180,15 @@ Registries: TypeAlias = Annotated[
 
 
 class Proxy(Strict):
-    """The proxies through which nodes fetch images."""
+    """HTTP proxies that nodes use to pull images."""
 
     http: ProxyUrl = Field("", description="the proxy for http://")
     https: ProxyUrl = Field("", description="the proxy for https://")
     credentials: LoginFile = Field(
-        "", description="a file with `username:` and `password:` for them, mode 0600"
+        "", description="a file with `username:` and `password:`, mode 0600"
     )
     no_proxy: tuple[str, ...] = Field(
-        (), description="what is reached without, beside all of the lab's own"
+        (), description="hosts that bypass the proxy, in addition to the lab's own addresses"
     )
 
     @model_validator(mode="before")
@@ -264,9 +264,9 @@ def _usable(whose: str, field: str) -> Iterator[None]:
         yield
     except (OSError, ValueError) as error:
         raise LabtoolError(
-            f"a file of {whose} can't be used any more",
+            f"cannot read a file configured for {whose}",
             cause=str(error),
-            next_step=f"put it back, or change {field} in lab.yaml and create again",
+            next_step=f"restore the file, or change {field} in lab.yaml and run create again",
         ) from error
 
 

@@ -37,9 +37,11 @@ class TextFile:
             text = body.decode(_ENCODINGS.get(mark, "utf-8"))
         except UnicodeDecodeError as error:
             line = body.count(b"\n", 0, error.start) + 1
-            raise ValueError(f"line {line} is not in UTF-8; save the file as UTF-8") from error
+            raise ValueError(f"line {line} is not valid UTF-8; save the file as UTF-8") from error
         if "\0" in text:
-            raise ValueError("it has null characters, as UTF-16 has them; save it as UTF-8")
+            raise ValueError(
+                "the file contains null characters and may be UTF-16; save it as UTF-8"
+            )
         return cls(text, mark)
 
     def encode(self, text: str) -> bytes:

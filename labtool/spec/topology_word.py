@@ -23,8 +23,8 @@ def quorum_arithmetic(members: int) -> str:
     """Why an even number of etcd members gains nothing over one fewer."""
     quorum = members // 2 + 1
     return (
-        f"{members} etcd members need {quorum} for quorum and so tolerate the loss of "
-        f"{members - quorum}, just as {members - 1} do, with one more that can fail: "
+        f"{members} etcd members need {quorum} for quorum and tolerate the loss of "
+        f"{members - quorum}, the same as a cluster of {members - 1}: "
         f"use {members - 1} or {members + 1}"
     )
 
@@ -38,21 +38,23 @@ def parse_topology(text: str) -> Counts:
     match = _TOPOLOGY.fullmatch(text)
     if not match:
         raise ValueError(
-            f"{text!r} is no topology: write 1-node, 3-master, 3-master-2-worker or 3-master-3-etcd"
+            f"invalid topology {text!r}: use 1-node, 3-master, 3-master-2-worker or 3-master-3-etcd"
         )
     found = Counts(int(match[1]), int(match[3] or 0), int(match[4] or 0))
     if match[2] == "node" and (found.masters != 1 or match[3] or match[4]):
-        raise ValueError(f"{text!r}: only 1-node is written so; use {found.masters}-master")
+        raise ValueError(f"{text!r}: -node is valid only in 1-node; use {found.masters}-master")
     if found.masters < 1:
-        raise ValueError(f"{text!r}: a cluster needs at least one master")
+        raise ValueError(f"{text!r}: a cluster needs at least one control-plane node")
     if found.masters > MASTERS_MAX or found.etcd > ETCD_MAX:
-        raise ValueError(f"{text!r}: at most {MASTERS_MAX} masters and {ETCD_MAX} members of etcd")
+        raise ValueError(
+            f"{text!r}: at most {MASTERS_MAX} control-plane nodes and {ETCD_MAX} etcd members"
+        )
     if match[4] and not found.etcd:
-        raise ValueError(f"{text!r}: for etcd on the masters leave -{match[4]}-etcd out")
+        raise ValueError(f"{text!r}: for stacked etcd, omit -{match[4]}-etcd")
     # Masters that hold no member of etcd have no quorum of their own.
     members = found.etcd or found.masters
     if members % 2 == 0:
         raise ValueError(f"{text!r}: {quorum_arithmetic(members)}")
     if sum(found) > NODES_MAX:
-        raise ValueError(f"{text!r}: at most {NODES_MAX} nodes on one machine")
+        raise ValueError(f"{text!r}: at most {NODES_MAX} nodes per lab")
     return found

@@ -119,7 +119,7 @@ def replaced(asked: str) -> str:
         return ""
     if asked.removeprefix("v") == release.removeprefix("v"):
         return ""
-    return f"Kubernetes {asked} is no longer offered: this is {release}, its minor's newest patch."
+    return f"Kubernetes {asked} is no longer available; using the latest patch release, {release}."
 
 
 def accepts(asked: str, release: str) -> bool:

@@ -35,7 +35,7 @@ def read(path: Path) -> tuple[yaml.Node | None, Any]:
     try:
         text = TextFile.decode(path.read_bytes()).text
     except OSError as error:
-        raise ValueError(f"can't be read: {error.strerror}") from error
+        raise ValueError(f"cannot read the file: {error.strerror}") from error
     try:
         # Each reads the text again: values are made by taking nodes apart.
         return yaml.compose(text, Loader=_Loader), yaml.load(text, Loader=_Loader)  # noqa: S506
@@ -51,8 +51,8 @@ def _explained(error: yaml.YAMLError, text: str) -> str:
     # YAML may notice in the line below.
     near = "".join(text.splitlines()[max(row - 1, 0) : row + 1])
     unseen = {
-        "\t": "; there is a tab, and YAML is indented by spaces",
-        "\u00a0": "; there is a no-break space, as web pages have them: type a plain one",
+        "\t": "; found a tab: indent YAML with spaces",
+        "\u00a0": "; found a no-break space (copied from a web page?): use a regular space",
     }
     hint = next((words for character, words in unseen.items() if character in near), "")
-    return f"{row + 1}:{column + 1}: {error.problem or 'is no YAML'}{hint}"
+    return f"{row + 1}:{column + 1}: {error.problem or 'invalid YAML'}{hint}"

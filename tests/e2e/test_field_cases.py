@@ -54,8 +54,8 @@ CIS_PROCESSES = {
 NAMES = {
     "Cluster2": "cluster2",
     "name_with_underscore": "name-with-underscore",
-    "a.": "lower-case",
-    "naïve": "lower-case",
+    "a.": "lowercase",
+    "naïve": "lowercase",
     "x" * 60: "at most",
 }
 
@@ -76,7 +76,7 @@ def test_a_name_that_cannot_be(cli: CommandLine, name: str) -> None:
 def test_a_name_like_an_option(cli: CommandLine) -> None:
     """`-a` and an empty name are refused as well."""
     before = everything_there()
-    assert "lower-case" in cli.run("create", "1-node", "--name=-a", code=2).err
+    assert "lowercase" in cli.run("create", "1-node", "--name=-a", code=2).err
     cli.run("status", "", code=2)
     assert everything_there() == before
 

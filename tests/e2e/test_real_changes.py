@@ -94,7 +94,7 @@ def test_what_is_fixed_is_refused(worker_lab: Lab, tmp_path: Path) -> None:
     (tmp_path / "mine" / "scheduler").mkdir(parents=True)
     said = change(worker_lab, tmp_path, code=2, overrides="mine", cn="none").err
     assert "2 mistakes" in said
-    assert "mine/scheduler is no role's folder" in said
+    assert "mine/scheduler is not a role directory" in said
 
 
 # -- registries and proxies --------------------------------------------------------------------

@@ -42,7 +42,7 @@ def everything_is_there(lab: Lab) -> None:
 @pytest.mark.saves
 def test_a_save_of_then_is_loaded_whole(kept: Lab) -> None:
     """Its node image can't be made any more. Loaded as it was, it is upgraded by its patch."""
-    assert "files are written over" in " ".join(kept.created.err.split())
+    assert "restoring onto the current" in " ".join(kept.created.err.split())
     everything_is_there(kept)
     assert kept.topology["versions"]["kubernetes"] == versions.DEFAULT
     kept.verified()

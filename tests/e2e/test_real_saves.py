@@ -138,7 +138,7 @@ def test_a_stopped_lab_is_saved_and_carried_elsewhere(small_lab: Lab, tmp_path: 
         network = taken_range(lab)
         try:
             refused = other.run("load", "--from", str(file), code=1)
-            assert "overlaps a network of the container engine" in refused.err
+            assert "overlaps Docker network" in refused.err
         finally:
             engine("network", "rm", network)
         loaded = other.run("load", "--from", str(file))

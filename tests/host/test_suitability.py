@@ -52,7 +52,7 @@ def test_a_context_that_is_gone_is_no_other_engine(
     """Labs would be made where nobody looks for them."""
     del configured
     monkeypatch.setenv("DOCKER_CONTEXT", "gone")
-    with pytest.raises(PreflightError, match="context gone is chosen") as caught:
+    with pytest.raises(PreflightError, match="Docker context, gone") as caught:
         engine.url()
     assert "docker context use default" in caught.value.next_step
 

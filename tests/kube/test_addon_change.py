@@ -381,7 +381,7 @@ def test_a_name_that_is_none(three_masters: Topology, monkeypatch: pytest.Monkey
     monkeypatch.setattr(_labs, "labs", lambda: {three_masters.name: three_masters})
     monkeypatch.setattr(_labs, "healed", lambda _: None)
     for words, said in ((["add", "thing"], "'thing' is no add-on; there is metrics, "),
-                        (["add", "ingress-nginx"], "archived upstream since March 2026"),
+                        (["add", "ingress-nginx"], "archived upstream in March 2026"),
                         (["remove"], "which add-on?")):  # fmt: skip
         result = CliRunner().invoke(addon.command, words, obj=QUIET)
         assert isinstance(result.exception, UsageError)

@@ -144,7 +144,7 @@ def test_a_file_stays_as_its_editor_saved_it(mark: str, end: str, mine: Path) ->
         (b"a: [", "parsing a flow"),
         (b"just text", "no mapping"),
         (b"a: b\n\x00", "null characters"),
-        ("a: b\n# Käthe".encode("latin-1"), "line 2 is not in UTF-8"),
+        ("a: b\n# Käthe".encode("latin-1"), "line 2 is not valid UTF-8"),
         ("a: b\n".encode("utf-16-le"), "save it as UTF-8"),
     ],
 )

@@ -41,7 +41,7 @@ def test_out_and_in_again(parceled: Path) -> None:
 def test_another_save_of_the_name_stays(parceled: Path, keep: Callable[..., Save]) -> None:
     """Unless it may be replaced."""
     other = keep(kept=())
-    with pytest.raises(UsageError, match="another save 'whole'"):
+    with pytest.raises(UsageError, match="different save named 'whole'"):
         archive.take_in(parceled, QUIET)
     assert catalog.find("small", "whole") == other
     assert archive.take_in(parceled, QUIET, replace=True) != other
@@ -52,9 +52,9 @@ def test_a_file_that_is_there_stays(keep: Callable[..., Save], tmp_path: Path) -
     save = keep()
     file = tmp_path / "mine"
     file.write_text("mine", encoding="utf-8")
-    with pytest.raises(UsageError, match="is there already"):
+    with pytest.raises(UsageError, match="already exists"):
         archive.send_out(save, file, QUIET, replace=False)
-    with pytest.raises(UsageError, match="no folder"):
+    with pytest.raises(UsageError, match="not a directory"):
         archive.send_out(save, tmp_path / "none" / "file", QUIET, replace=False)
     archive.send_out(save, file, QUIET, replace=True)
     assert [p.name for p in tmp_path.iterdir() if p.name.startswith(".mine")] == []
@@ -76,14 +76,17 @@ def rewritten(file: Path, change: Callable[[str, bytes], tuple[str, bytes] | Non
 @pytest.mark.parametrize(
     ("change", "why"),
     [
-        (lambda n, c: (n, c[:-1] + b"!") if n == "m1.tar" else (n, c), "digest"),
-        (lambda n, c: None if n == "m1.tar" else (n, c), "lacks m1.tar"),
-        (lambda n, c: ("../m1.tar", c) if n == "m1.tar" else (n, c), "no part of it"),
-        (lambda n, c: None if n == "save.json" else (n, c), "begin with save.json"),
+        (lambda n, c: (n, c[:-1] + b"!") if n == "m1.tar" else (n, c), "checksum mismatch"),
+        (lambda n, c: None if n == "m1.tar" else (n, c), "missing entries: m1.tar"),
+        (lambda n, c: ("../m1.tar", c) if n == "m1.tar" else (n, c), "unexpected entry"),
+        (lambda n, c: None if n == "save.json" else (n, c), "first entry is not save.json"),
         (lambda n, c: (n, c.replace(b'"schema": 1', b'"schema": 7')), "another version"),
-        (lambda n, c: (n, c.replace(b'"lab": "small"', b'"lab": "../x"')), "can't be a lab's name"),
-        (lambda n, c: (n, c.replace(b'"lab": "small"', b'"lab": "other"')), "not those of its lab"),
-        (lambda n, c: (n, c.replace(b'"m1.tar"', b'"../../m1"')), "not those of its lab"),
+        (lambda n, c: (n, c.replace(b'"lab": "small"', b'"lab": "../x"')), "invalid lab name"),
+        (
+            lambda n, c: (n, c.replace(b'"lab": "small"', b'"lab": "other"')),
+            "match the lab's nodes",
+        ),
+        (lambda n, c: (n, c.replace(b'"m1.tar"', b'"../../m1"')), "match the lab's nodes"),
     ],
 )
 def test_a_file_that_was_changed_is_refused(
@@ -104,9 +107,9 @@ def test_half_a_file_and_no_file(parceled: Path, tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="damaged"):
         archive.take_in(parceled, QUIET)
     parceled.write_text("no archive", encoding="utf-8")
-    with pytest.raises(UsageError, match="no save of a lab"):
+    with pytest.raises(UsageError, match="not a lab save"):
         archive.take_in(parceled, QUIET)
-    with pytest.raises(LabtoolError, match="can't be read"):
+    with pytest.raises(LabtoolError, match="cannot read"):
         archive.take_in(tmp_path / "none", QUIET)
     assert catalog.names("small") == []
 

@@ -93,10 +93,10 @@ def test_several_saves_in_order_and_removed(keep: Callable[..., Save]) -> None:
 
 def test_what_is_not_there_or_not_readable(keep: Callable[..., Save]) -> None:
     """Each with the command that leads on."""
-    with pytest.raises(UsageError, match="there is: none"):
+    with pytest.raises(UsageError, match="available: none"):
         catalog.find("small", "whole")
     keep()
-    with pytest.raises(UsageError, match="there is: whole"):
+    with pytest.raises(UsageError, match="available: whole"):
         catalog.find("small", "other")
     (catalog.place("small", "whole") / catalog.ABOUT).write_text('{"schema": 9}', encoding="utf-8")
     with pytest.raises(UsageError, match="another version"):
@@ -108,7 +108,7 @@ def test_what_is_not_there_or_not_readable(keep: Callable[..., Save]) -> None:
 @pytest.mark.parametrize("name", ["", ".x", "a/b", "a b", "-x", "x" * 64, "ü"])
 def test_names_that_are_no_names(name: str) -> None:
     """They become folders and words of commands."""
-    with pytest.raises(UsageError, match="can't be a save's name"):
+    with pytest.raises(UsageError, match="invalid save name"):
         catalog.require_name(name)
 
 

@@ -107,7 +107,7 @@ def test_load_of_a_lab_that_lacked_something(
     [
         (["whole"], "there is no save"),
         ([], "there is no save"),
-        (["--from", "/nonexistent/file"], "can't be read"),
+        (["--from", "/nonexistent/file"], "cannot read"),
         (["whole", "--from", "file"], "not both"),
     ],
 )

@@ -213,13 +213,13 @@ def test_whatever_happens_machines_go_on(
 
 def test_labs_that_cannot_be_saved(planned: Topology, world: World) -> None:
     """Each with the reason, before anything stands still."""
-    with pytest.raises(UsageError, match="can't be a save's name"):
+    with pytest.raises(UsageError, match="invalid save name"):
         create.take(planned, QUIET, "a/b", replace=False)
     world.state = "missing"
-    with pytest.raises(UsageError, match="m1 of lab small is missing"):
+    with pytest.raises(UsageError, match="small: missing nodes: m1"):
         create.take(planned, QUIET, "whole", replace=False)
     over_ssh = dataclasses.replace(planned, spec={**planned.spec, "provider": "ssh"})
-    with pytest.raises(UsageError, match="were there before it"):
+    with pytest.raises(UsageError, match="runs on SSH hosts"):
         create.take(over_ssh, QUIET, "whole", replace=False)
     world.state = "running"
     journal.write(planned, journal.NodeChange(journal.Verb.ADD, planned.nodes))
@@ -239,7 +239,7 @@ def test_machines_that_a_killed_save_left_paused_are_no_lab_to_save(
     assert create.take(planned, QUIET, "by-hand", replace=False).states == {"m1": "running"}
     world.did.clear()
     (catalog.folder("small") / ".partial-whole").mkdir()
-    with pytest.raises(UsageError, match="m1 of lab small is still paused by a save") as refused:
+    with pytest.raises(UsageError, match="still paused by a save that was killed: m1") as refused:
         create.take(planned, QUIET, "whole", replace=False)
     assert "labtool start small" in refused.value.next_step
     assert world.did == []
@@ -252,7 +252,7 @@ def test_a_stopped_lab_says_what_it_lacked(planned: Topology, world: World) -> N
     world.state = "exited"
     made = create.take(planned, QUIET, "off", replace=False)
     assert made.states == {"m1": "stopped"}
-    assert made.lacks == ("machines that run: m1 (exited)",)
+    assert made.lacks == ("running nodes: m1 (exited)",)
 
 
 def test_no_room_is_said_while_machines_go_on(
@@ -286,7 +286,7 @@ def test_a_load_replaces_all_and_waits(keep: Callable[..., Save], world: World) 
 
 def test_what_was_off_or_broken_comes_back_so(keep: Callable[..., Save], world: World) -> None:
     """And nobody waits."""
-    loaded = restore.load(keep(states={"m1": "stopped"}, lacks=("machines that run: m1",)), QUIET)
+    loaded = restore.load(keep(states={"m1": "stopped"}, lacks=("running nodes: m1",)), QUIET)
     assert not loaded.waited
     assert world.did[-2:] == ["off m1", "on"]
 
@@ -312,9 +312,9 @@ def test_an_interrupted_load_is_finished_by_the_same(
 @pytest.mark.parametrize(
     ("fields", "why"),
     [
-        ({"machine": "aarch64"}, "of a machine with aarch64"),
-        ({"cgroup": 1}, "control groups v1"),
-        ({"networks": ("172.30.0.0/16",)}, "overlaps a network of the container engine 172.30"),
+        ({"machine": "aarch64"}, "saved on aarch64"),
+        ({"cgroup": 1}, "cgroup v1"),
+        ({"networks": ("172.30.0.0/16",)}, "overlaps Docker network 172.30"),
         ({"kept": (catalog.Kept("m1.tar", 1, "0"),)}, "damaged"),
     ],
 )
@@ -347,7 +347,7 @@ def test_a_save_takes_no_place_of_a_lab_over_ssh(
     save = keep()
     lab.save(dataclasses.replace(planned, spec={**planned.spec, "provider": "ssh"}))
     (lab.state(planned) / "ssh_config").touch()
-    with pytest.raises(UsageError, match="small is on machines over SSH now") as refused:
+    with pytest.raises(UsageError, match="small now runs on SSH hosts") as refused:
         restore.load(save, QUIET)
     assert "labtool delete small --keep-saves" in refused.value.next_step
     assert (lab.state(planned) / "ssh_config").exists()
@@ -364,7 +364,7 @@ def test_a_save_takes_no_other_users_place(
     assert not [did for did in world.did if did.startswith("delete")]
 
 
-@pytest.mark.parametrize("lacks", [(), ("machines that run: m1",)])
+@pytest.mark.parametrize("lacks", [(), ("running nodes: m1",)])
 def test_a_save_whose_node_image_is_gone_is_laid_over_todays(
     planned: Topology,
     keep: Callable[..., Save],
@@ -397,7 +397,7 @@ def test_a_save_of_a_minor_that_is_gone_says_the_way(
     monkeypatch.setattr(engine, "has_image", lambda _: False)
     data = json.loads(planned.as_json())
     data["versions"]["kubernetes"] = "v1.29.4"
-    with pytest.raises(LabtoolError, match=r"is of Kubernetes v1\.29\.4") as refused:
+    with pytest.raises(LabtoolError, match=r"uses Kubernetes v1\.29\.4") as refused:
         restore.load(keep(lab_data=data), QUIET)
     assert "labtool upgrade small" in refused.value.next_step
     assert world.did == []
@@ -426,7 +426,7 @@ def test_the_labs_own_network_is_no_obstacle(keep: Callable[..., Save], world: W
     world.networks = world.own = ("172.30.0.0/24",)
     restore.load(keep(), QUIET)
     world.own = ()
-    with pytest.raises(PreflightError, match="can't be loaded here"):
+    with pytest.raises(PreflightError, match="cannot load .* on this host"):
         restore.load(keep(), QUIET)
 
 

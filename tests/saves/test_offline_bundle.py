@@ -118,7 +118,7 @@ def test_saves_come_along_with_the_image_that_they_are_loaded_over(
     offline_bundle.load(bundle, quiet)
     assert catalog.find(save.lab, save.name) == save
     other = keep(kept=())
-    with pytest.raises(UsageError, match="another save 'whole'") as caught:
+    with pytest.raises(UsageError, match="different save named 'whole'") as caught:
         offline_bundle.load(bundle, quiet)
     assert catalog.find(save.lab, save.name) == other
     assert caught.value.next_step.startswith("labtool saves delete small whole, then")
@@ -154,11 +154,11 @@ def test_a_damaged_bundle_changes_nothing(bundle: Path) -> None:
     whole = bundle.read_bytes()
     name = f"parts/{builder.entry(parts(VERSIONS)[0]).path.name}/kubectl"
     rewritten(bundle, {name: b"kubectI"})
-    with pytest.raises(UsageError, match="kubectl isn't what its digest says"):
+    with pytest.raises(UsageError, match="checksum mismatch for .*kubectl"):
         offline_bundle.load(bundle, Console(quiet=True))
     for content in (whole[: len(whole) // 2], b"no bundle", gzip.compress(b"nor this")):
         bundle.write_bytes(content)
-        with pytest.raises(UsageError, match="is no bundle, or damaged"):
+        with pytest.raises(UsageError, match="is not a bundle, or is damaged"):
             offline_bundle.load(bundle, Console(quiet=True))
     assert not store.parts_dir().exists()
     assert not engine.has_image(TAG)
@@ -171,12 +171,12 @@ def test_a_bundle_writes_nowhere_else(bundle: Path) -> None:
     for name in ("parts/../../.bashrc", "/etc/passwd", "parts/../x", "saves/../../x"):
         about["kept"][0]["file"] = name
         rewritten(bundle, {"contents.json": json.dumps(about).encode()})
-        with pytest.raises(UsageError, match="no bundle has"):
+        with pytest.raises(UsageError, match="invalid entry name"):
             offline_bundle.load(bundle, Console(quiet=True))
 
 
 def test_a_bundle_for_other_machines(bundle: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Said before hundreds of megabytes are read."""
     monkeypatch.setattr(offline_bundle.platform, "machine", lambda: "riscv64")
-    with pytest.raises(UsageError, match="this one is riscv64"):
+    with pytest.raises(UsageError, match="this host is riscv64"):
         offline_bundle.load(bundle, Console(quiet=True))

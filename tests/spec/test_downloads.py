@@ -46,7 +46,7 @@ def test_mirrors_come_first_and_upstream_last() -> None:
 
 def test_a_mistyped_mirror_is_told_with_what_would_do() -> None:
     """Before anything is made."""
-    with pytest.raises(SpecError, match=r"'ghcr.io:https://b' is no mirror: write https://"):
+    with pytest.raises(SpecError, match=r"invalid mirror 'ghcr.io:https://b': use https://"):
         lab_yaml.build({"downloads": {"mirrors": "ghcr.io:https://b"}})
 
 

@@ -46,20 +46,20 @@ def test_one_node_is_one_master() -> None:
 @pytest.mark.parametrize(
     ("word", "said"),
     [
-        ("2-master", "need 2 for quorum and so tolerate the loss of 0, just as 1 do"),
+        ("2-master", "need 2 for quorum and tolerate the loss of 0, the same as a cluster of 1"),
         ("4-master", "use 3 or 5"),
-        ("0-master", "at least one master"),
-        ("9-master", "at most 7 masters"),
+        ("0-master", "at least one control-plane node"),
+        ("9-master", "at most 7 control-plane nodes"),
         ("7-master-14-worker", "at most 20 nodes"),
         ("3-node", "use 3-master"),
-        ("3-master-2-etcd", "2 etcd members need 2 for quorum and so tolerate the loss of 0"),
+        ("3-master-2-etcd", "2 etcd members need 2 for quorum and tolerate the loss of 0"),
         ("1-master-4-etcd", "use 3 or 5"),
-        ("3-master-9-etcd", "at most 7 masters and 7 members of etcd"),
+        ("3-master-9-etcd", "at most 7 control-plane nodes and 7 etcd members"),
         ("3-master-11-worker-7-etcd", "at most 20 nodes"),
-        ("3-master-0-etcd", "leave -0-etcd out"),
+        ("3-master-0-etcd", "omit -0-etcd"),
         ("1-node-3-etcd", "use 1-master"),
-        ("3-master-3-etcd-2-worker", "is no topology"),
-        ("three", "is no topology"),
+        ("3-master-3-etcd-2-worker", "invalid topology"),
+        ("three", "invalid topology"),
     ],
 )
 def test_a_wrong_topology_is_refused_with_the_reason(word: str, said: str) -> None:
@@ -75,20 +75,20 @@ def test_a_wrong_topology_is_refused_with_the_reason(word: str, said: str) -> No
     [
         ({"lb": 0}, "lb: Input should be greater than or equal to 1"),
         ({"lb": 3}, "lb: Input should be less than or equal to 2"),
-        ({"topology": "1-node", "lb": 2}, "a master that is lost takes the API with it"),
-        ({"lb": "2", "api_port": 6443}, "can't share a port of this host"),
-        ({"cni": "weave"}, "cni: Weave Net is archived upstream"),
+        ({"topology": "1-node", "lb": 2}, "single point of failure"),
+        ({"lb": "2", "api_port": 6443}, "cannot share a host port"),
+        ({"cni": "weave"}, "cni: Weave Net was archived upstream"),
         (
             {"cni": "cilium", "network_policies": "none"},
-            "Cilium enforces NetworkPolicies by itself",
+            "Cilium enforces NetworkPolicies natively",
         ),
-        ({"runtime": "Docker"}, "runtime: the kubelet can't run containers by Docker since"),
-        ({"runtime": "cri-o"}, "runtime: CRI-O can't read containerd's store, in which"),
-        ({"cni": "none", "calico": {"routing": "bgp"}}, "calico is for cni: calico"),
-        ({"addons": "ingress-nginx"}, "addons: ingress-nginx is archived upstream"),
+        ({"runtime": "Docker"}, "runtime: Kubernetes 1.24 removed dockershim"),
+        ({"runtime": "cri-o"}, "runtime: CRI-O is not supported because"),
+        ({"cni": "none", "calico": {"routing": "bgp"}}, "calico requires cni: calico"),
+        ({"addons": "ingress-nginx"}, "addons: ingress-nginx was archived upstream"),
         (
             {"addons": ["Dashboard"]},
-            "dashboard is retired since January 2026; Headlamp took its place",
+            "Dashboard was retired in January 2026; use the Headlamp",
         ),
         ({"addons": "thing"}, "addons"),
     ],
@@ -134,7 +134,7 @@ def test_a_key_that_stands_twice_is_a_mistake(tmp_path: Path) -> None:
     """YAML would silently take the last one."""
     file = tmp_path / "lab.yaml"
     file.write_text("topology: 1-node\ntopology: 3-master\n", encoding="utf-8")
-    with pytest.raises(SpecError, match="stands twice; first at 1:1"):
+    with pytest.raises(SpecError, match="duplicate key; first at 1:1"):
         lab_yaml.load(file)
 
 
@@ -167,7 +167,7 @@ def test_a_release_may_be_named_in_short(asked: str) -> None:
     ("network", "said"),
     [
         ({"services": "10.244.8.0/24"}, "overlap"),
-        ({"pods": "fd00::/48"}, "is IPv6, and network.family is ipv4"),
+        ({"pods": "fd00::/48"}, "is IPv6, but network.family is ipv4"),
         ({"pods": "10.244.0.0/24"}, "too small"),
         ({"services": "10.96.0.0/28"}, "too small"),
         ({"nodes": "10.96.1.0/24"}, "overlap"),
@@ -216,14 +216,14 @@ def test_a_file_means_the_same_however_an_editor_saved_it(
     text = f"name: mine{end}kubernetes: 1.37{end}network:{end}  pod: x{end}"
     with pytest.raises(SpecError) as caught:
         lab_yaml.load(write(tmp_path, text, encoding))
-    assert caught.value.mistakes == ("4:3: network.pod: is not a field here; did you mean pods?",)
+    assert caught.value.mistakes == ("4:3: network.pod: unknown field; did you mean pods?",)
     read = lab_yaml.load(write(tmp_path, text.replace("pod: x", "pods: 10.50.0.0/16"), encoding))
     assert (read.name, read.kubernetes, read.network.pods) == ("mine", "v1.37", "10.50.0.0/16")
 
 
 def test_a_file_of_another_code_page_is_refused_with_the_line(tmp_path: Path) -> None:
     """Which letters were meant can't be known."""
-    with pytest.raises(SpecError, match="line 2 is not in UTF-8; save the file as UTF-8"):
+    with pytest.raises(SpecError, match="line 2 is not valid UTF-8; save the file as UTF-8"):
         lab_yaml.load(write(tmp_path, "name: a\n# für alle\n", "cp1252"))
 
 
@@ -233,7 +233,7 @@ def test_numbers_without_quotes_are_what_stands_there(tmp_path: Path) -> None:
     read = lab_yaml.load(write(tmp_path, text))
     assert (read.release, read.api_port) == (versions.DEFAULT, 6443)
     assert read.extra_args.apiserver == {"v": "4", "x": "1.30", "y": "0123"}
-    with pytest.raises(SpecError, match=r"Kubernetes '1\.30' is not offered"):
+    with pytest.raises(SpecError, match=r"Kubernetes '1\.30' is not supported"):
         lab_yaml.load(write(tmp_path, "kubernetes: 1.30\n"))
 
 
@@ -265,8 +265,8 @@ def test_one_word_will_do_for_a_list(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("network:\n\tpods: auto\n", "2:1: found .*; there is a tab"),
-        ("name: a\nkubernetes:\u00a01.37\ncni: none\n", "there is a no-break space"),
+        ("network:\n\tpods: auto\n", "2:1: found .*; found a tab"),
+        ("name: a\nkubernetes:\u00a01.37\ncni: none\n", "found a no-break space"),
         ("name: [a\n", r"2:1: expected ',' or ']'"),
     ],
 )

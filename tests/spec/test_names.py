@@ -14,7 +14,7 @@ def test_t01_upper_case_is_refused_with_the_rule_and_a_suggestion() -> None:
     why = names.complaint("Cluster2")
     assert "'Cluster2'" in why
     assert names.RULE in why
-    assert "'cluster2' would do" in why
+    assert "try 'cluster2'" in why
 
 
 @pytest.mark.parametrize("name", ["name_with_underscore", "-a", "a.", "a-", "", "ü", "a b", "a\n"])
@@ -53,11 +53,11 @@ def test_a_name_that_the_rule_allows_is_its_own_suggestion(name: str) -> None:
         ("cluster.local", ""),
         ("a-1.b2.3c", ""),
         ("lab", ""),
-        ("lab..test", "'' between its dots"),
-        ("lab.-test", "'-test' between its dots"),
-        ("lab-.test", "'lab-' between its dots"),
-        ("Lab.test", "'Lab' between its dots"),
-        ("lab.test.", "'' between its dots"),
+        ("lab..test", "'' must consist of"),
+        ("lab.-test", "'-test' must consist of"),
+        ("lab-.test", "'lab-' must consist of"),
+        ("Lab.test", "'Lab' must consist of"),
+        ("lab.test.", "'' must consist of"),
         ("a." * 126 + "ab", "at most 253 characters"),
     ],
 )

@@ -20,26 +20,26 @@ def test_every_field_that_can_be_changed_is_one() -> None:
 @pytest.mark.parametrize(
     ("values", "said"),
     [
-        ({"extra_args": {"apiserver": {"--v": "4"}}}, "apiserver.--v: a flag is written without"),
-        ({"extra_args": {"apiserver": {"a": "b c"}}}, "no white space"),
-        ({"extra_args": {"kubelet": {"a": 'b"'}}}, "no white space, quotes"),
-        ({"extra_args": {"kubelet": {"a": ""}}}, "no white space"),
-        ({"extra_args": {"scheduler": {"feature-gates": "A=true"}}}, "use the field feature_gates"),
+        ({"extra_args": {"apiserver": {"--v": "4"}}}, "apiserver.--v: write flags without"),
+        ({"extra_args": {"apiserver": {"a": "b c"}}}, "be empty or contain whitespace"),
+        ({"extra_args": {"kubelet": {"a": 'b"'}}}, "be empty or contain whitespace, quotes"),
+        ({"extra_args": {"kubelet": {"a": ""}}}, "be empty or contain whitespace"),
+        ({"extra_args": {"scheduler": {"feature-gates": "A=true"}}}, "use the feature_gates field"),
         ({"extra_args": {"kube_proxy": {"proxy-mode": "iptables"}}}, "kube-proxy ignores"),
-        ({"extra_args": {"haproxy": {"v": "1"}}}, "is not a field here"),
-        ({"extra_args": {"apiserver": {"oidc-client-id": "a"}}}, "--oidc-client-id is refused"),
+        ({"extra_args": {"haproxy": {"v": "1"}}}, "unknown field"),
+        ({"extra_args": {"apiserver": {"oidc-client-id": "a"}}}, "--oidc-client-id conflicts with"),
         (
             {"extra_args": {"apiserver": {"anonymous-auth": False}}},
-            "etc/kubernetes/authentication.yaml of",
+            "etc/kubernetes/authentication.yaml instead",
         ),
-        ({"feature_gates": {"hpaScaleToZero": True}}, "is written as in upstream's list"),
+        ({"feature_gates": {"hpaScaleToZero": True}}, "use the upstream name"),
         ({"feature_gates": {"HPAScaleToZero": "maybe"}}, "feature_gates.HPAScaleToZero: "),
-        ({"registries": {"https://a": {}}}, "named as in an image"),
-        ({"registries": {"a.test": {"mirrors": ["b.test"]}}}, "is no URL such as"),
-        ({"registries": {"a.test": {"mirror": []}}}, "is not a field here"),
-        ({"proxy": {"http": "http://me:word@a"}}, "could be read in many places"),
-        ({"proxy": {"http": "me:word@a"}}, "write http://a, and `credentials: FILE` beside it"),
-        ({"proxy": {"http": "ftp://a:3128"}}, "is no URL such as"),
+        ({"registries": {"https://a": {}}}, "invalid registry"),
+        ({"registries": {"a.test": {"mirrors": ["b.test"]}}}, "invalid URL"),
+        ({"registries": {"a.test": {"mirror": []}}}, "unknown field"),
+        ({"proxy": {"http": "http://me:word@a"}}, "can leak"),
+        ({"proxy": {"http": "me:word@a"}}, "use http://a and add `credentials: FILE`"),
+        ({"proxy": {"http": "ftp://a:3128"}}, "invalid URL"),
     ],
 )
 def test_mistakes_are_told_with_the_reason(values: dict[str, Any], said: str) -> None:
@@ -96,13 +96,13 @@ def test_a_folder_of_no_role_is_told_before_anything_is_made(tmp_path: Path) -> 
         load(tmp_path, "overrides: mine\n")
     said = str(caught.value)
     for words in (
-        "mine/kubelett is no role's folder; there are: addons, cni_",
+        "mine/kubelett is not a role directory; valid roles: addons, cni_",
         "mine/node_image is part of the node image",
-        "mine/README is no role's folder",
+        "mine/README is not a role directory",
         "mine/kubelet/a.j2:2: ",
     ):
         assert words in said
-    with pytest.raises(SpecError, match="1:1: overrides: there is no folder"):
+    with pytest.raises(SpecError, match="1:1: overrides: directory .* does not exist"):
         load(tmp_path, "overrides: other\n")
 
 
@@ -127,16 +127,16 @@ def test_credentials_are_read_where_they_are_needed(tmp_path: Path) -> None:
     secrets = settings.registry_secrets(stored["registries"])
     assert secrets == {"a.test": {"ca": "a CA", "username": "me", "password": "1234"}}
     login.unlink()
-    with pytest.raises(LabtoolError, match=r"a file of registry a\.test can't be used"):
+    with pytest.raises(LabtoolError, match=r"a file configured for registry a\.test"):
         settings.registry_secrets(stored["registries"])
 
 
 @pytest.mark.parametrize(
     ("text", "mode", "said"),
     [
-        ("username: me\npassword: x\n", 0o640, "others may read .*: chmod 600 .*Linux's own"),
-        ("me:x\n", 0o600, "must hold two lines of YAML"),
-        ("- a: [", 0o600, "must hold two lines of YAML"),
+        ("username: me\npassword: x\n", 0o640, "other users: run chmod 600 .*Linux file system"),
+        ("me:x\n", 0o600, "must contain two YAML keys"),
+        ("- a: [", 0o600, "must contain two YAML keys"),
     ],
 )
 def test_credentials_that_others_may_read_are_refused(
@@ -184,7 +184,7 @@ def test_a_proxy_that_wants_a_login_gets_it_from_a_file(tmp_path: Path) -> None:
     urls = settings.proxies_with_login(stored["proxy"])
     assert urls == {"https": "http://corp%5Cme:0123%40x@proxy.test:3128"}
     login.unlink()
-    with pytest.raises(LabtoolError, match="a file of the proxy can't be used"):
+    with pytest.raises(LabtoolError, match="a file configured for the proxy"):
         settings.proxies_with_login(stored["proxy"])
 
 

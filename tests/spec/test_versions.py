@@ -71,7 +71,10 @@ def test_etcd_is_the_minor_that_kubeadm_names() -> None:
 def test_a_patch_that_was_offered_means_the_newest_one_since(asked: str, release: str) -> None:
     """Every lab.yaml of an earlier release goes on to work, and says what it gets."""
     assert versions.resolve(asked) == release
-    assert f"{asked} is no longer offered: this is {release}" in versions.replaced(asked)
+    assert (
+        f"{asked} is no longer available; using the latest patch release, {release}"
+        in versions.replaced(asked)
+    )
 
 
 @pytest.mark.parametrize("asked", ["v1.37", "1.37.3", "v1.37.3", "v1.2.3", "latest"])
