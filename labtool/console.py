@@ -144,7 +144,7 @@ class Console:
             return
         if not self.interactive:
             raise UsageError(
-                f"{question} There is no terminal to ask on",
+                f"{question} Cannot prompt without a terminal",
                 next_step=self.again("--yes"),
             )
         import click  # noqa: PLC0415 - a question is rare, and checks load this module too

@@ -58,11 +58,11 @@ class SpecError(UsageError):
         self, source: str, mistakes: Sequence[str], schema: str = "docs/lab-yaml.md"
     ) -> None:
         count = len(mistakes)
-        noun = "mistake" if count == 1 else "mistakes"
+        noun = "validation error" if count == 1 else "validation errors"
         super().__init__(
             f"{source}: {count} {noun}",
             cause="\n".join(mistakes),
-            next_step=f"correct it and run the same command again ({schema} has the schema)",
+            next_step=f"fix the input and run the command again (see {schema} for the schema)",
         )
         self.mistakes = tuple(mistakes)
 
@@ -83,7 +83,7 @@ class CommandError(LabtoolError):
     def __init__(self, argv: Sequence[str], code: int, output: str, *, next_step: str = "") -> None:
         tail = "\n".join(output.strip().splitlines()[-15:])
         super().__init__(
-            f"{' '.join(argv[:6])} ended with exit code {code}", cause=tail, next_step=next_step
+            f"{' '.join(argv[:6])} failed with exit code {code}", cause=tail, next_step=next_step
         )
         self.argv = tuple(argv)
         self.code = code

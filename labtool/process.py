@@ -74,7 +74,7 @@ def run(  # noqa: PLR0913 - the options of subprocess.run that matter
     except FileNotFoundError as error:
         raise LabtoolError(f"{words[0]} is not installed", next_step="labtool doctor") from error
     except subprocess.TimeoutExpired as error:
-        raise LabtoolError(f"{' '.join(words[:6])} did not end within {timeout:.0f} s") from error
+        raise LabtoolError(f"{' '.join(words[:6])} timed out after {timeout:.0f} s") from error
     if check and done.returncode != 0:
         raise CommandError(words, done.returncode, done.stdout + done.stderr)
     return done

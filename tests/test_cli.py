@@ -32,6 +32,8 @@ def test_version_and_help(capsys: pytest.CaptureFixture[str]) -> None:
     said = capsys.readouterr().out
     silent = [n for n in cli.COMMANDS if not re.search(rf"^  {n} +\w", said, re.MULTILINE)]
     assert silent == [], "their modules begin with: labtool NAME: what it is for."
+    assert "Manage labs:" in said
+    assert "Other:" not in said, "add the command to a section in labtool/cli/__init__.py"
 
 
 @pytest.mark.parametrize("name", cli.COMMANDS)
@@ -133,12 +135,12 @@ def without_room() -> None:
         (failing(UsageError("not so")), 2, "error: not so"),
         (failing(KeyboardInterrupt()), 130, "interrupted"),
         (failing(KeyboardInterrupt("this is left")), 130, "interrupted; this is left"),
-        (failing(click.exceptions.Abort()), 130, "interrupted; the same command resumes"),
-        (failing(ZeroDivisionError("oops")), 3, "a bug in labtool: oops"),
-        (failing(OSError(errno.ENOSPC, "No space left")), 1, "a disk is full\nnext: df -h"),
-        (failing(OSError(errno.EDQUOT, "Quota", "/x")), 1, "a disk is full: /x\n"),
-        (without_room, 1, "a disk is full\n    No usable temporary directory"),
-        (failing(PermissionError(errno.EACCES, "Denied", "/x")), 1, "can't use /x: Denied"),
+        (failing(click.exceptions.Abort()), 130, "interrupted; run the same command to resume"),
+        (failing(ZeroDivisionError("oops")), 3, "a bug in labtool): oops"),
+        (failing(OSError(errno.ENOSPC, "No space left")), 1, "on device\nnext: free disk"),
+        (failing(OSError(errno.EDQUOT, "Quota", "/x")), 1, "no space left on device: /x\n"),
+        (without_room, 1, "no space left on device\n    No usable temporary directory"),
+        (failing(PermissionError(errno.EACCES, "Denied", "/x")), 1, "cannot access /x: Denied"),
         (failing(OSError(errno.EIO, "oops", "/x")), 3, "a bug in labtool"),
     ],
 )

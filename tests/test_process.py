@@ -57,7 +57,7 @@ def test_a_missing_program_leads_to_doctor() -> None:
 
 def test_a_child_that_hangs_is_ended() -> None:
     """Every wait has an end."""
-    with pytest.raises(LabtoolError, match="did not end within"):
+    with pytest.raises(LabtoolError, match="timed out after"):
         process.run(["sleep", "10"], timeout=0.1)
 
 

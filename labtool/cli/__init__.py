@@ -15,6 +15,7 @@ import sys
 import time
 import traceback
 from collections.abc import Callable
+from itertools import groupby
 from typing import Any, NoReturn
 
 import click
@@ -29,16 +30,19 @@ EXIT_BUG = 3
 EXIT_INTERRUPTED = 130
 _SYSTEM_FOLDERS = ("/usr/local/sbin", "/usr/sbin", "/sbin")
 
-# The order of `labtool --help`, the way a lab is lived with; any other module there comes last.
-COMMANDS = paths.modules(
-    "labtool.commands",
-    first=(
-        *("create", "list", "status", "verify", "delete", "stop", "start", "restart"),
-        *("save", "load", "saves", "kubeconfig", "kubectl", "shell", "logs", "node", "image"),
-        *("addon", "upgrade", "certs", "ports", "etcd", "doctor", "artifacts", "learn", "exam"),
-        *("scenario", "bundle"),
-    ),
-)
+_SECTIONS = {
+    "Manage labs": ("create", "list", "status", "delete", "stop", "start", "restart"),
+    "Work in a lab": ("kubectl", "kubeconfig", "shell", "ssh", "cp", "logs", "image"),
+    "Inspect and verify": ("verify", "ui", "trace", "diagram", "explain", "ports", "diff"),
+    "Operate a cluster": ("node", "addon", "upgrade", "certs", "etcd"),
+    "Practise": ("learn", "scenario", "exam"),
+    "Save and restore": ("save", "load", "saves"),
+    "Set up the host": ("doctor", "artifacts", "bundle"),
+}
+_SECTION_OF = {name: title for title, names in _SECTIONS.items() for name in names}
+_MODULES = paths.modules("labtool.commands")
+# In the order of `labtool --help`; a command without a section comes last.
+COMMANDS = tuple(name for name in dict.fromkeys((*_SECTION_OF, *_MODULES)) if name in _MODULES)
 
 
 def _about(name: str) -> str:
@@ -66,8 +70,10 @@ class _Commands(click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         del ctx
-        with formatter.section("Commands"):
-            formatter.write_dl([(name, _about(name)) for name in COMMANDS])
+        width = max(map(len, COMMANDS))
+        for title, names in groupby(COMMANDS, lambda name: _SECTION_OF.get(name, "Other")):
+            with formatter.section(title):
+                formatter.write_dl([(name.ljust(width), _about(name)) for name in names])
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -75,7 +81,7 @@ class _Commands(click.Group):
         try:
             return super().resolve_command(ctx, args)
         except click.UsageError as error:
-            ctx.fail(f"{error.message} There are: {', '.join(COMMANDS)}.")
+            ctx.fail(f"{error.message} Available commands: {', '.join(COMMANDS)}.")
 
 
 @click.group(
@@ -83,18 +89,18 @@ class _Commands(click.Group):
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
     epilog="""\b
 Examples:
-  labtool create 3-master            a highly available cluster, proven ready
-  labtool verify                     check every component and port
-  labtool kubectl -- get nodes       use it
-  labtool delete --yes               remove it without a trace""",
+  labtool create 3-master            Create a highly available cluster
+  labtool verify                     Check every component and port
+  labtool kubectl -- get nodes       Run kubectl against the lab
+  labtool delete --yes               Delete the lab""",
 )
 @click.version_option(__version__, prog_name="labtool")
-@click.option("-q", "--quiet", is_flag=True, help="Only results and errors.")
+@click.option("-q", "--quiet", is_flag=True, help="Print only results and errors.")
 @click.pass_context
 def root(ctx: click.Context, quiet: bool) -> None:  # noqa: FBT001 - click passes flags so
-    """Real, highly available Kubernetes labs on your own machine.
+    """Create, verify, break and repair highly available Kubernetes clusters.
 
-    LAB may be left out wherever there is just one.
+    You can omit the LAB argument if only one lab exists.
     """
     ctx.obj = Console(quiet=quiet, typed=ctx.obj or ())
 
@@ -127,7 +133,7 @@ def run(argv: list[str] | None = None) -> int:  # noqa: PLR0911 - one return an 
     except (click.exceptions.Abort, KeyboardInterrupt) as error:
         # click raises its own from that of the command, which may know better.
         said = str(error.__cause__ if isinstance(error.__cause__, KeyboardInterrupt) else error)
-        console.error(f"interrupted; {said or 'the same command resumes'}")
+        console.error(f"interrupted; {said or 'run the same command to resume'}")
         return EXIT_INTERRUPTED
     except click.ClickException as error:
         error.show()
@@ -142,7 +148,7 @@ def run(argv: list[str] | None = None) -> int:  # noqa: PLR0911 - one return an 
         if isinstance(error, OSError) and (refusal := _refusal(error)):
             console.error(str(refusal))
             return refusal.exit_code
-        console.error(f"a bug in labtool: {error}\n{_write_bug_log()}")
+        console.error(f"internal error (a bug in labtool): {error}\n{_write_bug_log()}")
         return EXIT_BUG
     return result if isinstance(result, int) else 0
 
@@ -154,20 +160,20 @@ def _refusal(error: OSError) -> LabtoolError | None:
     no_place = str(error.strerror).startswith("No usable temporary directory")
     if error.errno in {errno.ENOSPC, errno.EDQUOT} or no_place:
         return LabtoolError(
-            f"a disk is full{where and ':'}{where}",
+            f"no space left on device{where and ':'}{where}",
             cause=str(error.strerror) if no_place else "",
-            next_step="df -h says which; labtool artifacts clean may make room. "
-            "Then the same command again",
+            next_step="free disk space (see df -h and labtool artifacts clean), "
+            "then run the command again",
         )
     # Of the engine's SDK, whose import takes longer than most commands.
     if type(error).__module__.startswith("requests."):
         return LabtoolError(
-            "the container engine went away, or didn't answer in time",
+            "the connection to the Docker daemon was lost or timed out",
             cause=str(error),
-            next_step="the same command again, which resumes; or labtool doctor",
+            next_step="run the same command to resume; if it fails again, run labtool doctor",
         )
     if where and error.errno in {errno.EACCES, errno.EROFS}:
-        return LabtoolError(f"this user can't use{where}: {error.strerror}")
+        return LabtoolError(f"cannot access{where}: {error.strerror}")
     return None
 
 

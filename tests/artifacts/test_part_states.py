@@ -206,7 +206,7 @@ def test_command_build_for_labs_to_come(
     assert had == ["cilium", *SETS["cka"], "monitoring"]
     assert engine[-1] in said
     had.clear()
-    with pytest.raises(LabtoolError, match="1 mistake"):
+    with pytest.raises(LabtoolError, match="1 validation error"):
         run("build", "--addon", "unknown")
     assert had == []
 

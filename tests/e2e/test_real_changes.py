@@ -93,7 +93,7 @@ def test_what_is_fixed_is_refused(worker_lab: Lab, tmp_path: Path) -> None:
     assert "feature_gates" in said
     (tmp_path / "mine" / "scheduler").mkdir(parents=True)
     said = change(worker_lab, tmp_path, code=2, overrides="mine", cn="none").err
-    assert "2 mistakes" in said
+    assert "2 validation errors" in said
     assert "mine/scheduler is not a role directory" in said
 
 

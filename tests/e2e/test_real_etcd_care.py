@@ -82,7 +82,7 @@ def test_restored_on_all_members(ha_lab: Lab, tmp_path: Path, log: Path) -> None
     etcd(ha_lab, "snapshot", str(file))
     put(ha_lab, "after")
     old, servers = ids(ha_lab), {name: api_server(ha_lab, name) for name in MASTERS}
-    assert "There is no terminal to ask on" in etcd(ha_lab, "restore", str(file), code=2).err
+    assert "Cannot prompt without a terminal" in etcd(ha_lab, "restore", str(file), code=2).err
     # Not healed: the next test does, and `create` takes a minute to find nothing to do.
     job = ha_lab.cli.start("etcd", "restore", ha_lab.name, str(file), "--yes", log=log)
     until(lambda: "Stop etcd on every member" in log.read_text(), 120, "etcd is stopped")
@@ -109,7 +109,7 @@ def test_a_member_begins_anew(ha_lab: Lab) -> None:
     with ha_lab.at_risk():
         ha_lab.script("m2", "systemctl stop kubelet; pidof etcd | xargs kill -9")
         ha_lab.script("m2", "echo >/var/lib/etcd/member/snap/db; systemctl start kubelet")
-        assert "There is no terminal to ask on" in etcd(ha_lab, "replace", "m2", code=2).err
+        assert "Cannot prompt without a terminal" in etcd(ha_lab, "replace", "m2", code=2).err
         assert "the member of m2 votes again" in etcd(ha_lab, "replace", "m2", "--yes").err
         new = {m["member"]: m["id"] for m in status(ha_lab)["members"]}
         assert {name for name, of in new.items() if old[name] != of} == {"m2"}

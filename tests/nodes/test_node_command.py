@@ -97,7 +97,7 @@ def test_a_replaced_member_may_take_its_time(
         (("add", "worker", "--count", "0"), "0 is not in the range"),
         (("remove",), "which node?"),
         (("remove", "w1", "--force"), "next: labtool node remove w1 --force --yes"),
-        (("replace", "w1"), "All that is on it is lost. There is no terminal to ask on"),
+        (("replace", "w1"), "All that is on it is lost. Cannot prompt without a terminal"),
     ],
 )
 def test_what_is_not_clear_is_refused(

@@ -187,7 +187,7 @@ def test_mistakes_are_named_with_their_lines(tmp_path: Path) -> None:
 def test_a_check_that_judges_nothing_is_refused(tmp_path: Path) -> None:
     """It would always pass."""
     text = re.sub(r"    look: \|\n(      .*\n)+", "", SMALL)
-    with pytest.raises(SpecError, match="mistake") as caught:
+    with pytest.raises(SpecError, match="validation error") as caught:
         read(write(tmp_path / "mine", text))
     assert "either `look` or `verify`" in caught.value.mistakes[0]
 

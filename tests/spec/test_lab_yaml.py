@@ -127,7 +127,7 @@ def test_all_mistakes_of_a_file_are_reported_with_line_and_column(tmp_path: Path
     places = {mistake.split(": ")[0]: mistake for mistake in caught.value.mistakes}
     assert set(places) == {"1:1", "2:1", "3:1", "5:3", "6:1"}
     assert "did you mean kubernetes?" in places["2:1"]
-    assert "5 mistakes" in str(caught.value)
+    assert "5 validation errors" in str(caught.value)
 
 
 def test_a_key_that_stands_twice_is_a_mistake(tmp_path: Path) -> None:
