@@ -45,13 +45,13 @@ def ports() -> str:
     calls = {c.name: f"| {', '.join(c.calls) or '-'} | {_code(c.health)} |" for c in COMPONENTS}
     body = "\n".join(
         [
-            "| component | runs as | on | port | listens on | TLS | client certificate | purpose |",
+            "| Component | Runs as | Nodes | Port | Address | TLS | Client certificate | Purpose |",
             "|--|--|--|--|--|--|--|--|",
             *rows,
             "",
-            "## Who calls whom",
+            "## Connections",
             "",
-            "| component | opens connections to | health |",
+            "| Component | Connects to | Health endpoint |",
             "|--|--|--|",
             *(f"| {name} {rest}" for name, rest in calls.items()),
         ]
@@ -64,7 +64,7 @@ def _code(text: str) -> str:
 
 
 def _machines(role: Role) -> str:
-    return "etcd nodes" if role is Role.ETCD else role.value.replace("_", " ") + "s"
+    return "control plane" if role is Role.MASTER else role.value.replace("_", " ")
 
 
 def _port_row(component: Component, port: Port) -> str:
@@ -79,7 +79,7 @@ def _port_row(component: Component, port: Port) -> str:
 
 def fields() -> str:
     """The table of lab.yaml's fields."""
-    rows = ["| field | default | meaning |", "|--|--|--|"]
+    rows = ["| Field | Default | Description |", "|--|--|--|"]
     return "\n".join([*rows, *_field_rows(LabSpec, "")]) + "\n"
 
 
@@ -93,7 +93,7 @@ def _field_rows(model: type[BaseModel], prefix: str) -> list[str]:
         words = getattr(kind, "__args__", None)
         choices = " or ".join(words) if words and all(isinstance(w, str) for w in words) else ""
         meaning = "; ".join(part for part in (field.description or "", choices) if part)
-        rows.append(f"| `{prefix}{name}` | `{field.default!r}` | {meaning or 'more flags'} |")
+        rows.append(f"| `{prefix}{name}` | `{field.default!r}` | {meaning or 'Extra flags'} |")
     return rows
 
 
@@ -122,7 +122,7 @@ def _command(context: click.Context) -> list[str]:
     lines = [f"## {context.command_path}", "", f"    {usage}", "", *_paragraphs(command.help), ""]
     options = [p.get_help_record(context) for p in command.params if isinstance(p, click.Option)]
     if options:
-        lines += ["| option | meaning |", "|--|--|"]
+        lines += ["| Option | Description |", "|--|--|"]
         lines += [f"| `{_cell(row[0])}` | {_cell(row[1])} |" for row in options if row]
         lines.append("")
     if command.epilog:
@@ -142,7 +142,7 @@ def _cell(text: str) -> str:
 def add_ons() -> str:
     """The table of add-ons."""
     rows = [f"| `{a.name}` | {a.about} | {a.version} | {a.memory_mib} |" for a in ADD_ONS.values()]
-    return "\n".join(["| add-on | is | version | MiB |", "|--|--|--|--|", *rows]) + "\n"
+    return "\n".join(["| Add-on | Description | Version | Memory (MiB) |", "|--|--|--|--|", *rows]) + "\n"
 
 
 # -- roles -------------------------------------------------------------------------------------
