@@ -79,7 +79,7 @@ def test_an_empty_value_is_never_one_that_was_left_out(
         monkeypatch.setattr(sys, "argv", ["labtool", *words])
         assert cli.run(words) == 2, words
         said = capsys.readouterr().err
-        assert re.search(r"is empty|'' is (no|not) ", said), (words, said)
+        assert re.search(r"must not be empty|'' is (no|not) ", said), (words, said)
         tried += 1
     assert tried > 80
 
@@ -96,7 +96,7 @@ def test_nor_is_one_among_others(
     words += [""] if typed.endswith("--name") else []
     monkeypatch.setattr(sys, "argv", ["labtool", *words])
     assert cli.run(words) == 2
-    assert "is empty" in capsys.readouterr().err
+    assert "must not be empty" in capsys.readouterr().err
 
 
 def fake_command(monkeypatch: pytest.MonkeyPatch, does: Callable[[], Any]) -> None:

@@ -130,8 +130,8 @@ def test_create_without_a_word_is_three_masters(
     assert merged == "merged"
     said = capsys.readouterr().err
     assert "Lab 3-master is already running, 0 changed" in said
-    assert "context labtool-3-master is in /kc" in said
-    assert "KUBECONFIG names another lab's own: /blue/admin.conf" in said
+    assert "context set to labtool-3-master in /kc" in said
+    assert "another lab's kubeconfig, which was not modified: /blue/admin.conf" in said
     assert "next: export KUBECONFIG=/kc" in said
     assert said.strip().splitlines()[-1].startswith("next: labtool kubectl 3-master")
 
@@ -527,7 +527,7 @@ def test_kubectl_that_is_nowhere_names_the_way(
     monkeypatch.setattr(kubectl.shutil, "which", lambda _: None)
     assert asked_without_kubectl(monkeypatch, engine) == 1
     said = capsys.readouterr().err
-    assert "no kubectl" in said
+    assert "kubectl is not installed" in said
     assert said.strip().endswith("next: labtool start 3-master")
 
 
@@ -587,7 +587,7 @@ def test_logs_of_a_pod_that_was_never_there_end_at_once() -> None:
     )  # fmt: skip
     assert done.returncode == 1
     assert done.stderr.startswith(
-        "no pod of coredns has run on m1; where they are: labtool kubectl"
+        "no coredns pod has run on m1; to find the pods, run: labtool kubectl"
     )
 
 
@@ -596,15 +596,19 @@ def test_logs_of_etcd_are_where_it_runs() -> None:
     planned = plan("3-master-3-etcd")
     found = logs.reader(planned, planned.node("e2"), "etcd", 7, follow=False)
     assert found == ["journalctl", "--no-pager", "-u", "etcd", "-n", "7"]
-    with pytest.raises(UsageError, match="'etcd' doesn't run on m1; there are: kube-apiserver"):
+    with pytest.raises(
+        UsageError, match="'etcd' does not run on m1; available components: kube-apiserver"
+    ):
         logs.reader(planned, planned.node("m1"), "etcd", 7, follow=False)
 
 
 def test_logs_list_what_runs_on_the_node() -> None:
     """Where another component was asked for."""
-    with pytest.raises(UsageError, match=r"'etcd' doesn't run on lb1; there are: haproxy$"):
+    with pytest.raises(
+        UsageError, match=r"'etcd' does not run on lb1; available components: haproxy$"
+    ):
         reads("lb1", "etcd")
-    with pytest.raises(UsageError, match="'audit' doesn't run on lb1"):
+    with pytest.raises(UsageError, match="'audit' does not run on lb1"):
         reads("lb1", "audit")
     with pytest.raises(PreflightError, match="no node 'm9'"):
         reads("m9", "etcd")

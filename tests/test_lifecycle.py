@@ -350,7 +350,9 @@ def test_a_name_that_another_user_has_is_refused_with_one_that_is_free(world: Wo
     """Two people, one engine, and both type the same; all else that was asked for stays."""
     world.others = {"3-master": (Owner("bob@desk", "/home/bob/labs/3-master"), None)}
     typed = ["create", "3-master", "-f", "my lab.yaml"]
-    with pytest.raises(UsageError, match="a lab 3-master already, of bob@desk") as caught:
+    with pytest.raises(
+        UsageError, match="lab 3-master already exists and is of bob@desk"
+    ) as caught:
         lifecycle.create(lab_yaml.build({}), Console(typed=typed))
     own = owners.own_name("3-master")
     assert f"labtool create 3-master -f 'my lab.yaml' --name {own}" in caught.value.next_step
@@ -368,7 +370,7 @@ def test_who_is_quicker_has_the_name(world: World, monkeypatch: pytest.MonkeyPat
             yield
 
     monkeypatch.setattr(lab, "planning", waited)
-    with pytest.raises(UsageError, match="a lab 3-master already, of bob@desk"):
+    with pytest.raises(UsageError, match="lab 3-master already exists and is of bob@desk"):
         create()
     assert world.did == []
 
@@ -615,10 +617,10 @@ def test_who_needs_machines_that_are_off_says_how_to_switch_them_on(world: World
     made = create().topology
     for machine in ("3-master-m1", "3-master-m2"):
         world.running.remove(machine)
-    ways = {"docker": "labtool start 3-master", "ssh": "switch m1 and m2 on by their own means"}
+    ways = {"docker": "labtool start 3-master", "ssh": "power on m1 and m2, or check"}
     for kind, way in ways.items():
         there = replace(made, spec={**made.spec, "provider": kind})
-        with pytest.raises(UsageError, match="m1, m2 of lab 3-master can't be reached") as told:
+        with pytest.raises(UsageError, match="cannot reach m1, m2 in lab 3-master") as told:
             require_running(there, provider(world), ["m1", "m2", "m3"])
         assert told.value.next_step.startswith(way)
 

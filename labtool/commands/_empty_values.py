@@ -7,7 +7,7 @@ from typing import Any
 import click
 from click.types import StringParamType
 
-_EMPTY = "it is empty; is a variable unset?"
+_EMPTY = "must not be empty; is a variable unset?"
 
 
 def _given(value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:

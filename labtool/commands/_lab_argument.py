@@ -28,8 +28,8 @@ def choose(words: Sequence[str], usage: str) -> tuple[Topology, tuple[str, ...]]
     named = bool(words) and (words[0] in labs or not labs)
     if words and not named and len(labs) > 1:
         raise UsageError(
-            f"{words[0]!r} is no lab; there are {', '.join(sorted(labs))}",
-            next_step=f"name the lab first: {usage}",
+            f"lab {words[0]!r} not found; available labs: {', '.join(sorted(labs))}",
+            next_step=f"specify the lab first: {usage}",
         )
     topology = lab.find(words[0] if named else None, labs.values())
     _labs.healed(topology)

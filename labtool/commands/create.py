@@ -1,4 +1,4 @@
-"""labtool create: make a lab, or bring one to what was asked."""
+"""labtool create: Create a lab, or update it to match the configuration."""
 
 from __future__ import annotations
 
@@ -26,47 +26,49 @@ _FIELDS = ("topology", "name", "provider", "kubernetes", "cni", "runtime", "prox
 @click.command(
     epilog="""\b
 Examples:
-  labtool create                          three masters and a load balancer
+  labtool create                          three control-plane nodes
   labtool create 3-master-2-worker        with two workers
-  labtool create 3-master-3-etcd          etcd on three nodes of its own
+  labtool create 3-master-3-etcd          with three external etcd nodes
   labtool create 1-node --name quick      the smallest lab
-  labtool create -f lab.yaml              your own description (docs/lab-yaml.md)
-  labtool create --cni calico             another pod network (docs/cni.md)
-  labtool create --addon metrics          with kubectl top (docs/addons.md)
-  labtool create --addons cka             with all that the CKA exam expects
-  labtool create --inventory hosts.yml    on machines that are there, over SSH (docs/ssh.md)
+  labtool create -f lab.yaml              from a file (docs/lab-yaml.md)
+  labtool create --cni calico             with another CNI plugin (docs/cni.md)
+  labtool create --addon metrics          with metrics-server (docs/addons.md)
+  labtool create --addons cka             with the add-ons for the CKA exam
+  labtool create --inventory hosts.yml    on existing hosts over SSH (docs/ssh.md)
   labtool create --set proxy_mode=iptables --set network.pods=10.50.0.0/16"""
 )
 @click.argument("topology", required=False)
-@click.option("-f", "--file", "file", type=click.Path(path_type=Path), help="A lab.yaml.")
-@click.option("--name", help="The lab's name; the topology if left out.")
-@click.option("--provider", help="docker (default) or ssh.")
+@click.option(
+    "-f", "--file", "file", type=click.Path(path_type=Path), help="Path to a lab.yaml file."
+)
+@click.option("--name", help="Lab name (default: the topology).")
+@click.option("--provider", help="Node provider: docker (default) or ssh.")
 @click.option(
     "--inventory",
     type=click.Path(path_type=Path),
-    help="An Ansible inventory of machines to use over SSH.",
+    help="Ansible inventory of the hosts to use over SSH.",
 )
-@click.option("--accept-new", is_flag=True, help="Take host keys that aren't known yet.")
-@click.option("--kubernetes", metavar="V", help="A release, as v1.37 or v1.37.3.")
-@click.option("--cni", help="The pod network: flannel (default), calico, cilium or none.")
+@click.option("--accept-new", is_flag=True, help="Accept unknown SSH host keys.")
+@click.option("--kubernetes", metavar="V", help="Kubernetes version, such as v1.37 or v1.37.3.")
+@click.option("--cni", help="CNI plugin: flannel (default), calico, cilium or none.")
 @click.option(
     "--addon", "--addons", "addons", multiple=True, metavar="NAME",
-    help="One of labtool addon list, or cka. Others that the lab has are removed.",
+    help="Enable an add-on (see labtool addon list) or the cka set. Removes unlisted add-ons.",
 )  # fmt: skip
-@click.option("--runtime", help="The container runtime: containerd.")
-@click.option("--proxy-mode", help="nftables (default) or iptables.")
-@click.option("--source", help="Where programs come from: auto (default), release or build.")
-@click.option("--set", "settings", multiple=True, metavar="K=V", help="Any field of lab.yaml.")
-@click.option("--no-kubeconfig", is_flag=True, help="Leave your kubeconfig alone.")
-@click.option("--machines-only", is_flag=True, help="Machines and inventory; run no roles.")
+@click.option("--runtime", help="Container runtime: containerd.")
+@click.option("--proxy-mode", help="kube-proxy mode: nftables (default) or iptables.")
+@click.option("--source", help="Source of the binaries: auto (default), release or build.")
+@click.option("--set", "settings", multiple=True, metavar="K=V", help="Set a lab.yaml field.")
+@click.option("--no-kubeconfig", is_flag=True, help="Do not modify your kubeconfig.")
+@click.option("--machines-only", is_flag=True, help="Create the nodes and inventory; run no roles.")
 @click.pass_obj
 def command(
     console: Console, /, *, no_kubeconfig: bool, machines_only: bool, **options: Any
 ) -> None:
-    """Make a lab, or bring one to what was asked.
+    """Create a lab, or update it to match the configuration.
 
-    TOPOLOGY is 1-node or N-master[-M-worker][-K-etcd]; 3-master if left out. The same
-    command again changes nothing, and after an interruption it resumes.
+    TOPOLOGY is 1-node or N-master[-M-worker][-K-etcd] (default: 3-master). The command is
+    idempotent and resumes after an interruption.
     """
     began = time.monotonic()
     spec = asked(options)
@@ -75,7 +77,7 @@ def command(
     made = created.topology
     if machines_only:
         play = asset("playbooks") / "create.yml"
-        console.say(f"Machines and inventory of lab {made.name}: {lab.state(made)}")
+        console.say(f"Created the nodes and inventory of lab {made.name}: {lab.state(made)}")
         console.say(f"next: ANSIBLE_CONFIG={lab.state(made)}/ansible.cfg ansible-playbook {play}")
         return
     if not no_kubeconfig:
@@ -114,14 +116,14 @@ def _set(values: dict[str, Any], settings: Iterable[str]) -> None:
         key, found, value = setting.partition("=")
         if not found or not key:
             raise UsageError(
-                f"--set {setting}: write it as KEY=VALUE",
+                f"--set {setting}: expected KEY=VALUE",
                 next_step="labtool create --set network.pods=10.50.0.0/16",
             )
         # Of other fields an empty value takes back what the file has, such as proxy.http.
         if key == "name" and not value.strip():
             raise UsageError(
-                f"--set {setting}: the name is empty; is a variable unset?",
-                next_step="leave it out for a lab named after its topology",
+                f"--set {setting}: the name must not be empty; is a variable unset?",
+                next_step="omit the name to name the lab after its topology",
             )
         _put(values, key.split("."), value)
 
@@ -130,5 +132,5 @@ def _put(values: dict[str, Any], keys: list[str], value: str) -> None:
     for key in keys[:-1]:
         values = values.setdefault(key, {})
         if not isinstance(values, dict):
-            raise UsageError(f"--set {'.'.join(keys)}: {key} has a value of its own already")
+            raise UsageError(f"--set {'.'.join(keys)}: {key} already has a value")
     values[keys[-1]] = value

@@ -1,4 +1,4 @@
-"""labtool kubeconfig: add a lab to your kubeconfig, or print its own."""
+"""labtool kubeconfig: Add a lab to your kubeconfig, or print the lab's kubeconfig."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from labtool.state import lab
 
 @click.command()
 @click.argument("name", metavar="[LAB]", required=False)
-@click.option("--print", "as_text", is_flag=True, help="Print the lab's own; change nothing.")
+@click.option("--print", "as_text", is_flag=True, help="Only print the lab's kubeconfig.")
 @click.pass_obj
 def command(console: Console, name: str | None, *, as_text: bool) -> None:
-    """Add LAB to your kubeconfig and select its context, labtool-LAB.
+    """Add LAB to your kubeconfig and switch to its context, labtool-LAB.
 
-    KUBECONFIG is honoured; other entries stay as they are.
+    Respects KUBECONFIG and keeps all other entries.
     """
     found = lab.find(name)
     own = lab.kubeconfig(found)
@@ -30,10 +30,10 @@ def command(console: Console, name: str | None, *, as_text: bool) -> None:
 
 def report(console: Console, context: str, placed: user_config.Placed) -> None:
     """Say which kubeconfig has a lab's context, also where KUBECONFIG names another."""
-    console.say(f"kubeconfig: context {context} is in {placed.file} and selected there")
+    console.say(f"kubeconfig: current context set to {context} in {placed.file}")
     if placed.passed_over:
         others = ", ".join(map(str, placed.passed_over))
         console.warn(
-            f"KUBECONFIG names another lab's own: {others}; that was left as it is. "
+            f"KUBECONFIG points to another lab's kubeconfig, which was not modified: {others}. "
             f"next: export KUBECONFIG={shlex.quote(str(placed.file))}"
         )

@@ -1,4 +1,4 @@
-"""labtool kubectl: run kubectl against a lab."""
+"""labtool kubectl: Run kubectl against a lab."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ Examples:
 @click.argument("words", nargs=-1, type=click.UNPROCESSED, metavar="[LAB] -- ARGS")
 @click.pass_obj
 def command(console: Console, words: tuple[str, ...]) -> None:
-    """Run kubectl, of the lab's own version, with the lab's own kubeconfig."""
+    """Run kubectl with the lab's kubeconfig and Kubernetes version."""
     name, arguments = split_at_dashes(words, sys.argv)
     topology = lab.find(name)
     own = lab.kubeconfig(topology)
@@ -64,7 +64,7 @@ def _program(topology: Topology, console: Console) -> Path:
     try:
         with (
             store.only_builder(console),
-            console.step(f"copy kubectl from lab {topology.name}", leaves=False),
+            console.step(f"Copy kubectl from lab {topology.name}", leaves=False),
         ):
             # Its name has the release, by which `tool_path` finds it from now on.
             place = Entry(_PART, topology.versions.kubernetes, "from-machine")
@@ -89,7 +89,7 @@ def _take(topology: Topology, file: Path) -> dict[str, object]:
             return {"machine": node.machine}
         said += f"{node.name}: {done.error.strip()[-500:]}\n"
     raise LabtoolError(
-        f"this machine has no kubectl, and no master of lab {topology.name} gives its own",
+        f"kubectl is not installed on this host and could not be copied from lab {topology.name}",
         cause=said,
         next_step=switch_on(topology, [node.name for node in topology.masters]),
     )

@@ -1,4 +1,4 @@
-"""labtool logs: a component's log on a node."""
+"""labtool logs: Print the logs of a component on a node."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ Examples:
   labtool logs m1 audit                the API server's audit log"""
 )
 @click.argument("words", nargs=-1, metavar="[LAB] NODE COMPONENT")
-@click.option("-n", "--lines", default=100, show_default=True, help="How many lines from the end.")
-@click.option("-f", "--follow", is_flag=True, help="Print new lines as they come.")
+@click.option("-n", "--lines", default=100, show_default=True, help="Number of lines to show.")
+@click.option("-f", "--follow", is_flag=True, help="Stream new lines.")
 @click.pass_obj
 def command(console: Console, words: tuple[str, ...], lines: int, follow: bool) -> None:  # noqa: FBT001
-    """Show a component's log from the node itself; works while the API is down."""
+    """Print a component's logs directly from the node, even if the API server is down."""
     del console
     if len(words) not in {2, 3}:
-        raise UsageError("which node and component?", next_step="labtool logs m1 etcd")
+        raise UsageError("expected a node and a component", next_step="labtool logs m1 etcd")
     topology = lab.find(words[0] if len(words) == 3 else None)  # noqa: PLR2004 - [LAB] NODE COMPONENT
     node = topology.node(words[-2])
     wanted = reader(topology, node, words[-1], lines, follow=follow)
@@ -56,11 +56,11 @@ def reader(topology: Topology, node: Node, name: str, lines: int, *, follow: boo
     component = next((c for c in here if c.name == name), None)
     if component is None:
         there = ", ".join([*(c.name for c in here), *([_AUDIT] if audits else [])])
-        raise UsageError(f"{name!r} doesn't run on {node.name}; there are: {there}")
+        raise UsageError(f"{name!r} does not run on {node.name}; available components: {there}")
     if component.runs_as is RunsAs.SYSTEMD_UNIT:
         return ["journalctl", "--no-pager", "-u", component.name, "-n", str(lines), *more]
     where = f"labtool kubectl {topology.name} -- get pods -A -o wide"
-    none = f"no pod of {name} has run on {node.name}; where they are: {where}"
+    none = f"no {name} pod has run on {node.name}; to find the pods, run: {where}"
     # Without a file `tail` would read the terminal.
     script = (
         f"f=$(ls -t {_files(component)} 2>/dev/null | head -1); "

@@ -118,7 +118,7 @@ def require_running(
     states = provider.states(topology)
     if down := [name for name in machines if states.get(name, "running") != "running"]:
         raise UsageError(
-            f"{', '.join(down)} of lab {topology.name} can't be reached: not running",
+            f"cannot reach {', '.join(down)} in lab {topology.name}: not running",
             next_step=f"{switch_on(topology, down)}{way}",
         )
 
@@ -130,9 +130,8 @@ def switch_on(topology: Topology, nodes: Sequence[str]) -> str:
     """
     if not topology.over_ssh:
         return f"labtool start {topology.name}"
-    own = "its" if len(nodes) == 1 else "their"
     shell = f"labtool shell {topology.name} {nodes[0]}"
-    return f"switch {listed(nodes)} on by {own} own means, or see why ssh fails: {shell}"
+    return f"power on {listed(nodes)}, or check why SSH fails: {shell}"
 
 
 def listed(names: Sequence[str]) -> str:
@@ -147,4 +146,4 @@ def refuse_anothers(name: str, provider: Provider, way: str) -> None:
         UsageError: there is one; says whose.
     """
     if found := provider.others().get(name):
-        raise UsageError(f"there is a lab {name} already, {found[0]}", next_step=way)
+        raise UsageError(f"lab {name} already exists and is {found[0]}", next_step=way)

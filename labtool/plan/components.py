@@ -117,7 +117,7 @@ COMPONENTS: tuple[Component, ...] = (
         process="haproxy",
         where="/etc/haproxy/haproxy.cfg",
         ports=(
-            Port(6443, "Kubernetes API, passed through to the masters", Bind.ANY),
+            Port(6443, "Kubernetes API (TLS passthrough)", Bind.ANY),
             Port(8404, "statistics page", Bind.LOOPBACK, tls=False),
         ),
         calls=("kube-apiserver",),
@@ -135,7 +135,7 @@ COMPONENTS: tuple[Component, ...] = (
         ports=(
             Port(
                 112,
-                "VRRP: who has the virtual address",
+                "VRRP: virtual IP failover",
                 Bind.ANY_AND_NODE,
                 protocol="raw",
                 tls=False,
@@ -210,8 +210,8 @@ COMPONENTS: tuple[Component, ...] = (
         process="",
         where="127.0.0.11 in each node's network namespace",
         ports=(
-            Port(0, "the engine's resolver, for names of nodes", Bind.LOOPBACK, tls=False),
-            Port(0, "the engine's resolver", Bind.LOOPBACK, protocol="udp", tls=False),
+            Port(0, "Docker's embedded DNS server", Bind.LOOPBACK, tls=False),
+            Port(0, "Docker's embedded DNS server", Bind.LOOPBACK, protocol="udp", tls=False),
         ),
     ),
 )

@@ -51,8 +51,8 @@ def api_servers(versions: Mapping[str, str]) -> str:
     if minor(versions[newest]) - minor(versions[oldest]) <= 1:
         return ""
     return (
-        f"the API servers of {oldest} ({versions[oldest]}) and {newest} ({versions[newest]}) "
-        "are more than one minor apart"
+        f"the API servers on {oldest} ({versions[oldest]}) and {newest} ({versions[newest]}) are "
+        "more than one minor version apart"
     )
 
 
@@ -67,8 +67,8 @@ def kube_proxy(version: str, beside: str, servers: Mapping[str, str]) -> str:
         return wrong
     if abs(minor(version) - minor(beside)) > PROXY_KUBELET:
         return (
-            f"kube-proxy is {version} beside kubelet {beside}: more than {PROXY_KUBELET} minors "
-            "apart"
+            f"kube-proxy {version} and kubelet {beside} are more than {PROXY_KUBELET} minor "
+            "versions apart"
         )
     return ""
 
@@ -83,7 +83,7 @@ def kubectl(version: str, servers: Mapping[str, str]) -> str:
     for end in _ends(servers):
         if abs(minor(version) - minor(servers[end])) > 1:
             return (
-                f"kubectl is {version}, more than one minor from the API server of {end} "
+                f"kubectl is {version}, more than one minor version from the API server on {end} "
                 f"({servers[end]})"
             )
     return ""
@@ -95,14 +95,13 @@ def upgrade(now: str, then: str) -> str:
         return ""
     if minor(then) > minor(now) + 1:
         return (
-            f"from {now} to {then} is {minor(then) - minor(now)} minors; an upgrade goes one minor "
-            "at a time: API servers of one cluster must be within one minor of each other, and "
-            "what a release drops is converted by the one before it"
+            f"{now} and {then} are {minor(then) - minor(now)} minor versions apart; upgrade one "
+            "minor version at a time, as the version skew policy requires"
         )
     if _numbers(then) < _numbers(now):
         return (
-            f"from {now} to {then} is a downgrade; kubeadm upgrades to its own minor alone, and an "
-            "older API server or etcd need not be able to read what a newer one has stored"
+            f"{now} to {then} is a downgrade, which is not supported: an older API server or etcd "
+            "may not be able to read the stored data"
         )
     return ""
 
@@ -110,11 +109,11 @@ def upgrade(now: str, then: str) -> str:
 def _behind(name: str, version: str, servers: Mapping[str, str], most: int) -> str:
     oldest, newest = _ends(servers)
     if minor(version) > minor(servers[oldest]):
-        return f"{name} is {version}, newer than the API server of {oldest} ({servers[oldest]})"
+        return f"{name} is {version}, newer than the API server on {oldest} ({servers[oldest]})"
     if minor(servers[newest]) - minor(version) > most:
-        words = "one minor" if most == 1 else f"{most} minors"
+        words = "one minor version" if most == 1 else f"{most} minor versions"
         return (
-            f"{name} is {version}, more than {words} older than the API server of {newest} "
+            f"{name} is {version}, more than {words} older than the API server on {newest} "
             f"({servers[newest]})"
         )
     return ""

@@ -110,6 +110,11 @@ class Topology:
         return bool(self.spec.get("provider") == "ssh")
 
     @property
+    def blank(self) -> bool:
+        """Whether labtool only prepares the nodes, and the user runs kubeadm."""
+        return bool(self.spec.get("blank"))
+
+    @property
     def reached_directly(self) -> bool:
         """Whether this host reaches the machines by their own addresses."""
         return not (self.over_ssh and self.spec["ssh"]["api"])
@@ -216,7 +221,9 @@ class Topology:
             if name in {node.name, node.machine}:
                 return node
         there = ", ".join(n.name for n in self.nodes)
-        raise PreflightError(f"lab {self.name} has no node {name!r}", cause=f"it has: {there}")
+        raise PreflightError(
+            f"lab {self.name} has no node {name!r}", cause=f"available nodes: {there}"
+        )
 
     def components(self, node: Node) -> tuple[Component, ...]:
         """What runs on this machine, in boot order."""
@@ -271,8 +278,8 @@ class Topology:
         """
         if data.get("schema") != SCHEMA:
             raise PreflightError(
-                f"lab {data.get('name', '?')} was made by another version of labtool",
-                next_step="use the version of labtool that made it",
+                f"lab {data.get('name', '?')} was created by another version of labtool",
+                next_step="use the labtool version that created the lab",
             )
         nodes = tuple(
             Node(**{**n, "role": Role(n["role"]), "listeners": tuple(n["listeners"])})

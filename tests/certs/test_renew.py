@@ -171,7 +171,7 @@ def test_a_machine_that_is_down_is_said_before_anything_is_issued(
     """The others can be named."""
     world.down = {"m2"}
     before = serials(filled, leaves)
-    with pytest.raises(UsageError, match="m2 of lab lab can't be reached"):
+    with pytest.raises(UsageError, match="cannot reach m2 in lab lab"):
         run(world, Wanted())
     assert serials(filled, leaves) == before
     run(world, Wanted((), ("m1",)))

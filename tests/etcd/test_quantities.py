@@ -57,7 +57,7 @@ def test_members_over_ssh_are_their_owners_to_switch_on() -> None:
     """`labtool start` refuses there."""
     over_ssh = replace(made_up.LAB, spec={**made_up.LAB.spec, "provider": "ssh"})
     said = quorum.words(sight(seen(1, linear=HANGS), absent(2), absent(3), of=over_ssh))
-    assert "next: switch m2 and m3 on by their own means" in said[4]
+    assert "next: power on m2 and m3, or check" in said[4]
 
 
 def test_it_is_said_within_ten_seconds() -> None:

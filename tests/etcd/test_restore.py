@@ -317,7 +317,7 @@ def test_no_machine_may_be_away(world: World, file: Path) -> None:
     remote = replace(made_up.LAB, spec={**made_up.LAB.spec, "provider": "ssh"})
     with pytest.raises(UsageError, match="m3 of lab lab: not running") as error:
         restore.require_machines(remote, cast("Provider", FakeProvider(world)))
-    assert error.value.next_step.startswith("switch m3 on by its own means")
+    assert error.value.next_step.startswith("power on m3, or check")
     assert world.did == []
 
 

@@ -204,7 +204,7 @@ def test_nothing_begins_while_a_node_is_off(three_masters: Topology, did: list[s
     machines = Machines()
     machines.off = ["m2"]
     for wanted in ([], ["metrics", "storage"]):
-        with pytest.raises(UsageError, match="m2 of lab 3-master can't be reached") as caught:
+        with pytest.raises(UsageError, match="cannot reach m2 in lab 3-master") as caught:
             change(there, wanted, machines)
         assert caught.value.next_step == "labtool start 3-master"
     assert change(there, ["metrics"], machines) == (there, 0)

@@ -26,8 +26,8 @@ def test_what_may_follow(now: str, then: str) -> None:
 @pytest.mark.parametrize(
     ("now", "then", "words"),
     [
-        ("v1.35.4", "v1.37.2", "2 minors; an upgrade goes one minor at a time"),
-        ("v1.34.4", "v1.37.2", "3 minors"),
+        ("v1.35.4", "v1.37.2", "2 minor versions apart; upgrade one minor version at a time"),
+        ("v1.34.4", "v1.37.2", "3 minor versions"),
         ("v1.37.2", "v1.36.3", "is a downgrade"),
         ("v1.37.10", "v1.37.9", "is a downgrade"),
     ],
@@ -42,7 +42,10 @@ def test_api_servers_are_within_one_minor() -> None:
     assert not skew.api_servers(SERVERS)
     assert not skew.api_servers({"m1": "v1.37.2"})
     apart = skew.api_servers({**SERVERS, "m2": "v1.35.9"})
-    assert apart == "the API servers of m2 (v1.35.9) and m1 (v1.37.2) are more than one minor apart"
+    assert (
+        apart
+        == "the API servers on m2 (v1.35.9) and m1 (v1.37.2) are more than one minor version apart"
+    )
 
 
 @pytest.mark.parametrize(
@@ -51,8 +54,8 @@ def test_api_servers_are_within_one_minor() -> None:
         ("v1.36.3", ""),
         ("v1.36.9", ""),  # of the same minor as the oldest: patches don't matter
         ("v1.34.0", ""),
-        ("v1.37.2", r"newer than the API server of m2 \(v1.36.3\)"),
-        ("v1.33.9", r"more than 3 minors older than the API server of m1"),
+        ("v1.37.2", r"newer than the API server on m2 \(v1.36.3\)"),
+        ("v1.33.9", r"more than 3 minor versions older than the API server on m1"),
     ],
 )
 def test_kubelets_and_kube_proxies(version: str, words: str) -> None:
@@ -72,7 +75,7 @@ def test_kube_proxy_and_the_kubelet_beside_it(beside: str, *, wrong: bool) -> No
     [("v1.37.0", True), ("v1.36.9", True), ("v1.35.9", False), ("v1.38.0", False)],
 )
 def test_controllers(version: str, *, holds: bool) -> None:
-    """As their API server, or one minor older."""
+    """As their API server, or one minor version older."""
     wrong = skew.controller("kube-scheduler", version, ALL_37)
     assert bool(wrong) != holds
     assert holds or wrong.startswith(f"kube-scheduler is {version}")

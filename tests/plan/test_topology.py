@@ -166,7 +166,7 @@ def test_a_node_is_found_by_either_name() -> None:
 def test_a_plan_of_another_labtool_is_refused() -> None:
     """With the command that leads on."""
     data = plan("1-node").as_dict() | {"schema": 99}
-    with pytest.raises(PreflightError, match="made by another version"):
+    with pytest.raises(PreflightError, match="created by another version"):
         Topology.from_dict(data)
 
 

@@ -73,7 +73,7 @@ def test_ids_are_unique() -> None:
 @pytest.mark.parametrize(
     ("now", "asked", "words"),
     [
-        ("1.35", "1.37", "one minor at a time"),
+        ("1.35", "1.37", "one minor version at a time"),
         ("1.37", "1.36", "is a downgrade"),
         ("1.36", "1.99", "'1.99' is not offered"),
     ],

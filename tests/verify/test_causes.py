@@ -67,7 +67,7 @@ def test_a_machine_that_is_off_explains_all_that_needs_it(three_masters: Topolog
     [
         (
             "unreachable",
-            "switch m2 on by its own means, or see why ssh fails: labtool shell 3-master m2",
+            "power on m2, or check why SSH fails: labtool shell 3-master m2",
         ),
         ("missing", "the `labtool create` that made the lab, with --inventory /home/me/hosts.yml"),
     ],

@@ -61,7 +61,7 @@ def test_what_runs_on_each_node_is_looked_for_on_the_checks_own(
 
 @pytest.mark.parametrize(
     ("provider", "first"),
-    [("docker", "labtool start 3-master"), ("ssh", "switch m2 on by its own means, or see")],
+    [("docker", "labtool start 3-master"), ("ssh", "power on m2, or check")],
 )
 def test_a_check_of_a_machine_that_is_off_says_how_it_comes_back(
     three_masters: Topology, provider: str, first: str

@@ -51,7 +51,7 @@ def test_all_rows_are_reported(closed: Topology) -> None:
     assert len(said) == len(closed.nodes) + 1
     what, next_step = said["V-ETCD-HEALTH[m2]"]
     assert what == "m2 is unreachable"
-    assert next_step.startswith("switch m2 on by its own means, or see why ssh fails: ")
+    assert next_step.startswith("power on m2, or check why SSH fails: ")
 
 
 def test_one_that_closes_meanwhile_fails_its_own_checks_alone(closed: Topology) -> None:
@@ -61,4 +61,4 @@ def test_one_that_closes_meanwhile_fails_its_own_checks_alone(closed: Topology) 
         NodeView(closed, closed.node("m2"))["etcd_health"]
     failure = Failures(closed, ()).of(row, failed.value)
     assert "can't be reached" in failure.log
-    assert failure.next_step.startswith("switch m2 on by its own means")
+    assert failure.next_step.startswith("power on m2, or check")

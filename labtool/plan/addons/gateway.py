@@ -16,7 +16,7 @@ _KINDS = (
 
 GATEWAY = AddOn(
     name="gateway",
-    about="Traefik: Ingress and the Gateway API, at ports 80 and 443 of the nodes",
+    about="Traefik: Ingress and Gateway API on ports 80 and 443 of every node",
     version=VERSION,
     components=(
         Component(

@@ -17,7 +17,7 @@ _KINDS = (
 
 LOAD_BALANCER = AddOn(
     name="load-balancer",
-    about="MetalLB: Services of type LoadBalancer get an address that answers outside",
+    about="MetalLB: external IP addresses for LoadBalancer Services",
     version=VERSION,
     components=(
         Component(
@@ -37,13 +37,13 @@ LOAD_BALANCER = AddOn(
             process="speaker",
             where="metallb-system/daemonset/speaker",
             ports=(
-                Port(7946, "who of the speakers is there", Bind.NODE_ONLY, tls=False),
-                Port(7946, "the same", Bind.NODE_ONLY, protocol="udp", tls=False),
+                Port(7946, "speaker membership", Bind.NODE_ONLY, tls=False),
+                Port(7946, "speaker membership", Bind.NODE_ONLY, protocol="udp", tls=False),
                 Port(17472, "health", Bind.LOOPBACK_IPV4, tls=False),
                 # IANA's number of the protocol itself, which has no ports.
                 Port(
                     58,
-                    "ICMPv6: who asks for a Service's address",
+                    "ICMPv6: neighbor discovery for Service IPs",
                     Bind.LINK_LOCAL,
                     protocol="raw",
                     tls=False,

@@ -11,7 +11,7 @@ VERSION: Final = "v0.9.0"
 
 METRICS = AddOn(
     name="metrics",
-    about="metrics-server: CPU and memory of nodes and pods, for people and autoscalers",
+    about="metrics-server: CPU and memory metrics for kubectl top and autoscaling",
     version=VERSION,
     components=(
         Component(

@@ -19,7 +19,7 @@ _OWN = ("victoria-metrics", "kube-root-ca.crt")
 
 MONITORING = AddOn(
     name="monitoring",
-    about="VictoriaMetrics: latency of API servers and of etcd's disks, on a page",
+    about="VictoriaMetrics: a dashboard of API server and etcd disk latency",
     version=VERSION,
     components=(
         Component(

@@ -21,7 +21,7 @@ _VOLUMES = (
 
 STORAGE = AddOn(
     name="storage",
-    about="local-path-provisioner and a default StorageClass: volumes for claims",
+    about="local-path-provisioner: a default StorageClass with dynamic provisioning",
     version=VERSION,
     components=(
         Component(

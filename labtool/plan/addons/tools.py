@@ -12,7 +12,7 @@ YQ_VERSION: Final = "v4.54.3"
 
 TOOLS = AddOn(
     name="tools",
-    about=f"helm, and yq {YQ_VERSION}, in `labtool shell`",
+    about=f"helm and yq {YQ_VERSION} on every node",
     version=VERSION,
     components=(),
     images={},

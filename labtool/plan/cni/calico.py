@@ -19,7 +19,9 @@ def _absent(settings: Settings) -> frozenset[str]:
 
 
 def _needs(settings: Settings) -> tuple[Program, ...]:
-    bird = Program("calico-node", "bird", "speaks BGP", "calico.routing: vxlan needs none")
+    bird = Program(
+        "calico-node", "bird", "provides BGP", "set calico.routing: vxlan, which does not need it"
+    )
     return (bird,) if _speaks_bgp(settings) else ()
 
 

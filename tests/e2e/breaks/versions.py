@@ -34,10 +34,14 @@ APART = Batch(
                 ),
             ),
             {
-                "SKEW-APISERVERS": r"the API servers of m\d .* and m3 .* more than one minor apart",
-                **each("SKEW-KUBECTL", "{}: kubectl .* more than one minor from .* of m3", MASTERS),
-                "SKEW-KCM[m3]": "kube-controller-manager .* more than one minor older than",
-                "SKEW-SCHEDULER[m3]": "kube-scheduler .* more than one minor older than",
+                "SKEW-APISERVERS": r"servers on m\d .* and m3 .* more than one minor version apart",
+                **each(
+                    "SKEW-KUBECTL",
+                    "{}: kubectl .* more than one minor version from .* on m3",
+                    MASTERS,
+                ),
+                "SKEW-KCM[m3]": "kube-controller-manager .* more than one minor version older than",
+                "SKEW-SCHEDULER[m3]": "kube-scheduler .* more than one minor version older than",
             },
         ),
         Break(
@@ -53,7 +57,7 @@ APART = Batch(
                     healed=_KUBELET_SERVES,
                 ),
             ),
-            {"SKEW-KUBELET[m1]": "m1: kubelet is v.*, newer than the API server of m1"},
+            {"SKEW-KUBELET[m1]": "m1: kubelet is v.*, newer than the API server on m1"},
         ),
         Break(
             "a kube-proxy newer than the API servers",
@@ -68,7 +72,7 @@ APART = Batch(
                     healed=_PROXY_SERVES,
                 ),
             ),
-            {"SKEW-PROXY[m2]": r"m2: kube-proxy is v.*, newer than the API server of m\d"},
+            {"SKEW-PROXY[m2]": r"m2: kube-proxy is v.*, newer than the API server on m\d"},
         ),
     ),
     only=("SKEW",),
