@@ -147,8 +147,8 @@ def _there(folder: Path) -> Path:
     if folder.is_dir():
         return folder
     raise LabtoolError(
-        f"the folder of overriding templates is gone: {folder}",
-        next_step="put it back, or change overrides in lab.yaml and create again",
+        f"overrides directory not found: {folder}",
+        next_step="restore it, or change overrides in lab.yaml and run labtool create again",
     )
 
 
@@ -166,7 +166,7 @@ def _sources(name: str, roots: list[Path]) -> dict[str, _Source]:
             relative = path.relative_to(folder).as_posix()
             found["/" + relative.removesuffix(_SUFFIX)] = _Source(path, relative)
     if not found:
-        raise LabtoolError(f"there are no templates of a role {name!r}")
+        raise LabtoolError(f"no templates found for role {name!r}")
     return found
 
 
@@ -194,8 +194,8 @@ def _render(environment: jinja2.Environment, source: _Source, context: Mapping[s
         where = getattr(error, "lineno", None)
         spot = f"{source.path}" + (f":{where}" if where else "")
         raise LabtoolError(
-            f"template {spot} can't be rendered: {error}",
-            next_step="give the variable a value in the inventory or in the role's defaults",
+            f"failed to render template {spot}: {error}",
+            next_step="fix the template, or define the variable in the inventory",
         ) from error
 
 

@@ -7,7 +7,7 @@
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Write the manifests of add-ons
+    - name: Write the add-on manifests
       ansible.builtin.import_role:
         name: addons
         tasks_from: write

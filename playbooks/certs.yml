@@ -7,7 +7,7 @@
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Install those of this machine
+    - name: Install the node's PKI files
       ansible.builtin.import_role:
         name: pki
         rolespec_validate: false

@@ -10,17 +10,17 @@
 
 # What is tagged `existing` only a lab needs that is there already: labtool leaves it out
 # where it has just made every machine, since each task is a process for each of them.
-- name: Find machines that are up to date
+- name: Find nodes that are up to date
   hosts: all
   gather_facts: false
   tags: existing
   tasks:
-    - name: Check whether the machine is as the last run left it
+    - name: Check whether the node changed since the last run
       labtool.node.unchanged:
         objects: "{{ node.name == lab.masters[0].name }}"
       register: create_state
 
-    - name: Skip machines that are up to date
+    - name: Skip nodes that are up to date
       ansible.builtin.group_by:
         key: settled
       when: create_state.unchanged
@@ -28,31 +28,31 @@
 
     # What is changed on a lab that is there goes from one master to the next, so that its
     # API and its etcd keep serving; a new lab has nothing to wait for.
-    - name: Keep machines that changed
+    - name: Select nodes for a rolling update
       ansible.builtin.group_by:
         key: changing
       when: create_state.inputs_changed
       changed_when: false
 
-- name: Install packages on SSH machines
+- name: Install packages on SSH hosts
   hosts: remote:!settled
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Install packages and programs
+    - name: Install packages
       ansible.builtin.import_role:
         name: machine
         rolespec_validate: false
 
-- name: Prepare the machines
+- name: Prepare the nodes
   hosts: cluster:!settled
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Prepare masters and workers
+    - name: Prepare control-plane and worker nodes
       ansible.builtin.import_tasks: tasks/prepare_node.yml
 
-- name: Import images on SSH machines
+- name: Import images on SSH hosts
   hosts: cluster:&remote:!settled
   gather_facts: false
   any_errors_fatal: true
@@ -67,7 +67,7 @@
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Install those of this machine
+    - name: Install the node's PKI files
       ansible.builtin.import_role:
         name: pki
         rolespec_validate: false
@@ -82,7 +82,7 @@
         name: load_balancer
         rolespec_validate: false
 
-- name: Start the kubelets of the masters
+- name: Start the kubelet on control-plane nodes
   hosts: masters:!settled
   gather_facts: false
   any_errors_fatal: true
@@ -99,19 +99,19 @@
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Add the etcd member
+    - name: Configure the etcd member
       ansible.builtin.import_role:
         name: etcd
         rolespec_validate: false
 
 # One API server fills the empty cluster quicker than three at once, which get into each
 # other's way; while it does, the others start.
-- name: Start the first control plane
+- name: Start the first control-plane node
   hosts: bootstrap:!settled
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Add the control plane
+    - name: Configure the control plane
       ansible.builtin.import_role:
         name: control_plane
         rolespec_validate: false
@@ -119,13 +119,13 @@
     - name: Write the manifests of cluster objects and add-ons
       ansible.builtin.import_tasks: tasks/write_manifests.yml
 
-- name: Start the other control planes
+- name: Start the other control-plane nodes
   hosts: masters:!bootstrap:!settled
   serial: "{{ 1 if groups['changing'] is defined else 0 }}"
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Add the control plane
+    - name: Configure the control plane
       ansible.builtin.import_role:
         name: control_plane
         rolespec_validate: false
@@ -140,7 +140,7 @@
         name: addons
         rolespec_validate: false
 
-- name: Start the kubelets of the workers
+- name: Start the kubelet on worker nodes
   hosts: workers:!settled
   gather_facts: false
   any_errors_fatal: true
@@ -150,10 +150,10 @@
         name: kubelet
         rolespec_validate: false
 
-- name: Record that the machines are up to date
+- name: Record that the nodes are up to date
   hosts: all:!settled
   gather_facts: false
   tasks:
-    - name: Record what the machine was made from
+    - name: Record the deployed configuration
       labtool.node.unchanged:
         record: true

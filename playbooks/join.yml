@@ -3,12 +3,12 @@
 # of it: create.yml up to etcd. `labtool node` runs it with --limit, after it has entered the
 # member as a learner, and create.yml once that has its vote (docs/nodes.md).
 
-- name: Start the member of etcd
+- name: Start the etcd member
   hosts: etcd
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Prepare the machine
+    - name: Prepare the node
       ansible.builtin.import_role:
         name: node
         rolespec_validate: false
@@ -31,7 +31,7 @@
         rolespec_validate: false
       when: node.role == 'master'
 
-    - name: Add the etcd member
+    - name: Configure the etcd member
       ansible.builtin.import_role:
         name: etcd
         rolespec_validate: false

@@ -5,11 +5,11 @@
 # Without labtool:
 #   ANSIBLE_CONFIG=<state folder of the lab>/ansible.cfg ansible-playbook playbooks/reset.yml
 
-- name: Remove the lab from its machines
+- name: Remove the lab from its hosts
   hosts: remote
   gather_facts: false
   tasks:
-    - name: Stop and remove everything of the lab
+    - name: Stop services and remove the lab's files
       labtool.node.reset:
         lab: "{{ lab.name }}"
         role: "{{ node.role }}"

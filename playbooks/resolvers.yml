@@ -2,7 +2,7 @@
 # Tells nodes which name servers pods ask. `labtool create` and `start` run it where the host has
 # others than it had; CoreDNS is restarted afterwards.
 
-- name: Set the name servers that pods use
+- name: Set the upstream DNS servers for pods
   hosts: cluster
   gather_facts: false
   any_errors_fatal: true
@@ -12,7 +12,7 @@
         name: kubelet
         rolespec_validate: false
 
-- name: Forward CoreDNS to them
+- name: Update the CoreDNS forwarders
   hosts: bootstrap
   gather_facts: false
   any_errors_fatal: true

@@ -10,7 +10,7 @@
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Add the control plane
+    - name: Configure the control plane
       ansible.builtin.import_role:
         name: control_plane
         rolespec_validate: false

@@ -3,13 +3,13 @@
 # at a time by its tag, with --limit, in the order of docs/upgrade.md, and brings the programs and
 # images before; the whole of it at once would change all masters' API servers together.
 
-- name: Mark the machines as being upgraded
+- name: Prepare a rolling upgrade
   hosts: all
   gather_facts: false
   tags: [always]
   tasks:
     # The roles then wait until what they changed serves.
-    - name: Put them into the group that roles wait for
+    - name: Select nodes for a rolling update
       ansible.builtin.group_by:
         key: changing
       changed_when: false
@@ -21,7 +21,7 @@
   any_errors_fatal: true
   tags: [etcd]
   tasks:
-    - name: Add the etcd member
+    - name: Configure the etcd member
       ansible.builtin.import_role:
         name: etcd
         rolespec_validate: false
@@ -33,7 +33,7 @@
   any_errors_fatal: true
   tags: [control_plane]
   tasks:
-    - name: Add the control plane
+    - name: Configure the control plane
       ansible.builtin.import_role:
         name: control_plane
         rolespec_validate: false
@@ -45,7 +45,7 @@
   any_errors_fatal: true
   tags: [node]
   tasks:
-    - name: Prepare masters and workers
+    - name: Prepare control-plane and worker nodes
       ansible.builtin.import_tasks: tasks/prepare_node.yml
 
     - name: Start the kubelet
@@ -69,13 +69,13 @@
 
 # What no step before has done on a machine, whichever release it comes to: what the user changed, or
 # what this labtool makes in another way than the one before. The last play records that all is done.
-- name: Install packages on SSH machines
+- name: Install packages on SSH hosts
   hosts: remote
   gather_facts: false
   any_errors_fatal: true
   tags: [settled]
   tasks:
-    - name: Install packages and programs
+    - name: Install packages
       ansible.builtin.import_role:
         name: machine
         rolespec_validate: false
@@ -86,7 +86,7 @@
   any_errors_fatal: true
   tags: [settled]
   tasks:
-    - name: Install those of this machine
+    - name: Install the node's PKI files
       ansible.builtin.import_role:
         name: pki
         rolespec_validate: false
@@ -102,24 +102,24 @@
         name: load_balancer
         rolespec_validate: false
 
-- name: Update etcd where its release stayed
+- name: Update the etcd configuration
   hosts: etcd
   serial: 1
   gather_facts: false
   any_errors_fatal: true
   tags: [settled]
   tasks:
-    - name: Add the etcd member
+    - name: Configure the etcd member
       ansible.builtin.import_role:
         name: etcd
         rolespec_validate: false
 
-- name: Record that the machines are up to date
+- name: Record that the nodes are up to date
   hosts: all
   gather_facts: false
   any_errors_fatal: true
   tags: [settled]
   tasks:
-    - name: Record what the machine was made from
+    - name: Record the deployed configuration
       labtool.node.unchanged:
         record: true

@@ -583,7 +583,7 @@ def test_a_unit_that_never_gets_ready_is_a_failure(
     module.answers = {"systemctl is-active": STOPPED}
     socket = tmp_path / "socket"
     report = put(module, [], units=[{"name": "a.service", "wait_for": str(socket)}])
-    assert report["msg"] == f"a.service did not make {socket} within 0 s"
+    assert report["msg"] == f"a.service did not create {socket} within 0 s"
 
 
 # -- unchanged ---------------------------------------------------------------------------
@@ -599,7 +599,7 @@ def ask(machine: Machine, digest: str = "d", **more: Any) -> dict[str, Any]:
 def test_a_machine_is_up_to_date_after_a_run_that_finished(module: Machine, tmp_path: Path) -> None:
     """Not before, and not with other inputs."""
     module.answers = {"systemctl is-active": RUNNING}
-    assert ask(module)["reasons"] == ["no earlier run has finished here"]
+    assert ask(module)["reasons"] == ["no previous run completed on this node"]
     put(module, [NodeFile(str(tmp_path / "y"))], units=[{"name": "a.service"}])
     assert ask(module)["unchanged"] is False
     whole = {
@@ -626,7 +626,7 @@ def test_images_that_came_since_the_last_run_are_yet_to_be_imported(
     put(module, [])
     ask(module, record=True)
     (tmp_path / "records" / "images.tar").touch()
-    assert ask(module)["reasons"] == ["images are yet to be imported"]
+    assert ask(module)["reasons"] == ["images have not been imported"]
     assert ask(module)["inputs_changed"] is False
 
 
@@ -649,10 +649,10 @@ def test_whatever_was_changed_by_hand_is_named(module: Machine, tmp_path: Path) 
     module.answers["systemctl is-active"] = (3, "failed\n", "")
     (tmp_path / ENABLED).unlink()
     assert ask(module)["reasons"] == [
-        f"{paths['content']} has other content",
+        f"{paths['content']} was modified",
         f"{paths['mode']} has mode 0644 instead of 0600",
         f"{paths['lost']} is missing",
-        f"{paths['link']} is no link to /a",
+        f"{paths['link']} is not a symlink to /a",
         "a.service is failed",
         "a.service is disabled",
     ]
@@ -737,9 +737,9 @@ def test_an_api_without_its_etcd_is_not_waited_for(module: Machine) -> None:
     """Whatever `create` has to mend, etcd's own nodes above all, comes after this question."""
     ask(module, record=True)
     module.hangs = "kubectl"
-    assert ask(module, objects=True)["reasons"] == ["the API did not answer within 10 s"]
+    assert ask(module, objects=True)["reasons"] == ["the API server did not respond within 10 s"]
     slow = ask(module, objects=True, patience=3)
-    assert slow["reasons"] == ["the API did not answer within 30 s"]
+    assert slow["reasons"] == ["the API server did not respond within 30 s"]
 
 
 # -- hosts -------------------------------------------------------------------------------
@@ -984,7 +984,7 @@ def test_what_ends_at_once_again_and_again_is_not_waited_for(
         assert not hopeless.quits("kube-apiserver")
         pod_log(tmp_path, "kube-apiserver", start, "2026-01-01T00:00:00.0Z", "no such gate")
     report = run(apply, module, folder=str(folder), timeout=60)
-    assert report["msg"] == "kube-apiserver doesn't stay up: each time it ends at once"
+    assert report["msg"] == "kube-apiserver keeps crashing: it exits immediately after each start"
     assert report["last_log_lines"] == ["no such gate"]
     with pod_log(tmp_path, "kube-apiserver", 1, "2026-01-01T23:59:58.0Z", "a").open("a") as log:
         log.write("2026-01-02T00:00:04.5Z stderr F etcd is away\n")
@@ -1002,7 +1002,7 @@ def test_a_kubelet_that_ends_again_and_again_is_not_waited_for(
         "journalctl": (0, "I1201 a\npanic: unrecognized feature gate\n\ngoroutine 1\n", ""),
     }
     report = run(apply, module, folder=str(folder), timeout=60)
-    assert report["msg"] == "the kubelet doesn't stay up: it was started 5 times"
+    assert report["msg"] == "the kubelet keeps crashing: it was started 5 times"
     assert report["last_log_lines"] == ["panic: unrecognized feature gate"]
 
 
@@ -1027,7 +1027,7 @@ def test_it_waits_for_a_container_that_is_younger_than_its_manifest(
     running(laid - 1)
     report = run(wait_static_pods, module, pods=pods, timeout=-1)
     assert report["failed"] is True
-    assert "etcd runs from an older manifest" in report["msg"]
+    assert "etcd is not running, or still uses the previous manifest" in report["msg"]
     # A change that was taken back: the older container is what the manifest says.
     manifest.write_text("    command:\n    - etcd\n    - --a=b\n    image: x\n", encoding="utf-8")
     os.utime(manifest, (laid - 60,) * 2)
@@ -1044,7 +1044,7 @@ def test_it_waits_for_a_container_that_is_younger_than_its_manifest(
     (tmp_path / "7" / "cmdline").write_text("etcd\0--a=b\0", encoding="utf-8")
     one["image"] = {"image": "sha256:1", "userSpecifiedImage": "y"}
     module.answers["crictl ps"] = (0, json.dumps(rows), "")
-    assert "older manifest" in run(wait_static_pods, module, pods=pods, timeout=-1)["msg"]
+    assert "previous manifest" in run(wait_static_pods, module, pods=pods, timeout=-1)["msg"]
     monkeypatch.setattr(wait_static_pods, "POLL_SECONDS", 0)
     monkeypatch.setattr(hopeless, "check", lambda *_: running(laid + 1))
     assert run(wait_static_pods, module, pods=pods, timeout=60)["waited"] == ["etcd"]
@@ -1057,7 +1057,7 @@ def test_apply_fails_with_the_servers_last_words(
     monkeypatch.setattr(apply, "ready", lambda _: "[-]etcd failed")
     pod_log(tmp_path, "etcd", 0, "2026-01-01T00:00:00.0Z", "etcd: no leader")
     report = run(apply, module, folder="/x", timeout=-1)
-    assert report["msg"].endswith("was not ready within -1 s: [-]etcd failed")
+    assert report["msg"].endswith("-1 s waiting for the local API server: [-]etcd failed")
     assert "etcd: no leader" in report["last_log_lines"]
 
 
@@ -1095,8 +1095,8 @@ def test_a_patch_that_is_refused_is_not_printed(
 @pytest.mark.parametrize(
     ("given", "said"),
     [
-        ({"units": [{"name": "a.service"}]}, "needs a role"),
-        ({"role": "", "pki": False}, "needs a role"),
+        ({"units": [{"name": "a.service"}]}, "requires role"),
+        ({"role": "", "pki": False}, "requires role"),
         ({"role": "kubelet", "restart_on": ["/etc"]}, "no option restart_on"),
     ],
 )
@@ -1227,7 +1227,7 @@ def test_a_module_takes_what_ansible_doc_says(name: str, monkeypatch: pytest.Mon
 def test_every_plugin_is_documented(path: Path) -> None:
     """For `ansible-doc`; both halves of a module share one description."""
     module = load(path.parent.name, path.stem)
-    assert "GNU General Public License v3.0" in path.read_text(encoding="utf-8")
+    assert "SPDX-License-Identifier: Apache-2.0" in path.read_text(encoding="utf-8")
     if path.parent.name == "action":
         assert (PLUGINS / "modules" / path.name).exists()
         return

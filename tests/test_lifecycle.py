@@ -255,7 +255,9 @@ def test_create_uses_new_keys_and_leaves_aged_ones(
     world.changes = [f"3-master-m1: {playbook.KEYS_TASK}"]
     create()
     assert "new keys" not in world.did
-    assert "1 certificates end when `labtool certs age` said" in capsys.readouterr().err
+    assert (
+        "1 certificates keep the expiry date set by `labtool certs age`" in capsys.readouterr().err
+    )
     create()
     assert world.did[-2:] == ["new keys", "ready"]
     world.changes = ["3-master-m1: another task"]
@@ -328,8 +330,8 @@ def test_t28_another_spec_is_refused_with_each_difference(world: World) -> None:
     world.did.clear()
     with pytest.raises(UsageError, match="differs in proxy_mode, network") as caught:
         create(proxy_mode="iptables", network={"pods": "10.50.0.0/16"})
-    assert "proxy_mode: has 'nftables', asked 'iptables'" in caught.value.cause
-    assert "choose another --name" in caught.value.next_step
+    assert "proxy_mode: nftables -> iptables" in caught.value.cause
+    assert "use --name" in caught.value.next_step
     assert "delete" not in caught.value.next_step
     assert world.did == []
 
@@ -506,7 +508,7 @@ def test_a_lab_that_was_never_finished_is_not_started(world: World) -> None:
         create()
     (half,) = world.labs.values()
     world.did.clear()
-    with pytest.raises(UsageError, match="never finished"):
+    with pytest.raises(UsageError, match="is incomplete"):
         lifecycle.start(half, provider(world), CONSOLE)
     assert world.did == []
 
@@ -709,7 +711,7 @@ def test_a_member_that_was_half_replaced_holds_up_no_rebuild(
     made = create().topology
     operations.keep(made.name, operations.Kind.MEMBER, {"member": "m2"})
     prune(world)
-    with pytest.raises(LabtoolError, match="serves without m2") as told:
+    with pytest.raises(LabtoolError, match="is running without m2") as told:
         start(world, made)
     assert told.value.next_step == "labtool node replace 3-master m2"
     assert world.did[-1] == "ready"
@@ -742,9 +744,9 @@ def test_a_member_without_data_whose_machine_had_other_volumes_is_asked_about(
     made = create().topology
     prune(world, "3-master-m2")
     world.volumes.add("3-master-m2")
-    with pytest.raises(LabtoolError, match="serves without m2") as told:
+    with pytest.raises(LabtoolError, match="is running without m2") as told:
         start(world, made)
-    assert "volumes of m2 are left, with what pods kept there" in told.value.cause
+    assert "volumes of m2 still contain pod data" in told.value.cause
     assert told.value.next_step == "labtool node replace 3-master m2"
 
 
@@ -764,7 +766,7 @@ def test_two_of_five_without_data_are_named_with_the_way(world: World) -> None:
     """Etcd takes no new member while another one is away."""
     made = create("5-master").topology
     prune(world, "5-master-m2", "5-master-m4")
-    with pytest.raises(LabtoolError, match="serves without m2, m4") as told:
+    with pytest.raises(LabtoolError, match="is running without m2, m4") as told:
         start(world, made)
     assert "labtool node remove 5-master m4 --yes" in told.value.next_step
     assert "labtool node replace 5-master m2 --yes" in told.value.next_step
@@ -777,7 +779,7 @@ def test_of_two_without_data_a_half_replaced_one_goes_first(world: World) -> Non
     lifecycle.stop(made, provider(world), CONSOLE)
     world.stopped.remove("5-master-m4")
     world.data.remove("5-master-m4")
-    with pytest.raises(LabtoolError, match="serves without m4, m2") as told:
+    with pytest.raises(LabtoolError, match="is running without m4, m2") as told:
         start(world, made)
     assert told.value.next_step.startswith("labtool node remove 5-master m2; labtool node replace")
 
@@ -789,7 +791,7 @@ def test_machines_removed_in_the_middle_of_an_upgrade(world: World) -> None:
     lifecycle.stop(made, provider(world), CONSOLE)
     world.stopped.remove("3-master-m2")
     world.did.clear()
-    with pytest.raises(UsageError, match="being upgraded to v1") as told:
+    with pytest.raises(UsageError, match="upgrade of lab 3-master to v1") as told:
         start(world, made)
     assert told.value.next_step.endswith("labtool start 3-master")
     assert world.did == []
@@ -809,7 +811,7 @@ def test_a_lab_without_any_data_says_so(world: World, capsys: pytest.CaptureFixt
     assert "labtool saves list 3-master" in told.value.next_step
     assert world.did == []
     assert create().new
-    assert "no data of lab 3-master are left; it starts empty" in capsys.readouterr().err
+    assert "no etcd data left; creating an empty cluster" in capsys.readouterr().err
     assert world.did == STAGES
 
 
@@ -818,7 +820,7 @@ def test_volumes_without_keys_are_no_new_lab(world: World) -> None:
     made = create().topology
     prune(world)
     lab.forget(made.name)
-    with pytest.raises(UsageError, match="state folder with its keys isn't") as told:
+    with pytest.raises(UsageError, match="state directory and keys are missing") as told:
         create()
     assert "labtool delete 3-master" in told.value.next_step
 
@@ -868,12 +870,12 @@ def test_a_lab_that_the_engine_does_not_let_go_keeps_its_state(world: World) -> 
 @pytest.mark.parametrize(
     ("word", "title"),
     [
-        ("1-node", "Machines (1 master)"),
-        ("3-master", "Machines (3 masters, load balancer)"),
-        ("1-master-1-worker", "Machines (1 master, 1 worker)"),
-        ("3-master-2-worker", "Machines (3 masters, 2 workers, load balancer)"),
-        ("1-master-1-etcd", "Machines (1 master, 1 etcd node)"),
-        ("3-master-3-etcd", "Machines (3 masters, 3 etcd nodes, load balancer)"),
+        ("1-node", "Prepare nodes (1 control-plane)"),
+        ("3-master", "Prepare nodes (3 control-plane, load balancer)"),
+        ("1-master-1-worker", "Prepare nodes (1 control-plane, 1 worker)"),
+        ("3-master-2-worker", "Prepare nodes (3 control-plane, 2 workers, load balancer)"),
+        ("1-master-1-etcd", "Prepare nodes (1 control-plane, 1 etcd node)"),
+        ("3-master-3-etcd", "Prepare nodes (3 control-plane, 3 etcd nodes, load balancer)"),
     ],
 )
 def test_what_is_being_made_is_told(word: str, title: str, world: World) -> None:

@@ -804,7 +804,7 @@ def test_a_template_that_renders_to_nothing_makes_no_file(folder: Path) -> None:
 def test_a_role_without_templates_is_refused(folder: Path) -> None:
     """Its name is misspelt, and what the last run wrote would be removed."""
     (folder / "a").write_text("a\n", encoding="utf-8")
-    with pytest.raises(LabtoolError, match="no templates of a role 'thin'"):
+    with pytest.raises(LabtoolError, match="no templates found for role 'thin'"):
         render.render_tree("thin", {})
 
 
@@ -843,7 +843,7 @@ def test_a_folder_of_the_users_wins_file_by_file(folder: Path, tmp_path: Path) -
         "/etc/d": b"more\n",
     }
     assert len(render.render_tree("thing", context)) == 3
-    with pytest.raises(LabtoolError, match="overriding templates is gone: /nowhere"):
+    with pytest.raises(LabtoolError, match="overrides directory not found: /nowhere"):
         render.render_tree("thing", context, overrides="/nowhere")
     (mine / "a.j2").write_text("\n{{ lab.nothing }}\n", encoding="utf-8")
     with pytest.raises(LabtoolError, match=r"mine/thing/etc/a\.j2"):

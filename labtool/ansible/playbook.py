@@ -22,7 +22,7 @@ from labtool.paths import asset, private_dir
 from labtool.process import clean_environment
 
 # The task of the role pki that writes them, as events name it.
-KEYS_TASK = "Install this machine's keys, certificates and kubeconfigs"
+KEYS_TASK = "Install keys, certificates and kubeconfigs"
 
 
 @dataclass(slots=True)
@@ -169,7 +169,7 @@ class Playbook:
         if not failures:
             tail = self._log.read_text(encoding="utf-8", errors="replace").splitlines()[-15:]
             return AnsibleError(
-                f"playbook {self.name} ended with exit code {code}",
+                f"playbook {self.name} failed with exit code {code}",
                 cause="\n".join(tail),
                 next_step=f"less {self._log}",
             )
@@ -179,5 +179,5 @@ class Playbook:
         return AnsibleError(
             f"task {first['task']!r} failed on {hosts}",
             cause=cause,
-            next_step=f"fix the cause and run the same command again; the whole log: {self._log}",
+            next_step=f"fix the cause and run the same command again; full log: {self._log}",
         )

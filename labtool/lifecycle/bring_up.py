@@ -134,7 +134,7 @@ def _without_lost_members(
     gone = provider.removed(topology)
     if len(gone.data) == len(topology.etcd_members):
         if lab.is_ready(topology):
-            console.warn(f"no data of lab {topology.name} are left; it starts empty")
+            console.warn(f"lab {topology.name} has no etcd data left; creating an empty cluster")
         lab.begin_anew(topology)
     return rebuild.begin_rebuild(topology, gone)
 
@@ -216,7 +216,7 @@ def _tell_of_aged(store: pki.Store, name: str, console: Console) -> None:
     """Certificates whose end was set on purpose stay so: somebody is learning from them."""
     if aged := store.aged():
         console.warn(
-            f"{len(aged)} certificates end when `labtool certs age` said; they stay so. "
+            f"{len(aged)} certificates keep the expiry date set by `labtool certs age`. "
             f"next: labtool certs show {name}   undo: labtool certs renew {name}"
         )
 
@@ -229,7 +229,7 @@ def _machines(topology: Topology, provider: Provider, console: Console) -> list[
 
 
 def _machines_title(topology: Topology) -> str:
-    parts = [f"{len(topology.masters)} master{'s' if len(topology.masters) > 1 else ''}"]
+    parts = [f"{len(topology.masters)} control-plane"]
     if topology.workers:
         parts.append(f"{len(topology.workers)} worker{'s' if len(topology.workers) > 1 else ''}")
     if topology.etcd_external:
@@ -238,11 +238,11 @@ def _machines_title(topology: Topology) -> str:
     if topology.balancers:
         count = len(topology.balancers)
         parts.append("load balancer" if count == 1 else f"{count} load balancers")
-    return f"Machines ({', '.join(parts)})"
+    return f"Prepare nodes ({', '.join(parts)})"
 
 
 def _converge(playbook: Playbook, console: Console) -> Outcome:
-    with console.step("Roles") as step:
+    with console.step("Run Ansible roles") as step:
         outcome = playbook.follow(step.update)
         step.update(f"{len(outcome.changed)} changed")
     return outcome

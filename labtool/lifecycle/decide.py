@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -44,7 +45,7 @@ def decide(spec: LabSpec, console: Console) -> tuple[Topology, bool, Provider]:
         return changed(spec, lab.current(there), console, began), False, provider
     if left:
         raise UsageError(
-            f"volumes of a lab {spec.lab_name} are here, and its state folder with its keys isn't",
+            f"lab {spec.lab_name} still has volumes, but its state directory and keys are missing",
             next_step=f"labtool delete {spec.lab_name}, or choose another --name",
         )
     facts = host_facts.gather()
@@ -133,28 +134,44 @@ def changed(spec: LabSpec, there: Topology, console: Console, began: str = "") -
     ):
         asked["kubernetes"] = has["kubernetes"]
     differing = {
-        key: f"{key}: has {has[key]!r}, asked {value!r}"
+        key: "\n".join(_differences(key, has[key], value))
         for key, value in asked.items()
         if value != has[key]
     }
     if fixed := [key for key in differing if key not in settings.CHANGEABLE]:
-        way = "choose another --name for a lab beside it; only "
+        way = "use --name to create a second lab; only "
         if fixed == ["kubernetes"] and is_later(asked["kubernetes"], has["kubernetes"]):
-            way = f"labtool upgrade {there.name} --to {asked['kubernetes']}; by create, only "
+            way = f"labtool upgrade {there.name} --to {asked['kubernetes']}; with create, only "
         raise UsageError(
-            f"lab {there.name} is there already and differs in {', '.join(fixed)}",
+            f"lab {there.name} already exists and differs in {', '.join(fixed)}",
             cause="\n".join(differing[key] for key in fixed),
             next_step=f"{way}{', '.join(settings.CHANGEABLE)} can be changed",
         )
     lab.require_keys(there)
     if differing:
-        console.say(f"Changes of lab {there.name}:\n" + "\n".join(differing.values()))
+        console.say(f"Updating lab {there.name}:\n" + "\n".join(differing.values()))
     return revised(there, spec)
+
+
+def _differences(field: str, old: object, new: object) -> Iterator[str]:
+    """One `field: old -> new` line for each changed value, with nested fields as in --set."""
+    before, after = ({} if value is None else value for value in (old, new))
+    if isinstance(before, dict) and isinstance(after, dict) and (before or after):
+        for key in {**before, **after}:
+            yield from _differences(f"{field}.{key}", before.get(key), after.get(key))
+    elif old != new:
+        yield f"{field}: {_shown(old)} -> {_shown(new)}"
+
+
+def _shown(value: object) -> str:
+    if value is None:
+        return "(unset)"
+    return value if isinstance(value, str) and value else json.dumps(value)
 
 
 def check_host(topology: Topology, console: Console) -> None:
     """Whether this machine can hold a new lab; what can be healed is."""
-    with console.step("Check this machine"):
+    with console.step("Run preflight checks"):
         facts = host_facts.gather()
         there = engine.has_image(node_image_tag(topology.versions, topology.spec["cni"]))
         findings = inspection.inspect(topology, facts, engine.facts(), image_present=there)

@@ -53,7 +53,7 @@ def start(topology: Topology, provider: Provider, console: Console) -> None:
             return
         removed.require_data(topology, gone)
         if gone:
-            console.say(f"{removed.words(topology, gone)}. They are made again.")
+            console.say(f"{removed.words(topology, gone)}. Recreating them.")
         if upgrade := Record.of(topology):
             topology = rebuild.upgraded_at_once(topology, gone, upgrade)
         made = bring_up(topology, provider, console)

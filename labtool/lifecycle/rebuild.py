@@ -58,8 +58,8 @@ def upgraded_at_once(topology: Topology, gone: Removed, upgrade: Record) -> Topo
     name = topology.name
     if left := [n.name for n in topology.nodes if n.name not in gone.machines]:
         raise UsageError(
-            f"lab {name} was being upgraded to {upgrade.to}, and {', '.join(left)} are partly of "
-            "that release; with all machines recreated from it, the lab has its data again",
+            f"the upgrade of lab {name} to {upgrade.to} is unfinished on {', '.join(left)}; "
+            "recreate all nodes at the new version (their volumes are kept)",
             next_step=f"docker rm --force $(docker ps -aq --filter label=labtool.lab={name}); "
             f"labtool start {name}",
         )
@@ -97,9 +97,9 @@ def replace_lost(
         if others:
             role = topology.node(first).role
             steps.append(f"labtool node add {name} {role} --count {len(others)}")
-        left = f"volumes of {', '.join(kept)} are left, with what pods kept there; that command "
+        left = f"the volumes of {', '.join(kept)} still contain pod data; the command below "
         raise LabtoolError(
-            f"lab {name} serves without {', '.join(lost)}: etcd's data there aren't whole",
+            f"lab {name} is running without {', '.join(lost)}: etcd data is missing or incomplete",
             cause=f"{left}removes them" if kept else "",
             next_step="; ".join(steps),
         )

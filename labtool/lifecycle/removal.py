@@ -40,7 +40,7 @@ def delete(
         except LabtoolError as error:  # a file that is broken would keep the rest for ever
             remarks.append(f"context labtool-{name} may still be in your kubeconfig: {error}")
         if kept := user_config.rescue(paths.lab_dir(name) / "pki/admin.conf", f"labtool-{name}"):
-            remarks.append(f"other clusters in this lab's own kubeconfig are kept in {kept}")
+            remarks.append(f"other clusters in the lab's kubeconfig were saved to {kept}")
         lab.forget(name)
     for lock in (f".{name}.lock", f".{name}.verify.lock"):
         (paths.labs_dir() / lock).unlink(missing_ok=True)
@@ -58,6 +58,6 @@ def _reset(topology: Topology, step: Step) -> None:
         Playbook("reset", state).start().follow(step.update)
     except AnsibleError as error:
         error.next_step = (
-            f"fix it and repeat; if machines are gone: labtool delete {topology.name} --forget"
+            f"fix it and retry; if the hosts are gone: labtool delete {topology.name} --forget"
         )
         raise

@@ -61,8 +61,8 @@ class Rotation:
         except ValueError as error:
             lab = folder.parent.name
             raise UsageError(
-                f"the record of an unfinished CA rotation of lab {lab} can't be read: {path}",
-                cause="the power may have been cut while it was written",
+                f"cannot read the state of an unfinished CA rotation in lab {lab}: {path}",
+                cause="the file may have been truncated by a crash or power failure",
                 next_step=f"load a save, if there is one (labtool saves list {lab}); "
                 f"or labtool delete {lab}",
             ) from error

@@ -20,7 +20,7 @@ from labtool.spec import names
 
 _READY = "ready"
 # Not spelled out: a lab's name needn't be that of its topology.
-_RESUME = "the same labtool create again, which resumes"
+_RESUME = "run the same labtool create command again to resume"
 _ETCD_IDS = "etcd-token"
 _ETCD_CLIENT = "etc_kubernetes_pki_etcd_healthcheck-client"
 
@@ -75,11 +75,11 @@ def require_keys(topology: Topology) -> None:
     if not has_keys(topology):
         folder = state(topology) / "pki"
         raise LabtoolError(
-            f"lab {topology.name} is there, and its state folder is lost",
+            f"lab {topology.name} exists, but its state directory is missing",
             cause=f"its keys are not in {folder}",
-            next_step="put that folder back from a backup; or take what you need from its machines "
+            next_step="restore the directory from a backup, or copy your data from the nodes "
             f"(docker exec -it {topology.masters[0].machine} bash -l: kubectl and etcdctl work "
-            f"there) before labtool delete {topology.name}",
+            f"there) and run labtool delete {topology.name}",
         )
 
 
@@ -124,16 +124,17 @@ def find(name: str | None, others: Iterable[Topology] = ()) -> Topology:
         if len(labs) == 1:
             return next(iter(labs.values()))
         if not labs:
-            raise UsageError("there is no lab", next_step="labtool create 3-master")
+            raise UsageError("no labs found", next_step="labtool create 3-master")
         raise UsageError(
-            f"which lab? There are {', '.join(labs)}", next_step="name it as the first argument"
+            f"more than one lab exists: {', '.join(labs)}",
+            next_step="pass the lab name as the first argument",
         )
     if name in labs:
         return labs[name]
     if why := names.complaint(name):
         raise SpecError("command line", [f"name: {why}"])
-    there = f"there are: {', '.join(labs)}" if labs else "there is none at all"
-    raise UsageError(f"there is no lab {name!r}; {there}", next_step="labtool list")
+    there = f"existing labs: {', '.join(labs)}" if labs else "no labs exist"
+    raise UsageError(f"lab {name!r} not found; {there}", next_step="labtool list")
 
 
 def save(topology: Topology) -> Path:
@@ -180,7 +181,7 @@ def require_created(topology: Topology) -> None:
     """
     if not is_ready(topology):
         raise UsageError(
-            f"lab {topology.name} was never finished: its creation was interrupted or failed",
+            f"lab {topology.name} is incomplete: create was interrupted or failed",
             next_step=f"{_RESUME}; or labtool delete {topology.name}",
         )
 

@@ -38,6 +38,12 @@ class Kind(StrEnum):
     DRILL = "etcd drill"
     SCENARIO = "scenario"
 
+    @property
+    def label(self) -> str:
+        """The name in messages; the value is part of the JSON output."""
+        labels = {Kind.REBUILD: "node rebuild", Kind.MEMBER: "etcd member replacement"}
+        return labels.get(self, self.value)
+
 
 # For a command that ends them all, or bears all of them.
 EVERY = frozenset(Kind)
@@ -85,8 +91,8 @@ class Operation:
 
     def __str__(self) -> str:
         """For a person, with the next command."""
-        unreadable = ", whose record can't be read" if self.data is None else ""
-        return f"unfinished {self.kind}{unreadable}. next: {self.resume_command}"
+        unreadable = " (its state file is unreadable)" if self.data is None else ""
+        return f"unfinished {self.kind.label}{unreadable}. next: {self.resume_command}"
 
     def as_dict(self) -> dict[str, str]:
         """The operation as plain data for JSON."""
@@ -131,10 +137,10 @@ def _look(lab: str, kind: Kind) -> Operation | None:
 def _unreadable(lab: str, kind: Kind) -> UsageError:
     way = f"load a save, if there is one (labtool saves list {lab}); or labtool delete {lab}"
     if kind is Kind.SCENARIO:
-        way = f"labtool verify {lab}, which says what it broke; remove that file when it is mended"
+        way = f"labtool verify {lab} to find the fault; fix it, then remove the state file"
     return UsageError(
-        f"the record of an unfinished {kind} of lab {lab} can't be read: {_record(lab, kind)}",
-        cause="the power may have been cut while it was written",
+        f"cannot read the state of an unfinished {kind.label} in lab {lab}: {_record(lab, kind)}",
+        cause="the file may have been truncated by a crash or power failure",
         next_step=way,
     )
 
@@ -169,7 +175,7 @@ def require_finished(lab: str, beside: Collection[Kind] = (), apart: Collection[
             if found.data is None:
                 raise _unreadable(lab, found.kind)
             raise UsageError(
-                f"lab {lab} has an unfinished {found.kind}, which comes first",
+                f"lab {lab} has an unfinished {found.kind.label}; finish it first",
                 next_step=found.resume_command,
             )
 
@@ -195,7 +201,8 @@ def lock(
         taken.acquire()
     except Timeout as error:
         raise LabBusyError(
-            f"another labtool is at work on lab {lab}", next_step="wait for it, or end it"
+            f"lab {lab} is locked by another labtool process",
+            next_step="wait for that process to finish, or stop it",
         ) from error
     note = paths.labs_dir() / f".{lab}.work"
     try:

@@ -1,7 +1,7 @@
 ---
 # What a master or worker has before anything of the cluster runs on it.
 
-- name: Prepare the machine
+- name: Prepare the node
   ansible.builtin.import_role:
     name: node
     rolespec_validate: false

@@ -11,7 +11,7 @@
     name: kube_proxy
     rolespec_validate: false
 
-- name: Write the manifests of the pod network
+- name: Write the CNI manifests
   ansible.builtin.include_role:
     name: "cni_{{ lab.spec.cni | replace('-', '_') }}"
     rolespec_validate: false
@@ -22,7 +22,7 @@
     name: coredns
     rolespec_validate: false
 
-- name: Write the manifests of add-ons
+- name: Write the add-on manifests
   ansible.builtin.import_role:
     name: addons
     tasks_from: write

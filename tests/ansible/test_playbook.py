@@ -213,7 +213,7 @@ def test_a_machine_that_cannot_be_reached_is_a_failure(playbook: Runner, state: 
     run = playbook("- name: Ask\n  ansible.builtin.ping:\n")
     with pytest.raises(AnsibleError, match="task 'Ask' failed on gone") as caught:
         run.start().follow(lambda _: None)
-    assert "container gone does not run" in caught.value.cause
+    assert "container gone is not running" in caught.value.cause
 
 
 def test_a_playbook_that_cannot_start_shows_the_end_of_its_log(playbook: Runner) -> None:

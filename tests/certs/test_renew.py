@@ -314,6 +314,6 @@ def test_a_lab_that_does_not_serve_is_not_rotated(world: World, store: Store) ->
 
 def test_the_state_folder_is_needed(planned: Topology) -> None:
     """Without the keys nothing can be renewed."""
-    with pytest.raises(LabtoolError, match="state folder is lost"):
+    with pytest.raises(LabtoolError, match="state directory is missing"):
         renew.open_store(planned)
     assert not (lab.state(planned) / "pki").exists()

@@ -119,7 +119,7 @@ def test_certificates_that_end_soon_and_have_ended(ha_lab: Lab) -> None:
         assert [r["label"] for r in failed if r["failure"]] == ["m2"]
         assert_a_wrong_certificate_is_described(ha_lab)
         created = ha_lab.create()
-        assert "2 certificates end when `labtool certs age` said; they stay so" in created.err
+        assert "2 certificates keep the expiry date set by `labtool certs age`" in created.err
         assert (
             shown(ha_lab, code=1)["m2", "apiserver"]["serial"]
             == (rows["m2", "apiserver"]["serial"])

@@ -64,7 +64,7 @@ def test_names_and_templates_change_just_what_they_concern(worker_lab: Lab, tmp_
     leaves, before = serials(worker_lab), running(worker_lab, "m1")
     with worker_lab.broken():
         said = change(worker_lab, tmp_path, **fields).err
-        assert "pki.extra_sans: has [], asked ['api.later.example']" in said
+        assert 'pki.extra_sans: [] -> ["api.later.example"]' in said
         new = serials(worker_lab)
         assert [p.rpartition("_")[2] for p in new if new[p] != leaves[p]] == ["apiserver.crt"]
         until(lambda: "api.later.example" in served_names(worker_lab), 10, "it is served")

@@ -12,7 +12,7 @@ MEMBERS = ("e1", "e2", "e3")
 
 def test_etcd_is_on_its_nodes_alone(etcd_lab: Lab) -> None:
     """Machines say so, and every check holds on them."""
-    assert "Machines (1 master, 3 etcd nodes)" in etcd_lab.created.err
+    assert "Prepare nodes (1 control-plane, 3 etcd nodes)" in etcd_lab.created.err
     rows = etcd_lab.verified()
     labels = {r["label"] for r in rows if r["name"].startswith("ETCD-")}
     assert labels == {*MEMBERS, ""}

@@ -43,7 +43,7 @@ def test_create_says_how_far_it_is_and_nothing_secret(ha_lab: Lab) -> None:
     """Progress on stderr, nothing on stdout, and no key or token anywhere."""
     made = ha_lab.created
     assert made.out == ""
-    for step in ("Check this machine", "Machines (3 masters, load balancer)", "Roles", "ready"):
+    for step in ("preflight checks", "(3 control-plane, load balancer)", "Ansible roles", "ready"):
         assert step in made.err
     assert f"labtool verify {ha_lab.name}" in made.err
     log = (ha_lab.state / "logs" / "create.log").read_text(encoding="utf-8")
@@ -314,7 +314,7 @@ def test_two_labtools_on_one_lab(ha_lab: Lab, log: Path) -> None:
         until(lambda: held in Path("/proc/locks").read_text(encoding="ascii"), 10, "the lock")
         os.kill(job.pid, signal.SIGSTOP)
         second = ha_lab.run("stop", code=1)
-        assert "another labtool is at work" in second.err
+        assert "is locked by another labtool process" in second.err
         assert second.seconds < pace.here(10)
     finally:
         os.kill(job.pid, signal.SIGCONT)

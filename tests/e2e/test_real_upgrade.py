@@ -86,7 +86,7 @@ def test_a_lab_goes_to_the_next_release_while_it_serves(labs: Labs, log: Path) -
         assert press_ctrl_c(job) == 130
         assert kubelets(lab)["m2"] == BEFORE
         refused = " ".join(lab.create(code=2).err.split())
-        assert "has an unfinished upgrade, which comes first" in refused
+        assert "has an unfinished upgrade; finish it first" in refused
         assert f"labtool upgrade {lab.name}" in refused
         assert lab.run("upgrade", "--to", "1.36", code=2).err
         said = lab.run("upgrade", timeout=UPGRADE_SECONDS).err

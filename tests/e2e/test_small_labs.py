@@ -58,7 +58,7 @@ def network_exists(state: Path, stderr: Path) -> bool:
 
 def roles_done(state: Path, stderr: Path) -> bool:
     """Once it only waits for the cluster."""
-    return "Roles" in stderr.read_text(encoding="utf-8")
+    return "Ansible roles" in stderr.read_text(encoding="utf-8")
 
 
 MOMENTS: dict[str, Moment] = {

@@ -419,7 +419,9 @@ def test_a_rotation_whose_record_is_empty_is_said_in_a_sentence(tmp_path: Path) 
     folder = tmp_path / "lab" / "pki"
     Store(folder)
     (folder / "rotation.json").touch()
-    with pytest.raises(UsageError, match="CA rotation of lab lab can't be read") as error:
+    with pytest.raises(
+        UsageError, match="cannot read the state of an unfinished CA rotation"
+    ) as error:
         Store(folder)
     assert "labtool saves list lab" in error.value.next_step
 

@@ -594,7 +594,7 @@ def test_no_scenario_begins_while_the_lab_gets_new_authorities() -> None:
     (paths.lab_dir(lab.name) / "pki").mkdir(parents=True)
     operations.keep(lab.name, Kind.ROTATION, {"authorities": ["ca"]})
     one = library.find("certificates-have-expired")
-    with pytest.raises(UsageError, match="unfinished CA rotation, which comes first") as caught:
+    with pytest.raises(UsageError, match="unfinished CA rotation; finish it first") as caught:
         play.start(lab, cast("DockerProvider", None), one, Console(quiet=True))
     assert caught.value.next_step == "labtool certs renew 3-master --ca kubernetes"
 

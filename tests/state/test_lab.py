@@ -48,7 +48,7 @@ def test_a_lab_whose_state_is_lost_is_found_by_its_engine() -> None:
 
 def test_no_lab_says_how_to_make_one() -> None:
     """Where none was named."""
-    with pytest.raises(UsageError, match="there is no lab") as caught:
+    with pytest.raises(UsageError, match="no labs found") as caught:
         lab.find(None)
     assert caught.value.next_step == "labtool create 3-master"
 
@@ -57,14 +57,14 @@ def test_several_labs_must_be_told_apart() -> None:
     """All are listed."""
     lab.save(plan())
     lab.save(plan("1-node"))
-    with pytest.raises(UsageError, match=r"which lab\? There are 1-node, 3-master"):
+    with pytest.raises(UsageError, match=r"more than one lab exists: 1-node, 3-master"):
         lab.find(None)
 
 
 def test_an_unknown_lab_is_told_with_those_there_are() -> None:
     """A typing mistake is seen at once."""
     lab.save(plan())
-    with pytest.raises(UsageError, match="no lab '3-mster'; there are: 3-master"):
+    with pytest.raises(UsageError, match="lab '3-mster' not found; existing labs: 3-master"):
         lab.find("3-mster")
 
 
@@ -109,4 +109,4 @@ def test_a_lab_without_a_kubeconfig_is_not_taken_for_a_topology() -> None:
     lab.save(made)
     with pytest.raises(LabtoolError, match="no kubeconfig yet") as caught:
         lab.kubeconfig(made)
-    assert caught.value.next_step == "the same labtool create again, which resumes"
+    assert caught.value.next_step == "run the same labtool create command again to resume"

@@ -310,7 +310,7 @@ def test_every_command_beside_every_unfinished_operation(
         code, said = run(monkeypatch, line), capsys.readouterr().err
         if kind in REFUSED[line]:
             assert code == 2, f"{line} is let in beside an unfinished {kind}"
-            assert f"unfinished {kind}, which comes first" in said
+            assert f"unfinished {kind.label}; finish it first" in said
             assert f"next: labtool {resume}\n" in said
         else:
             assert code in {0, 1, 99}, f"{line} is refused beside an unfinished {kind}: {said}"
@@ -331,7 +331,7 @@ def test_status_and_list_say_how_to_go_on(
         if kind is Kind.DRILL and command == "status":
             continue  # it has undone the fault
         run(monkeypatch, command)
-        assert f"unfinished {kind}. next: {resume}\n" in capsys.readouterr().err
+        assert f"unfinished {kind.label}. next: {resume}\n" in capsys.readouterr().err
         run(monkeypatch, f"{command} --json")
         said = json.loads(capsys.readouterr().out)
         found = said[0] if command == "list" else said
@@ -386,15 +386,16 @@ def test_a_record_that_a_power_cut_left_empty(
     (lab.state(there) / RECORDS[kind][0]).touch()
     for line in ("status", "list"):
         assert run(monkeypatch, line) in {0, 1}
-        assert f"unfinished {kind}, whose record can't be read" in capsys.readouterr().err
+        assert f"unfinished {kind.label} (its state file is unreadable)" in capsys.readouterr().err
     for line in ("delete --yes", "load 3-master whole --yes"):
         assert run(monkeypatch, line) == 99
     capsys.readouterr()
     assert run(monkeypatch, "save whole") == 2
     assert (
-        f"record of an unfinished {kind} of lab 3-master can't be read" in capsys.readouterr().err
+        f"cannot read the state of an unfinished {kind.label} in lab 3-master"
+        in capsys.readouterr().err
     )
-    with pytest.raises(UsageError, match="can't be read"):
+    with pytest.raises(UsageError, match="cannot read the state"):
         operations.find(there.name, kind)
 
 
@@ -411,7 +412,7 @@ def test_an_empty_record_of_something_harmless_costs_no_lab(
     operations.end(there.name, NODES)
     assert run(monkeypatch, "upgrade --to 1.37") == 2
     said = capsys.readouterr().err
-    assert "labtool verify 3-master, which says what it broke" in said
+    assert "labtool verify 3-master to find the fault" in said
     assert "delete" not in said
 
 
@@ -483,7 +484,7 @@ def test_one_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
         in_a_thread("a")
         in_a_thread("b")
     in_a_thread("a")
-    assert outcome == ["another labtool is at work on lab a", "b", "a"]
+    assert outcome == ["lab a is locked by another labtool process", "b", "a"]
 
 
 def test_a_full_disk_keeps_nobody_from_deleting_a_lab() -> None:

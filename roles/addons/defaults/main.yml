@@ -1,9 +1,9 @@
 ---
 # Seconds to wait for the API server.
 addons_timeout: 120
-# Seconds between two looks of metrics-server at each kubelet; it refuses less than 12.
+# metrics-server scrape interval in seconds (minimum 12).
 addons_metrics_resolution: 15
-# Ranges for Services of type LoadBalancer, as first-last. Empty: the end of the lab's network; over SSH none.
+# LoadBalancer address ranges (first-last). Defaults to the end of the node subnet, or none on SSH hosts.
 addons_load_balancer_addresses: []
-# Seconds between two looks of VictoriaMetrics at API servers and members of etcd.
+# VictoriaMetrics scrape interval in seconds.
 addons_monitoring_interval: 15

@@ -1,19 +1,19 @@
 ---
 argument_specs:
   main:
-    short_description: Applies the add-ons' objects once the API answers.
+    short_description: Applies the cluster's manifests when the API server is ready.
     description:
-    - One `kubectl apply` for all of `/etc/kubernetes/addons`, through the first master's own API
-      server.
+    - Runs `kubectl apply` on `/etc/kubernetes/addons` through the local API server. New control-plane
+      nodes get kubeadm's labels once, and its taint if the lab has workers.
     options:
       lab: &lab
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node: &node
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.
       addons_timeout:
         type: int
         default: 120
@@ -21,22 +21,21 @@ argument_specs:
       addons_metrics_resolution: &metrics_resolution
         type: int
         default: 15
-        description: Seconds between two looks of metrics-server at each kubelet; it refuses less than 12.
+        description: metrics-server scrape interval in seconds (minimum 12).
       addons_load_balancer_addresses: &load_balancer_addresses
         type: list
         elements: str
         default: []
-        description: >-
-          Ranges for Services of type LoadBalancer, as first-last. Empty: the end of the lab's network;
-          over SSH none.
+        description: LoadBalancer address ranges (first-last). Defaults to the end of the node
+          subnet, or none on SSH hosts.
       addons_monitoring_interval: &monitoring_interval
         type: int
         default: 15
-        description: Seconds between two looks of VictoriaMetrics at API servers and members of etcd.
+        description: VictoriaMetrics scrape interval in seconds.
   write:
-    short_description: Writes the manifests of the add-ons that the lab has.
+    short_description: Writes the manifests of enabled add-ons.
     description:
-    - For `tasks_from` of `import_role`. The role itself applies what is written.
+    - Use with `tasks_from`. The main entry point applies the manifests.
     options:
       lab: *lab
       node: *node

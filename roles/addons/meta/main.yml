@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The labtool authors
-  description: Applies the add-ons' objects once the API answers.
+  description: Applies the cluster's manifests when the API server is ready.
   license: Apache-2.0
   min_ansible_version: '2.19'
   platforms:

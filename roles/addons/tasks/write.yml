@@ -1,5 +1,5 @@
 ---
 # Each file of templates/addons/ comes to its path on the node.
-- name: Write the manifests of the add-ons that the lab has
+- name: Write the manifests of enabled add-ons
   labtool.node.deploy:
     role: addons

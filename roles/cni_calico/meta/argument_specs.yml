@@ -1,19 +1,19 @@
 ---
 argument_specs:
   main:
-    short_description: Writes the manifests of Calico, a pod network that enforces NetworkPolicy.
+    short_description: Writes the Calico manifests.
     description:
-    - The lab's pod range becomes Calico's IP pools; addresses of nodes are those that their kubelets
-      registered.
+    - The pod CIDRs become IP pools. Calico uses the node addresses that the kubelets registered,
+      and enforces NetworkPolicies.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.
       cni_calico_vni:
         type: int
         default: 4096

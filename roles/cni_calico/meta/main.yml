@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The labtool authors
-  description: Writes the manifests of Calico, a pod network that enforces NetworkPolicy.
+  description: Writes the Calico manifests.
   license: Apache-2.0
   min_ansible_version: '2.19'
   platforms:

@@ -1,3 +1,3 @@
 ---
-# The part of a machine's memory that the tables of Cilium's programs may take.
+# Fraction of node memory for Cilium's BPF maps.
 cni_cilium_tables: '0.0025'

@@ -1,19 +1,20 @@
 ---
 argument_specs:
   main:
-    short_description: Writes the manifests of Cilium, a pod network that enforces NetworkPolicy.
+    short_description: Writes the Cilium manifests.
     description:
-    - Addresses of pods are out of each node's podCIDR; Services are served by kube-proxy.
+    - Cilium allocates pod addresses from each node's podCIDR and enforces NetworkPolicies. kube-proxy
+      handles Services.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.
       cni_cilium_tables:
         type: str
         default: '0.0025'
-        description: The part of a machine's memory that the tables of Cilium's programs may take.
+        description: Fraction of node memory for Cilium's BPF maps.

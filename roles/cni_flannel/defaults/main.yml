@@ -1,5 +1,5 @@
 ---
 # VXLAN network identifier.
 cni_flannel_vni: 1
-# MTU of the nodes' network, for labs with IPv6: its header takes 20 bytes more than Flannel leaves.
+# MTU of the node network. Used with IPv6, whose header needs 20 more bytes than Flannel reserves.
 cni_flannel_node_mtu: 1500

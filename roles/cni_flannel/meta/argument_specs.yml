@@ -1,18 +1,18 @@
 ---
 argument_specs:
   main:
-    short_description: Writes the manifests of Flannel, the pod network, with VXLAN.
+    short_description: Writes the Flannel manifests.
     description:
-    - One variable, the lab's pod range, feeds Flannel, the controller manager and kube-proxy alike.
+    - Flannel uses the VXLAN backend and the lab's pod CIDR.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.
       cni_flannel_vni:
         type: int
         default: 1
@@ -20,5 +20,5 @@ argument_specs:
       cni_flannel_node_mtu:
         type: int
         default: 1500
-        description: 'MTU of the nodes'' network, for labs with IPv6: its header takes 20 bytes more
-          than Flannel leaves.'
+        description: MTU of the node network. Used with IPv6, whose header needs 20 more bytes
+          than Flannel reserves.

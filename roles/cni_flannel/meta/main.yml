@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The labtool authors
-  description: Writes the manifests of Flannel, the pod network, with VXLAN.
+  description: Writes the Flannel manifests.
   license: Apache-2.0
   min_ansible_version: '2.19'
   platforms:

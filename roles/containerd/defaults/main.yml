@@ -1,3 +1,3 @@
 ---
-# Clamp OOM scores to what this machine may set; needed where CAP_SYS_RESOURCE is missing, as in a container.
+# Clamp OOM score adjustments. Required without CAP_SYS_RESOURCE, such as in a container.
 containerd_restrict_oom_score_adj: true

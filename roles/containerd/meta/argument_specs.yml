@@ -1,21 +1,21 @@
 ---
 argument_specs:
   main:
-    short_description: Configures and starts containerd, the container runtime.
+    short_description: Configures and starts containerd.
     description:
-    - The cgroup driver is the same as the kubelet's; both follow from the cgroup version that was
-      found.
+    - containerd and the kubelet use the same cgroup driver, which depends on the host's cgroup
+      version.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.
       containerd_restrict_oom_score_adj:
         type: bool
         default: true
-        description: Clamp OOM scores to what this machine may set; needed where CAP_SYS_RESOURCE
-          is missing, as in a container.
+        description: Clamp OOM score adjustments. Required without CAP_SYS_RESOURCE, such as in
+          a container.

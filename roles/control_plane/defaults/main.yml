@@ -1,16 +1,16 @@
 ---
-# Admission plugins beside those that are on by default (ResourceQuota, LimitRanger, webhooks and more).
+# Admission plugins to enable in addition to the defaults.
 control_plane_admission_plugins:
 - NodeRestriction
-# Garbage that an API server may gather, in percent of what it uses; Go's 100 takes 20 to 45 MiB more.
+# GOGC for the API server. Go's default of 100 uses 20 to 45 MiB more memory.
 control_plane_apiserver_gogc: 50
-# Days that an audit log file is kept.
+# Days to retain audit log files.
 control_plane_audit_max_age: 7
-# Audit log files that are kept.
+# Number of audit log files to retain.
 control_plane_audit_max_backups: 3
-# Megabytes at which the audit log is rotated.
+# Size in megabytes at which the audit log is rotated.
 control_plane_audit_max_size: 50
-# Requests of the controller manager at once.
+# API request burst limit of the controller manager.
 control_plane_kcm_burst: 200
-# Requests of the controller manager a second; upstream's 20 make its start seven seconds longer.
+# API requests per second for the controller manager. The upstream default of 20 slows its startup.
 control_plane_kcm_qps: 100

@@ -1,13 +1,13 @@
 ---
 # Each file of templates/control_plane/ comes to its path on the node.
-- name: Write the static pods of the control plane
+- name: Write the control-plane static pod manifests
   labtool.node.deploy:
     role: control_plane
     modes:
       /etc/kubernetes/manifests/: "0600"
       /etc/kubernetes/pki/: "0600"
 
-- name: Wait until changed components serve
+- name: Wait for updated static pods to be ready
   labtool.node.wait_static_pods:
     patience: "{{ lab.patience }}"
     pods:

@@ -1,3 +1,3 @@
 ---
-# How many CoreDNS pods.
+# Number of CoreDNS replicas.
 coredns_replicas: 2

@@ -1,20 +1,20 @@
 ---
 argument_specs:
   main:
-    short_description: Writes the manifests of CoreDNS, the cluster's DNS.
+    short_description: Writes the CoreDNS manifests.
     description:
-    - It forwards to the host's resolvers, never to a loopback address; without any it answers for
-      the cluster alone.
+    - CoreDNS forwards to the host's DNS servers, except loopback addresses. If there are none,
+      it only resolves cluster names.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.
       coredns_replicas:
         type: int
         default: 2
-        description: How many CoreDNS pods.
+        description: Number of CoreDNS replicas.

@@ -1,11 +1,11 @@
 ---
-# Where the member keeps its data. labtool's commands, `delete` too, look for it in the default folder alone.
+# Data directory. labtool commands, including `delete`, only support the default.
 etcd_data_dir: /var/lib/etcd
-# The members at this one's first start, as the flag has them; those that the lab began with if empty.
+# Value of `--initial-cluster`. Defaults to the lab's original members.
 etcd_initial_cluster: ''
-# Whether a member that was never installed here begins with an empty store, or gets its data from the others.
+# Initialize a new member with an empty store. If false, it receives its data from the leader.
 etcd_begins: true
-# Committed entries between two snapshots on disk.
+# Number of committed entries between snapshots.
 etcd_snapshot_count: 10000
-# Size of the backend, in bytes, at which writes are refused (alarm NOSPACE).
+# Database size in bytes at which etcd raises the NOSPACE alarm and rejects writes.
 etcd_quota_backend_bytes: 2147483648

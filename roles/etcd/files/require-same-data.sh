@@ -15,10 +15,10 @@ there=$(awk '
 there=${there%/}
 if [ -z "$there" ] || [ "$there" = "${1%/}" ]; then exit 0; fi
 cat >&2 <<END
-etcd of $(hostname) has its data in $there, and would be started on what $1 has of before.
-Nothing of it was changed. To keep its data of now, type there:
+etcd on $(hostname) uses the data directory $there, and $1 contains older data.
+The member was not changed. To keep its current data, run on that node:
   mv $manifest /root/etcd.yaml; while pidof etcd >/dev/null; do sleep 1; done
   mv $1/member $1/member-before; mv $there/member $1/member
-Then the same labtool command again.
+Then run the same labtool command again.
 END
 exit 1

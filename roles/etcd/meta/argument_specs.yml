@@ -1,40 +1,37 @@
 ---
 argument_specs:
   main:
-    short_description: 'Runs one etcd member: a static pod on a master, a systemd unit on a node of
-      etcd''s own.'
+    short_description: Runs an etcd member as a static pod (stacked) or a systemd unit (external).
     description:
-    - All members are known before the first one starts, so they all begin at once and none has to
-      join.
+    - All initial members start together from the same empty snapshot.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.
       etcd_data_dir:
         type: path
         default: /var/lib/etcd
-        description: Where the member keeps its data. labtool's commands, `delete` too, look for it in the
-          default folder alone.
+        description: Data directory. labtool commands, including `delete`, only support the default.
       etcd_initial_cluster:
         type: str
         default: ''
-        description: The members at this one's first start, as the flag has them; those that the lab
-          began with if empty.
+        description: Value of `--initial-cluster`. Defaults to the lab's original members.
       etcd_begins:
         type: bool
         default: true
-        description: Whether a member that was never installed here begins with an empty store, or gets
-          its data from the others.
+        description: Initialize a new member with an empty store. If false, it receives its data
+          from the leader.
       etcd_snapshot_count:
         type: int
         default: 10000
-        description: Committed entries between two snapshots on disk.
+        description: Number of committed entries between snapshots.
       etcd_quota_backend_bytes:
         type: int
         default: 2147483648
-        description: Size of the backend, in bytes, at which writes are refused (alarm NOSPACE).
+        description: Database size in bytes at which etcd raises the NOSPACE alarm and rejects
+          writes.

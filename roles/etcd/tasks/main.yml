@@ -50,7 +50,7 @@
       - "{{ node.name }}"
       - "https://{{ lab.loopback | labtool.node.in_url }}:2379"
 
-- name: Wait until changed components serve
+- name: Wait for updated static pods to be ready
   labtool.node.wait_static_pods:
     patience: "{{ lab.patience }}"
     pods:
@@ -59,7 +59,7 @@
   when: groups['changing'] is defined and node.role != 'etcd'
   tags: existing
 
-- name: Wait until the API server that ended before its member serves
+- name: Wait for the local API server to be ready
   labtool.node.wait_static_pods:
     patience: "{{ lab.patience }}"
     pods:

@@ -1,3 +1,3 @@
 ---
-# OOM score; upstream's -999 needs CAP_SYS_RESOURCE, which a container may lack.
+# OOM score adjustment. The upstream default of -999 requires CAP_SYS_RESOURCE.
 kube_proxy_oom_score_adj: 0

@@ -1,19 +1,19 @@
 ---
 argument_specs:
   main:
-    short_description: Writes the manifests of kube-proxy, which makes Services work.
+    short_description: Writes the kube-proxy manifests.
     description:
-    - The mode (nftables or iptables) comes from the lab.
+    - The lab's `proxy_mode` selects nftables or iptables.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.
       kube_proxy_oom_score_adj:
         type: int
         default: 0
-        description: OOM score; upstream's -999 needs CAP_SYS_RESOURCE, which a container may lack.
+        description: OOM score adjustment. The upstream default of -999 requires CAP_SYS_RESOURCE.

@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The labtool authors
-  description: Writes the manifests of kube-proxy, which makes Services work.
+  description: Writes the kube-proxy manifests.
   license: Apache-2.0
   min_ansible_version: '2.19'
   platforms:

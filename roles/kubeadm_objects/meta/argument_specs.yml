@@ -1,16 +1,16 @@
 ---
 argument_specs:
   main:
-    short_description: Writes the objects that `kubeadm init` leaves in the API.
+    short_description: Writes the API objects that `kubeadm init` creates.
     description:
-    - RBAC for joining nodes, the ConfigMaps kubeadm-config, kubelet-config and cluster-info, the
-      bootstrap token, and the labels of masters.
+    - These are the RBAC rules for joining nodes, the kubeadm-config, kubelet-config and cluster-info
+      ConfigMaps, the bootstrap token and the control-plane node labels.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.

@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The labtool authors
-  description: Writes the objects that `kubeadm init` leaves in the API.
+  description: Writes the API objects that `kubeadm init` creates.
   license: Apache-2.0
   min_ansible_version: '2.19'
   platforms:

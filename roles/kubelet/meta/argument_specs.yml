@@ -1,17 +1,16 @@
 ---
 argument_specs:
   main:
-    short_description: Starts the kubelet under systemd, with kubeadm's drop-in.
+    short_description: Runs the kubelet under systemd, with kubeadm's drop-in.
     description:
-    - Masters have their client certificate from the start; workers get theirs by TLS bootstrap.
-      The serving certificate is signed by the cluster CA, so that `kubectl logs` and `exec` verify
-      it.
+    - Control-plane nodes start with a client certificate; workers use TLS bootstrapping. The
+      cluster CA signs the serving certificate, so the API server can verify it.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.

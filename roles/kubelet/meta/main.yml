@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The labtool authors
-  description: Starts the kubelet under systemd, with kubeadm's drop-in.
+  description: Runs the kubelet under systemd, with kubeadm's drop-in.
   license: Apache-2.0
   min_ansible_version: '2.19'
   platforms:

@@ -1,7 +1,7 @@
 ---
-# How long a connection may be silent, in haproxy's notation.
+# Idle connection timeout, in HAProxy's time format.
 load_balancer_idle_timeout: 4h
-# The interface that gets the virtual address of two balancers.
+# Network interface for the virtual IP.
 load_balancer_interface: eth0
-# Tells pairs of one network apart, 1 to 255 (VRRP's VRID).
+# VRRP router ID (1 to 255). Must be unique on the network.
 load_balancer_virtual_router_id: 51

@@ -1,28 +1,29 @@
 ---
 argument_specs:
   main:
-    short_description: Runs haproxy in front of the API servers, and keepalived where there are two of them.
+    short_description: Runs HAProxy in front of the API servers, with keepalived if there are
+      two load balancers.
     description:
-    - TLS passes through untouched. A master leaves when its `/readyz` fails over HTTPS, after less
-      than 6 s; idle streams live for hours. Two balancers share a virtual address by VRRP.
+    - HAProxy passes TLS through and removes an API server within 6 s if its `/readyz` fails.
+      Two load balancers share a virtual IP through VRRP.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.
       load_balancer_idle_timeout:
         type: str
         default: 4h
-        description: How long a connection may be silent, in haproxy's notation.
+        description: Idle connection timeout, in HAProxy's time format.
       load_balancer_interface:
         type: str
         default: eth0
-        description: The interface that gets the virtual address of two balancers.
+        description: Network interface for the virtual IP.
       load_balancer_virtual_router_id:
         type: int
         default: 51
-        description: Tells pairs of one network apart, 1 to 255 (VRRP's VRID).
+        description: VRRP router ID (1 to 255). Must be unique on the network.

@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The labtool authors
-  description: Runs haproxy in front of the API servers, and keepalived where there are two of them.
+  description: Runs HAProxy in front of the API servers, with keepalived if there are two load balancers.
   license: Apache-2.0
   min_ansible_version: '2.19'
   platforms:

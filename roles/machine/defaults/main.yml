@@ -1,5 +1,5 @@
 ---
-# Packages for masters and workers.
+# Packages for control-plane and worker nodes.
 machine_node_packages:
 - conntrack
 - ethtool
@@ -14,7 +14,7 @@ machine_node_packages:
 - procps
 - socat
 - util-linux
-# Packages for machines with etcd alone.
+# Packages for external etcd nodes.
 machine_etcd_packages:
 - iproute2
 - openssl
@@ -25,7 +25,7 @@ machine_balancer_packages:
 - iproute2
 - openssl
 - procps
-# Kernel modules that a node loads; what the kernel has built in is left alone.
+# Kernel modules to load, unless they are built in.
 machine_kernel_modules:
 - overlay
 - br_netfilter

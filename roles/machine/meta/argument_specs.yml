@@ -1,18 +1,18 @@
 ---
 argument_specs:
   main:
-    short_description: Gives a stock machine what a node image has from its distribution.
+    short_description: Installs the operating system prerequisites on an SSH host.
     description:
-    - Packages, kernel modules, and the lab's names in a marked block of /etc/hosts.
+    - Installs packages, loads kernel modules and adds the node names to a marked block in /etc/hosts.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.
       machine_node_packages:
         type: list
         elements: str
@@ -30,7 +30,7 @@ argument_specs:
         - procps
         - socat
         - util-linux
-        description: Packages for masters and workers.
+        description: Packages for control-plane and worker nodes.
       machine_etcd_packages:
         type: list
         elements: str
@@ -38,7 +38,7 @@ argument_specs:
         - iproute2
         - openssl
         - procps
-        description: Packages for machines with etcd alone.
+        description: Packages for external etcd nodes.
       machine_balancer_packages:
         type: list
         elements: str
@@ -56,4 +56,4 @@ argument_specs:
         - br_netfilter
         - vxlan
         - nf_tables
-        description: Kernel modules that a node loads; what the kernel has built in is left alone.
+        description: Kernel modules to load, unless they are built in.

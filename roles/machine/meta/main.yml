@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The labtool authors
-  description: Gives a stock machine what a node image has from its distribution.
+  description: Installs the operating system prerequisites on an SSH host.
   license: Apache-2.0
   min_ansible_version: '2.19'
   platforms:

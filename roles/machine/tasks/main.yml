@@ -8,6 +8,6 @@
     kernel_modules: "{{ machine_kernel_modules if node.role in ['master', 'worker'] else [] }}"
 
 # Each file of templates/machine/ comes to its path on the machine.
-- name: Load the kernel modules at each boot, too
+- name: Load the kernel modules at boot
   labtool.node.deploy:
     role: machine

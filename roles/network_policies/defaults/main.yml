@@ -1,3 +1,3 @@
 ---
-# Number of the kernel's queue (nfnetlink_queue) in which packets wait; others may use other ones.
+# Netfilter queue number for packets that await a verdict.
 network_policies_queue: 98

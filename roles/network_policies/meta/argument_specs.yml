@@ -1,21 +1,20 @@
 ---
 argument_specs:
   main:
-    short_description: Enforces NetworkPolicies beside Flannel, with kube-network-policies.
+    short_description: Enforces NetworkPolicies on Flannel with kube-network-policies.
     description:
-    - Each new connection of a pod waits for its verdict, from before the kubelet starts; so nothing
-      passes unasked while it is away, unless the lab is to fail open.
+    - New pod connections are queued for a verdict from before the kubelet starts. They are blocked
+      while the enforcer is down, unless the lab is configured to fail open.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.
       network_policies_queue:
         type: int
         default: 98
-        description: Number of the kernel's queue (nfnetlink_queue) in which packets wait; others may
-          use other ones.
+        description: Netfilter queue number for packets that await a verdict.

@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The labtool authors
-  description: Enforces NetworkPolicies beside Flannel, with kube-network-policies.
+  description: Enforces NetworkPolicies on Flannel with kube-network-policies.
   license: Apache-2.0
   min_ansible_version: '2.19'
   platforms:

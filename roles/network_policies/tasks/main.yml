@@ -1,6 +1,6 @@
 ---
 # Each file of templates/network_policies/ comes to its path on the node.
-- name: Hold new connections of pods until NetworkPolicies are known
+- name: Queue new pod connections for NetworkPolicy enforcement
   labtool.node.deploy:
     role: network_policies
     modes:

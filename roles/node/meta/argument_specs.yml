@@ -1,15 +1,15 @@
 ---
 argument_specs:
   main:
-    short_description: Prepares a machine to be a Kubernetes node.
+    short_description: Prepares a host to run as a Kubernetes node.
     description:
-    - Sets the kernel parameters that routing of pods and Services needs, and keeps them over a restart.
+    - Sets and persists the kernel parameters for pod and Service routing.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.

@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The labtool authors
-  description: Prepares a machine to be a Kubernetes node.
+  description: Prepares a host to run as a Kubernetes node.
   license: Apache-2.0
   min_ansible_version: '2.19'
   platforms:

@@ -1,6 +1,6 @@
 ---
 # Each file of templates/node/ comes to its path on the node.
-- name: Set kernel parameters and files that each boot needs
+- name: Configure kernel parameters and runtime directories
   labtool.node.deploy:
     role: node
     commands:

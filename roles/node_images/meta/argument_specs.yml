@@ -1,15 +1,16 @@
 ---
 argument_specs:
   main:
-    short_description: Imports the container images that came in a machine's archive.
+    short_description: Imports container images on an SSH host.
     description:
-    - A node in a container has them from its image; a machine over SSH gets them once, as one archive.
+    - SSH hosts receive the images as one archive. Container nodes already have them in the node
+      image.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.

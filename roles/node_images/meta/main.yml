@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The labtool authors
-  description: Imports the container images that came in a machine's archive.
+  description: Imports container images on an SSH host.
   license: Apache-2.0
   min_ansible_version: '2.19'
   platforms:

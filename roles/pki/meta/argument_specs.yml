@@ -1,17 +1,17 @@
 ---
 argument_specs:
   main:
-    short_description: Installs every key, certificate and kubeconfig where kubeadm would.
+    short_description: Installs keys, certificates and kubeconfigs at kubeadm's paths.
     description:
-    - 'They are made once, in the lab''s state folder on the controller: etcd CA, cluster CA, front-proxy
-      CA, each leaf with all its names, the service account keys. A certificate is renewed only when
-      its names, its issuer or its age no longer fit.'
+    - The CAs, certificates and service account keys are generated once, in the lab's state directory
+      on the controller. A certificate is reissued only if its SANs or issuer change or it is
+      about to expire.
     options:
       lab:
         type: dict
         required: true
-        description: The lab as planned; labtool's inventory sets it.
+        description: The lab's configuration, set by the inventory.
       node:
         type: dict
         required: true
-        description: 'This machine: name, address and role; labtool''s inventory sets it.'
+        description: This node's name, addresses and role, set by the inventory.

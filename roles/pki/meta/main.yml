@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The labtool authors
-  description: Installs every key, certificate and kubeconfig where kubeadm would.
+  description: Installs keys, certificates and kubeconfigs at kubeadm's paths.
   license: Apache-2.0
   min_ansible_version: '2.19'
   platforms:

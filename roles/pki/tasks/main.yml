@@ -1,5 +1,5 @@
 ---
-- name: Install this machine's keys, certificates and kubeconfigs
+- name: Install keys, certificates and kubeconfigs
   labtool.node.deploy:
     pki: true
     # The controller manager has it while a CA is being rotated (docs/certs.md).

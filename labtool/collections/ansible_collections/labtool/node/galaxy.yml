@@ -6,5 +6,5 @@ authors:
   - The labtool authors
 description: What labtool's roles need on a node - files, units, objects and the way in
 license:
-  - GPL-3.0-or-later
+  - Apache-2.0
 repository: https://example.invalid/labtool

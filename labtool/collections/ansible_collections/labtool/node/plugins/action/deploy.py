@@ -1,5 +1,5 @@
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Renders a role's templates on the controller and writes them to the node in one call."""
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ class ActionModule(ActionBase):
 
     def _value(self, task_vars: dict[str, Any], name: str) -> Any:
         if name not in task_vars:
-            raise AnsibleActionFail(f"the inventory lacks the variable {name!r}")
+            raise AnsibleActionFail(f"variable {name!r} is not defined in the inventory")
         # Through JSON: the templates get plain data, not Ansible's tagged values, which
         # are several times slower to walk.
         return json.loads(json.dumps(self._templar.template(task_vars[name])))
@@ -111,7 +111,7 @@ def checked(given: dict[str, Any]) -> dict[str, Any]:
     """
     args = options.known("labtool.node.deploy", given, OPTIONS)
     if not args.get("role") and not args.get("pki"):
-        raise AnsibleActionFail("labtool.node.deploy needs a role, or pki: true")
+        raise AnsibleActionFail("labtool.node.deploy requires role or pki: true")
     return args
 
 

@@ -1,5 +1,5 @@
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Tells labtool.node.reset what pod networks and add-ons make on nodes by themselves."""
 
 from __future__ import annotations

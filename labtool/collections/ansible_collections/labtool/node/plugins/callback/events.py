@@ -1,5 +1,5 @@
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Writes what happens in a run as JSON lines to a file descriptor.
 
 labtool reads these instead of Ansible's own output, which has no stable form.
@@ -27,7 +27,7 @@ name: events
 type: aggregate
 short_description: JSON lines for labtool
 description:
-  - Writes one JSON object a line to the file descriptor in LABTOOL_EVENTS_FD.
+  - Writes one JSON object per line to the file descriptor in LABTOOL_EVENTS_FD.
 author: the labtool authors
 """
 

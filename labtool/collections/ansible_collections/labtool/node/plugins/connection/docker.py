@@ -1,5 +1,5 @@
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Runs modules in a container through the container engine's API.
 
 ansible-core has no Docker connection. With pipelining a task is one exec of this one, without
@@ -22,9 +22,9 @@ from labtool.host.endpoint import EngineError
 
 DOCUMENTATION = """
 name: docker
-short_description: run tasks in a container of the local engine
+short_description: Run tasks in a local Docker container
 description:
-  - Runs each module with one exec through the engine's API.
+  - Runs modules through the Docker Engine API.
 author: the labtool authors
 extends_documentation_fragment:
   - connection_pipelining
@@ -37,7 +37,7 @@ options:
       - name: ansible_host
       - name: ansible_docker_container
   connect_timeout:
-    description: seconds to wait for a container that is still being made
+    description: seconds to wait for the container to start
     type: int
     default: 60
     vars:
@@ -53,7 +53,7 @@ MODULE = re.compile(r"/bin/sh -c '?/usr/bin/python3( && sleep 0)?'?")
 # sysinit.target is to empty /tmp. This socket is opened behind that, and /run is new at each boot.
 UP = (
     "n=0; until [ -S /run/dbus/system_bus_socket ]; do "
-    "n=$((n + 1)); [ $n -lt 1200 ] || { echo 'systemd does not come up' >&2; exit 1; }; "
+    "n=$((n + 1)); [ $n -lt 1200 ] || { echo 'systemd did not start' >&2; exit 1; }; "
     "sleep 0.05; done; "
 )
 
@@ -100,7 +100,7 @@ class Connection(ConnectionBase):
                     raise
                 if time.monotonic() > deadline:
                     raise AnsibleConnectionFailure(
-                        f"container {self._container} does not run"
+                        f"container {self._container} is not running"
                     ) from error
                 time.sleep(0.1)
 
@@ -109,14 +109,14 @@ class Connection(ConnectionBase):
         super().put_file(in_path, out_path)
         code, _, err = self._run(f"cat > {shlex.quote(out_path)}", Path(in_path).read_bytes())
         if code:
-            raise AnsibleConnectionFailure(f"{out_path} can't be written: {err.decode()}")
+            raise AnsibleConnectionFailure(f"failed to write {out_path}: {err.decode()}")
 
     def fetch_file(self, in_path: str, out_path: str) -> None:
         """Copy a file out of the container."""
         super().fetch_file(in_path, out_path)
         code, out, err = self._run(f"cat {shlex.quote(in_path)}")
         if code:
-            raise AnsibleConnectionFailure(f"{in_path} can't be read: {err.decode()}")
+            raise AnsibleConnectionFailure(f"failed to read {in_path}: {err.decode()}")
         Path(out_path).write_bytes(out)
 
     def close(self) -> None:

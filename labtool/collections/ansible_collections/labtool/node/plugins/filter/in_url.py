@@ -1,5 +1,5 @@
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Gives roles the filter that templates have for addresses in URLs."""
 
 from __future__ import annotations
@@ -10,9 +10,9 @@ from labtool.spec.networks import in_url
 
 DOCUMENTATION = """
 name: in_url
-short_description: an address as URLs write it
+short_description: Format an IP address for use in a URL
 description:
-  - Puts an IPv6 address in brackets and leaves all else as it is.
+  - Encloses an IPv6 address in brackets. Other values are returned unchanged.
 author: the labtool authors
 options:
   _input: {description: "an IPv4 or IPv6 address", type: str, required: true}
@@ -24,7 +24,7 @@ url: "https://{{ lab.loopback | labtool.node.in_url }}:6443"
 """
 
 RETURN = """
-_value: {description: "the address, in brackets where it needs them", type: str}
+_value: {description: "the address, in brackets if it is IPv6", type: str}
 """
 
 

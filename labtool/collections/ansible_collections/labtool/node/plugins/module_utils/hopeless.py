@@ -1,5 +1,5 @@
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Fails early where no waiting will bring a component up, with its last log lines.
 
 A wrong flag or feature gate ends a program at once, again and again; a program that
@@ -38,12 +38,12 @@ def check(module: AnsibleModule, component: str) -> None:
     if restarts >= RESTARTS and state.get("SubState") == "auto-restart":
         argv = ["journalctl", "-u", "kubelet", "-n", str(JOURNAL_LINES), "--no-pager", "-o", "cat"]
         module.fail_json(
-            msg=f"the kubelet doesn't stay up: it was started {restarts + 1} times",
+            msg=f"the kubelet keeps crashing: it was started {restarts + 1} times",
             last_log_lines=telling(module.run_command(argv)[1].splitlines()),
         )
     if quits(component):
         module.fail_json(
-            msg=f"{component} doesn't stay up: each time it ends at once",
+            msg=f"{component} keeps crashing: it exits immediately after each start",
             last_log_lines=last_log(component),
         )
 

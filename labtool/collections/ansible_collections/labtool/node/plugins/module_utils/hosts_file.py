@@ -1,5 +1,5 @@
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Our lines in a machine's /etc/hosts: between two marks, so that they can go again."""
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Applies the add-ons' manifests from a control-plane node once the API answers."""
 
 from __future__ import annotations
@@ -20,18 +20,16 @@ from ansible_collections.labtool.node.plugins.module_utils import hopeless
 
 DOCUMENTATION = """
 module: apply
-short_description: apply a folder of manifests through this node's own API server
+short_description: Apply a directory of manifests through the local API server
 description:
-  - Waits until this node's API server is ready, then runs C(kubectl apply) on the folder,
-    and before all else on the files that define kinds.
-  - Before that it marks masters that are new, as C(kubeadm join) does. Labels and taints that
-    people took away later stay away.
-  - Reports as changed exactly the objects that the API server created or changed. In check mode
-    on a machine that has no API server yet, it reports a change and names none.
+  - Waits for the local API server, then runs C(kubectl apply), CustomResourceDefinitions first.
+  - Labels and taints new control-plane nodes once, as C(kubeadm join) does.
+  - Reports the objects that were created or changed. In check mode, a node without an API server
+    reports a change but no objects.
 author: the labtool authors
 options:
   folder:
-    description: folder of manifests on the node
+    description: directory of manifests on the node
     type: path
     default: /etc/kubernetes/addons
   server:
@@ -39,9 +37,9 @@ options:
     type: str
     default: https://127.0.0.1:6443
   timeout: {description: "seconds to wait for the API server", type: int, default: 120}
-  patience: {description: "how many times slower than usual this node is", type: int, default: 1}
+  patience: {description: "timeout multiplier for slow nodes", type: int, default: 1}
   masters:
-    description: the masters' Nodes as a JSON list, each marked once and then left to people
+    description: JSON list of the control-plane Nodes to label and taint
     type: path
     default: /etc/kubernetes/control-plane.json
 """
@@ -123,7 +121,7 @@ def wait_until_ready(module: AnsibleModule) -> http.client.HTTPSConnection:
     while reason:
         if time.monotonic() > deadline:
             module.fail_json(
-                msg=f"the API server of this node was not ready within {seconds} s: {reason}",
+                msg=f"timed out after {seconds} s waiting for the local API server: {reason}",
                 last_log_lines=[
                     *hopeless.last_log("kube-apiserver"),
                     *hopeless.last_log("etcd"),
@@ -167,7 +165,7 @@ def mark(module: AnsibleModule, server: http.client.HTTPSConnection, node: dict[
             return True
         if time.monotonic() > deadline:
             said = found.get("message", status)
-            module.fail_json(msg=f"the API takes no labels and taints of {path}: {said}")
+            module.fail_json(msg=f"failed to label and taint {path}: {said}")
         time.sleep(POLL_SECONDS)
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/python
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Gives a stock machine what a node image has from its distribution: packages and names."""
 
 from __future__ import annotations
@@ -16,16 +16,16 @@ from ansible_collections.labtool.node.plugins.module_utils.hosts_file import HOS
 
 DOCUMENTATION = """
 module: bootstrap
-short_description: install missing packages, name the lab's machines, load kernel modules
+short_description: Install packages, add host names and load kernel modules
 description:
-  - Installs the packages that are missing, without recommended ones, and records which are new on
-    the machine, with what they brought along, for labtool.node.reset.
-  - Keeps the lab's names in a marked block of /etc/hosts.
+  - Installs missing packages without their recommendations. Records them and their dependencies
+    so that labtool.node.reset can remove them.
+  - Adds the node names to a marked block in /etc/hosts.
 author: the labtool authors
 options:
   packages: {description: "Debian packages", type: list, elements: str, default: []}
   machines:
-    description: the lab's machines with C(name) and C(address)
+    description: the lab's nodes, each with C(name) and C(address)
     type: list
     elements: dict
     default: []
@@ -33,14 +33,14 @@ options:
 """
 
 EXAMPLES = """
-- name: Install packages and programs
+- name: Install packages
   labtool.node.bootstrap:
     packages: [haproxy]
     machines: [{name: m1, address: 10.0.0.11}]
 """
 
 RETURN = """
-installed: {description: "packages that are new on the machine", type: list, returned: always}
+installed: {description: "newly installed packages", type: list, returned: always}
 """
 
 RECORD = Path("/var/lib/labtool/packages")

@@ -1,6 +1,6 @@
 #!/usr/bin/python
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """The node's half of labtool.node.deploy: files, then units, in one call.
 
 It takes its arguments by the marker that Ansible replaces, and not by AnsibleModule, whose
@@ -354,7 +354,7 @@ def wait(unit: dict[str, Any]) -> None:
     deadline = time.monotonic() + WAIT_SECONDS
     while not path.exists():
         if time.monotonic() > deadline:
-            fail(f"{unit['name']} did not make {path} within {WAIT_SECONDS} s", [])
+            fail(f"{unit['name']} did not create {path} within {WAIT_SECONDS} s", [])
         time.sleep(0.05)
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/python
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Imports the container images that came to a machine in its archive."""
 
 from __future__ import annotations
@@ -11,10 +11,9 @@ from ansible.module_utils.basic import AnsibleModule
 
 DOCUMENTATION = """
 module: images
-short_description: import the images of a machine's archive into containerd
+short_description: Import an image archive into containerd
 description:
-  - The archive is removed when all of it is imported, so that a second run has nothing to do and
-    an interrupted one is repeated.
+  - Deletes the archive after a successful import, so only an interrupted import is repeated.
 author: the labtool authors
 options:
   archive: {description: "an OCI archive on the node", type: path, required: true}
@@ -43,7 +42,7 @@ def main() -> None:
         code, out, err = module.run_command(argv)
         if code:
             module.fail_json(
-                msg="containerd did not take the images",
+                msg="failed to import the images into containerd",
                 last_log_lines=(out + err).strip().splitlines()[-12:],
             )
         archive.unlink()

@@ -1,6 +1,6 @@
 #!/usr/bin/python
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Takes a lab off a machine: exactly what was made for it, and nothing else."""
 
 from __future__ import annotations
@@ -20,44 +20,43 @@ from ansible_collections.labtool.node.plugins.module_utils.hosts_file import HOS
 
 DOCUMENTATION = """
 module: reset
-short_description: remove a lab's units, pods, files, interfaces, rules and packages
+short_description: Remove a lab's units, pods, files, interfaces, rules and packages
 description:
-  - Works from the records that labtool's other modules keep in C(/var/lib/labtool).
-  - A machine without them, or with those of another lab, is left alone.
-  - Its action plugin says what pod networks and add-ons make on nodes by themselves.
+  - Uses the records that the other modules keep in C(/var/lib/labtool).
+  - Does nothing on a host that has no records or belongs to another lab.
 author: the labtool authors
 options:
   lab: {description: "name of the lab", type: str, required: true}
   role:
-    description: what the machine is in it
+    description: the node's role
     type: str
     required: true
     choices: [master, worker, etcd, load_balancer]
-  pods: {description: "the lab's pod ranges, whose routes go", type: str, default: ""}
+  pods: {description: "pod CIDRs whose routes are deleted", type: str, default: ""}
   leaves:
-    description: what pod networks and add-ons leave; the action plugin fills it in
+    description: resources created by CNI plugins and add-ons; set by the action plugin
     type: dict
     default: {}
     suboptions:
-      folders: {description: "removed with all that is in them", type: list, elements: path}
-      shared: {description: "folders that are removed when empty", type: list, elements: path}
-      files: {description: "files in folders that others use", type: list, elements: path}
+      folders: {description: "directories to remove recursively", type: list, elements: path}
+      shared: {description: "directories to remove if empty", type: list, elements: path}
+      files: {description: "files in shared directories", type: list, elements: path}
       interfaces: {description: "patterns of network interfaces", type: list, elements: str}
-      filters: {description: "how filters of other interfaces begin", type: list, elements: str}
-      chains: {description: "how chains of iptables begin", type: list, elements: str}
-      tables: {description: "tables of nftables", type: list, elements: str}
-      sets: {description: "how sets of addresses begin", type: list, elements: str}
+      filters: {description: "name prefixes of tc filters", type: list, elements: str}
+      chains: {description: "name prefixes of iptables chains", type: list, elements: str}
+      tables: {description: "nftables tables", type: list, elements: str}
+      sets: {description: "name prefixes of ipsets", type: list, elements: str}
 """
 
 EXAMPLES = """
-- name: Take the lab off the machine
+- name: Remove the lab from the host
   labtool.node.reset:
     lab: 3-master
     role: worker
 """
 
 RETURN = """
-removed: {description: "what was there", type: list, returned: always}
+removed: {description: "the removed resources", type: list, returned: always}
 """
 
 ROOT = Path("/")

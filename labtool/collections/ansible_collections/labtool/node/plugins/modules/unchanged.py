@@ -1,6 +1,6 @@
 #!/usr/bin/python
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """The node's half of labtool.node.unchanged.
 
 Without AnsibleModule for the reason that labtool.node.deploy gives.
@@ -20,32 +20,32 @@ ARGUMENTS = r"""<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>"""
 
 DOCUMENTATION = """
 module: unchanged
-short_description: check whether a node is still as the last run left it
+short_description: Check whether a node changed since the last run
 description:
-  - Compares each file that labtool.node.deploy wrote (content, mode), each unit's state, and
-    the digest of everything the layout depends on. One call instead of every role's.
+  - Compares the deployed files, the state of their units and a digest of all inputs with the last
+    run, so that a playbook can skip every role on an unchanged node.
 author: the labtool authors
 options:
   digest: {description: "set by the action plugin", type: str}
   record: {description: "record that the node is up to date now", type: bool, default: false}
-  objects: {description: "also ask the API for the add-ons' objects", type: bool, default: false}
-  patience: {description: "set by the action plugin; how slow the node is", type: int}
+  objects: {description: "also check the managed API objects", type: bool, default: false}
+  patience: {description: "set by the action plugin; timeout multiplier", type: int}
   server: {description: "set by the action plugin; the URL of the node's API server", type: str}
-  release: {description: "set by the action plugin; the lab's release of Kubernetes", type: str}
+  release: {description: "set by the action plugin; the lab's Kubernetes version", type: str}
   lab: {description: "set by the action plugin; the lab's name", type: str}
 """
 
 EXAMPLES = """
-- name: Check whether the machine is as the last run left it
+- name: Check whether the node changed since the last run
   labtool.node.unchanged:
   register: cluster_state
 """
 
 RETURN = """
-inputs_changed: {description: "they differ from the last run", type: bool, returned: always}
-unchanged: {description: "nothing needs doing", type: bool, returned: always}
-settled: {description: "the same, by its earlier name", type: bool, returned: always}
-reasons: {description: "what differs", type: list, returned: always}
+inputs_changed: {description: "the inputs changed", type: bool, returned: always}
+unchanged: {description: "the node is up to date", type: bool, returned: always}
+settled: {description: "alias of unchanged", type: bool, returned: always}
+reasons: {description: "the differences found", type: list, returned: always}
 """
 
 RECORDS = Path("/var/lib/labtool")
@@ -74,11 +74,11 @@ def file_differs(row: dict[str, Any]) -> str:
         return ""
     if row["link"]:
         good = path.is_symlink() and path.readlink() == Path(row["link"])
-        return "" if good else f"{path} is no link to {row['link']}"
+        return "" if good else f"{path} is not a symlink to {row['link']}"
     if mode != row["mode"]:
         return f"{path} has mode {mode:04o} instead of {row['mode']:04o}"
     same = hashlib.sha256(path.read_bytes()).hexdigest() == row["sha256"]
-    return "" if same else f"{path} has other content"
+    return "" if same else f"{path} was modified"
 
 
 def run(*argv: str, seconds: int | None = None) -> subprocess.CompletedProcess[str]:
@@ -106,7 +106,7 @@ def missing_objects(server: str, patience: int) -> list[str]:
     try:
         done = run(*argv, seconds=seconds)
     except subprocess.TimeoutExpired:
-        return [f"the API did not answer within {seconds} s"]
+        return [f"the API server did not respond within {seconds} s"]
     return list(done.stderr.strip().splitlines()) if done.returncode else []
 
 
@@ -116,7 +116,7 @@ def differences(wanted: dict[str, Any]) -> list[str]:
         if MARK.read_text(encoding="ascii") != wanted["digest"]:
             return [INPUTS_CHANGED]
     except OSError:
-        return ["no earlier run has finished here"]
+        return ["no previous run completed on this node"]
     found: list[str] = []
     units: list[str] = []
     for record in sorted(RECORDS.glob("*.json")):
@@ -126,7 +126,7 @@ def differences(wanted: dict[str, Any]) -> list[str]:
     found += idle_units(units)
     # To a machine over SSH they come as a file, which labtool.node.images removes.
     if (RECORDS / "images.tar").exists():
-        found.append("images are yet to be imported")
+        found.append("images have not been imported")
     if wanted["objects"] and not found:
         found += missing_objects(wanted["server"], wanted["patience"])
     return found
@@ -160,9 +160,9 @@ def main() -> None:
     arguments = json.loads(ARGUMENTS)
     digest = arguments["digest"]
     if not arguments["record"] and (newer := upgraded_by_hand(arguments["release"])):
-        said = f"Kubernetes {newer} runs here, and the lab is {arguments['release']} for labtool"
+        said = f"this node was manually upgraded from {arguments['release']} to {newer}"
         way = f"labtool upgrade {arguments['lab']} --to {newer}"
-        message = f"{said}: somebody upgraded it by hand. Nothing was changed. To go on: {way}"
+        message = f"{said}. Nothing was changed. To continue, run: {way}"
         sys.stdout.write(json.dumps({"failed": True, "msg": message}))
         return
     if arguments["record"]:

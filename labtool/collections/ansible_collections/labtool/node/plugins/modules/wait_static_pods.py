@@ -1,5 +1,5 @@
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Waits until static pods run from their present manifests."""
 
 from __future__ import annotations
@@ -18,21 +18,20 @@ from ansible_collections.labtool.node.plugins.module_utils import hopeless
 
 DOCUMENTATION = """
 module: wait_static_pods
-short_description: wait until static pods run from their present manifests and serve
+short_description: Wait for static pods to be ready after a manifest change
 description:
-  - After a change of a manifest the kubelet ends the old container and starts a new one. This
-    waits for that, so that the machines of a control plane can be changed one after the other.
-  - Fails at once, with the component's last words, where a new container ends again and again.
+  - Waits until each pod runs from its current manifest and is healthy. Use it for rolling updates.
+  - Fails immediately, with the last log lines, if a container keeps crashing.
 author: the labtool authors
 options:
   pods:
     description:
-      - static pods, each with C(name) and C(health), a URL that answers 200
+      - static pods, each with C(name) and C(health), a URL that returns 200
     type: list
     elements: dict
     required: true
   timeout: {description: "seconds to wait for all of them", type: int, default: 120}
-  patience: {description: "how many times slower than usual this node is", type: int, default: 1}
+  patience: {description: "timeout multiplier for slow nodes", type: int, default: 1}
 """
 
 EXAMPLES = """
@@ -44,7 +43,7 @@ EXAMPLES = """
 """
 
 RETURN = """
-waited: {description: "the pods that weren't there yet", type: list, returned: always}
+waited: {description: "pods that were not ready at first", type: list, returned: always}
 """
 
 MANIFESTS = Path("/etc/kubernetes/manifests")
@@ -70,7 +69,7 @@ def missing(module: AnsibleModule, pod: dict[str, Any]) -> str:
         age > TAKEN_BACK_SECONDS and runs_as_written(module, there, name)
     ):
         return unhealthy(pod["health"], ANSWER_SECONDS * module.params["patience"])
-    return f"{name} runs from an older manifest, or not at all"
+    return f"{name} is not running, or still uses the previous manifest"
 
 
 def runs_as_written(module: AnsibleModule, there: list[dict[str, Any]], name: str) -> bool:
@@ -131,7 +130,7 @@ def main() -> None:
             hopeless.check(module, pod["name"])
             if time.monotonic() > deadline:
                 module.fail_json(
-                    msg=f"{pod['name']} did not serve as its manifest says: {reason}",
+                    msg=f"timed out waiting for static pod {pod['name']}: {reason}",
                     last_log_lines=hopeless.last_log(pod["name"]),
                 )
             time.sleep(POLL_SECONDS * patience)

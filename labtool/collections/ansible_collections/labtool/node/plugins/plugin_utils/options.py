@@ -1,5 +1,5 @@
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Refuses what a task says and no one reads: a misspelt option, above all."""
 
 from __future__ import annotations
@@ -17,6 +17,6 @@ def known(module: str, given: Mapping[str, Any], options: Collection[str]) -> di
     """
     if unknown := sorted(given.keys() - set(options)):
         raise AnsibleActionFail(
-            f"{module} has no option {', '.join(unknown)}, but has {', '.join(sorted(options))}"
+            f"{module} has no option {', '.join(unknown)}; supported: {', '.join(sorted(options))}"
         )
     return dict(given)

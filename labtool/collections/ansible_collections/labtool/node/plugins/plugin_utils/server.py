@@ -1,5 +1,5 @@
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """Runs Ansible's modules on a machine, one after the other, each in a process of its own.
 
 Asked on standard input: a module's length in eight bytes, and its text. Answered on standard

@@ -1,5 +1,5 @@
 # Copyright: the labtool authors
-# GNU General Public License v3.0 or later (see https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: Apache-2.0
 """A lasting session in each container, shared by all workers that Ansible forks.
 
 An exec costs the engine 65 ms of CPU, and Python 45 ms more to start, while a task of ours takes
