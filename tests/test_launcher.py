@@ -379,7 +379,7 @@ def test_another_engine_is_never_replaced_by_ours(
 ) -> None:
     """DOCKER_HOST names one; that it is silent is the user's to know."""
     monkeypatch.setenv("DOCKER_HOST", "tcp://127.0.0.1:1")
-    with pytest.raises(PreflightError, match=":1, which DOCKER_HOST names"):
+    with pytest.raises(PreflightError, match=r":1 \(set by DOCKER_HOST"):
         host_setup.ensure_engine(Console(), install=True)
 
 
@@ -479,7 +479,7 @@ def test_a_package_of_another_maker_is_never_removed(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(host_setup, "_apt", lambda verb, *_: apt() if verb == "install" else None)
     with pytest.raises(PreflightError, match="remove is disabled") as caught:
         host_setup.install_packages(Console(quiet=True), ["docker.io"], "no engine", install=True)
-    assert "nothing is removed without you" in caught.value.next_step
+    assert "apt would remove installed packages" in caught.value.next_step
 
 
 @pytest.mark.skipif(
@@ -504,7 +504,7 @@ def test_apt_itself_refuses_to_remove(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("system", "line"),
     [
-        ("fedora", "dnf install moby-engine mmdebstrap libseccomp-static; or bring all of it"),
+        ("fedora", "dnf install moby-engine mmdebstrap libseccomp-static; or run labtool"),
         ("rocky", "docs.docker.com/engine/install"),
     ],
 )
@@ -515,7 +515,7 @@ def test_where_there_is_no_apt_a_line_says_what_is_missing(
     monkeypatch.setattr(packages, "is_apt", lambda: False)
     monkeypatch.setattr("platform.freedesktop_os_release", lambda: {"ID": system})
     wanted = ["docker.io", "mmdebstrap", "libseccomp-dev"]
-    with pytest.raises(PreflightError, match="installs nothing by itself") as caught:
+    with pytest.raises(PreflightError, match="requires Debian or Ubuntu") as caught:
         host_setup.install_packages(Console(), wanted, "it is needed", install=True)
     assert line in caught.value.next_step
 
@@ -573,5 +573,5 @@ def test_a_dockerd_that_ends_is_told_with_its_last_lines(tmp_path: Path) -> None
 
 def test_an_engine_that_never_answers_ends_at_the_deadline(tmp_path: Path) -> None:
     """With what it was waited for."""
-    with pytest.raises(LabtoolError, match="did not answer within 0 s"):
+    with pytest.raises(LabtoolError, match="timed out after 0 s"):
         host_setup.wait_for_engine(f"unix://{tmp_path}/no", hint="none", deadline=0.01)

@@ -67,7 +67,7 @@ def ensure(add_on: AddOn, console: Console) -> Path:
     place = entry(add_on)
     if not place.present:
         missing_parts.obtain_parts(PARTS[add_on.name], console)
-        with store.only_builder(console), console.step(f"pack the images of {add_on.name}") as step:
+        with store.only_builder(console), console.step(f"Build the {add_on.name} images") as step:
             if not place.present:  # another labtool may have made it while this one waited
                 place.create(lambda folder: _write(add_on, folder))
             step.update(f"{place.size() / 1e6:.0f} MB")

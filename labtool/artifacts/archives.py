@@ -71,7 +71,10 @@ def unpacked(file: Path) -> Iterator[Path]:
     with file.open("rb") as source:
         start = source.read(8)
     if start.startswith(_ZSTD):
-        raise UsageError(f"{file} is packed with zstd", next_step=f"zstd -d {file}, then that file")
+        raise UsageError(
+            f"{file} is compressed with zstd, which is not supported",
+            next_step=f"zstd -d {file}, then use the decompressed file",
+        )
     opened = next((how for sign, how in _PACKED.items() if start.startswith(sign)), None)
     if opened is None:
         yield file
@@ -84,7 +87,7 @@ def unpacked(file: Path) -> Iterator[Path]:
         except (*DAMAGES, OSError) as error:
             if isinstance(error, OSError) and error.errno:
                 raise  # a full disk; damages have no number
-            raise UsageError(f"{file} can't be unpacked: {error}") from error
+            raise UsageError(f"failed to decompress {file}: {error}") from error
         yield plain
 
 
@@ -101,7 +104,7 @@ def named(file: Path, called: str | Path) -> list[Saved]:
     saved = contents(file)
     if not saved:
         raise UsageError(
-            f"{called} has no image for {architecture()} machines",
+            f"{called} has no image for {architecture()}",
             next_step=f"docker pull --platform linux/{architecture()} IMAGE, "
             "then docker save -o FILE IMAGE",
         )
@@ -109,8 +112,8 @@ def named(file: Path, called: str | Path) -> list[Saved]:
         if not image.names or not all("/" in name or ":" in name for name in image.names):
             raise UsageError(
                 f"an image in {called} has no name: {image.digest}",
-                next_step="docker tag it, and save it by its name, not by its id: "
-                "docker save -o FILE NAME:TAG",
+                next_step="tag the image and save it by name instead of ID: docker save -o "
+                "FILE NAME:TAG",
             )
     return saved
 
@@ -127,8 +130,8 @@ def contents(file: Path) -> list[Saved]:
             return list(found(tar))
     except (tarfile.TarError, OSError, EOFError, KeyError, ValueError) as error:
         raise UsageError(
-            f"{file} is no archive of container images: {error}",
-            next_step="make one with: docker save -o FILE IMAGE",
+            f"{file} is not a container image archive: {error}",
+            next_step="create one with: docker save -o FILE IMAGE",
         ) from error
 
 

@@ -76,7 +76,7 @@ def check_compilers(parts: Sequence[Part]) -> None:
     if missing:
         names = ", ".join(part.name for part in parts if missing & set(part.packages))
         raise ArtifactError(
-            f"building {names} takes a C compiler and its libraries; missing: "
+            f"building {names} requires a C compiler and libraries; missing: "
             f"{', '.join(sorted(missing))}",
             next_step=packages.how_to_install(sorted(wanted)),
         )
@@ -95,15 +95,15 @@ def _check_go(parts: Sequence[Part]) -> None:
     names = ", ".join(part.name for part in parts)
     if shutil.which("go") is None:
         raise ArtifactError(
-            f"Go is not on the PATH; building {names} takes Go {wanted} or newer",
-            next_step=f"install Go {wanted} from https://go.dev/dl/, then the same command again",
+            f"Go was not found in PATH; building {names} requires Go {wanted} or later",
+            next_step=f"install Go {wanted} from https://go.dev/dl/, then run the command again",
         )
     said = process.run(["go", "version"], env=go_environment(parts[0])).stdout
     match = _VERSION.search(said)
     if match and _numbers(match) < needed_go(parts):
         raise ArtifactError(
-            f"{said.strip()} is too old; building {names} takes Go {wanted} or newer",
-            next_step=f"install Go {wanted} from https://go.dev/dl/, then the same command again",
+            f"{said.strip()} is too old; building {names} requires Go {wanted} or later",
+            next_step=f"install Go {wanted} from https://go.dev/dl/, then run the command again",
         )
 
 
@@ -193,11 +193,11 @@ def _module(part: Part) -> Path:
 
 
 def _failure(part: Part, output: str) -> ArtifactError:
-    hint = f" (it takes the Debian packages {', '.join(part.packages)})" if part.packages else ""
+    hint = f" (required Debian packages: {', '.join(part.packages)})" if part.packages else ""
     return ArtifactError(
-        f"building {part.name} {part.version} failed{hint}",
+        f"failed to build {part.name} {part.version}{hint}",
         cause="\n".join(output.strip().splitlines()[-_SHOWN:]),
-        next_step="labtool artifacts build (what is already built stays)",
+        next_step="labtool artifacts build (completed builds are cached)",
     )
 
 
@@ -255,8 +255,8 @@ class _Child:
     def _progress(self, left: float) -> str:
         if not self._packages:
             # Every package comes from the compiler's cache; the estimate is for an empty one.
-            return "nothing to compile so far, linking"
-        estimate = f"about {clock(left)} min left" if left > 0 else "longer than usual"
+            return "linking cached packages"
+        estimate = f"about {clock(left)} min left" if left > 0 else "taking longer than usual"
         return f"{self._packages} packages compiled, {estimate}"
 
 

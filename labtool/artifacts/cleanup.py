@@ -70,5 +70,5 @@ def clean(console: Console, *, everything: bool = False, kept: Collection[str] =
             store.discard(path)
         used = [tag for tag in tags if not engines.remove_image(tag)]
     for tag in used:
-        console.warn(f"{tag} stays: a lab's machines run from it")
-    console.say(f"removed {len(folders)} parts and {len(tags) - len(used)} node images")
+        console.warn(f"{tag} was not removed: a lab is using it")
+    console.say(f"Removed {len(folders)} artifacts and {len(tags) - len(used)} node images")

@@ -132,9 +132,9 @@ def _run(container: Any, names: set[str]) -> None:
     missing = names - set(said.split())
     if code != 0 or missing:
         raise ArtifactError(
-            "unpacking the container images failed",
-            cause=said if code else f"missing afterwards: {', '.join(sorted(missing))}",
-            next_step="labtool artifacts build (what is already built stays)",
+            "failed to unpack the container images",
+            cause=said if code else f"missing after the import: {', '.join(sorted(missing))}",
+            next_step="labtool artifacts build (completed builds are cached)",
         )
 
 

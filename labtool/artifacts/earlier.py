@@ -37,9 +37,9 @@ def in_place_of(versions: Versions) -> Versions:
     now = successor(versions)
     if now is None:
         raise ArtifactError(
-            f"Kubernetes {versions.kubernetes} can't be built any more, nor another patch of its "
-            f"minor; there is {', '.join(RELEASES)}",
-            next_step="use the labtool that made this lab, and there: labtool upgrade LAB",
+            f"Kubernetes {versions.kubernetes} and its minor version are no longer supported "
+            f"(available: {', '.join(RELEASES)})",
+            next_step="with the labtool version that created this lab, run: labtool upgrade LAB",
         )
     return now
 
@@ -64,8 +64,8 @@ def node_image(versions: Versions, cni: str, own: Iterable[str], console: Consol
         return tag
     now = in_place_of(versions)
     console.say(
-        f"A node image of Kubernetes {versions.kubernetes} can't be made any more. A new machine "
-        f"gets {now.kubernetes}, which may run beside it."
+        f"The node image for Kubernetes {versions.kubernetes} is no longer available. New nodes "
+        f"use the compatible version {now.kubernetes}."
     )
     return missing_parts.ensure_node_image(now, console, cni)
 
@@ -112,4 +112,4 @@ def _part(versions: Versions, name: str) -> Part:
     for one in parts(versions):
         if one.name == name:
             return one
-    raise ArtifactError(f"there is no part {name}")
+    raise ArtifactError(f"unknown artifact {name}")

@@ -87,16 +87,16 @@ def reported(what: str) -> Iterator[None]:
     except (docker.errors.DockerException, OSError) as error:
         # The requests library's errors are OSErrors, as is a full disk.
         raise ArtifactError(
-            f"{what}: the container engine refused",
+            f"Docker error while {what}",
             cause=str(error),
-            next_step="labtool doctor, then the same command again (what is built stays)",
+            next_step="labtool doctor, then run the command again (completed builds are cached)",
         ) from error
 
 
 def no_engine(cause: str) -> ArtifactError:
     """The engine doesn't answer."""
     return ArtifactError(
-        "the container engine doesn't answer", cause=cause, next_step="labtool doctor"
+        "cannot connect to the Docker daemon", cause=cause, next_step="labtool doctor"
     )
 
 
@@ -126,7 +126,7 @@ def import_image(
     with piped(write) as stream:
         said = engine.api.import_image_from_stream(stream, repository, version, changes)
     if '"error"' in said:
-        raise ArtifactError(f"the container engine refused image {tag}", cause=said)
+        raise ArtifactError(f"failed to import image {tag} into Docker", cause=said)
 
 
 def export_image(tag: str, target: Path) -> None:
@@ -135,7 +135,7 @@ def export_image(tag: str, target: Path) -> None:
     Raises:
         ArtifactError: the engine refused, or hasn't got it.
     """
-    with reported(f"reading image {tag}"), target.open("wb") as file:
+    with reported(f"exporting image {tag}"), target.open("wb") as file:
         for chunk in client().images.get(tag).save(chunk_size=_CHUNK, named=tag):
             file.write(chunk)
 
@@ -146,7 +146,7 @@ def load_image(source: Path) -> None:
     Raises:
         ArtifactError: the engine refused.
     """
-    with reported("giving an image to the engine"), source.open("rb") as file:
+    with reported("loading an image"), source.open("rb") as file:
         client().images.load(file)
 
 

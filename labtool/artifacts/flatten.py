@@ -44,8 +44,8 @@ def _opened(layer: Path) -> tarfile.TarFile:
     with layer.open("rb") as file:
         if file.read(4) == _ZSTD:
             raise ArtifactError(
-                "a layer of the image is compressed with zstd, which isn't read here",
-                next_step="docker load -i FILE; docker save -o OTHER NAME; and that one again",
+                "an image layer is compressed with zstd, which is not supported",
+                next_step="docker load -i FILE; docker save -o OTHER NAME; then use OTHER",
             )
     return tarfile.open(layer)
 

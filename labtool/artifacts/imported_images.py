@@ -112,7 +112,7 @@ def add(file: Path, console: Console) -> list[ImportedImage]:
     with archives.unpacked(file) as plain:
         saved = archives.named(plain, file)
         with store.only_builder(console) as tell:
-            tell(f"images of {file}")
+            tell(f"images from {file}")
             keep(plain, file, saved, console)
     names = {full_name(name) for image in saved for name in image.names}
     return [one for one in everything() if names & set(one.names)]
@@ -136,12 +136,12 @@ def keep(
     try:
         with tarfile.open(plain) as tar:
             for image in saved:
-                with console.step(f"keep {image.names[0]}") as step:
+                with console.step(f"Import {image.names[0]}") as step:
                     _keep(tar, called, image, built_from)
                     step.update(image.digest[:19])
     except archives.DAMAGES as error:
         raise UsageError(
-            f"{called} is damaged: {error}", next_step="make it again: docker save -o FILE IMAGE"
+            f"{called} is corrupt: {error}", next_step="recreate it: docker save -o FILE IMAGE"
         ) from error
 
 
@@ -149,7 +149,7 @@ def _keep(tar: tarfile.TarFile, file: Path, image: Saved, built_from: str) -> No
     config = json.loads(archives.member(tar, image.config))
     if config.get("architecture", archives.architecture()) != archives.architecture():
         raise UsageError(
-            f"{image.names[0]} in {file} is for {config['architecture']} machines, not for "
+            f"{image.names[0]} in {file} is built for {config['architecture']}, not "
             f"{archives.architecture()}",
             next_step="docker pull --platform ..., then docker save again",
         )
@@ -184,7 +184,7 @@ def _tag(name: str) -> str:
 def _extracted(tar: tarfile.TarFile, name: str, target: Path) -> Path:
     source = tar.extractfile(name)
     if source is None:
-        raise UsageError(f"the archive names a layer that it doesn't have: {name}")
+        raise UsageError(f"a layer is missing from the archive: {name}")
     with source, target.open("wb") as file:
         shutil.copyfileobj(source, file, 1 << 20)
     return target
@@ -201,7 +201,8 @@ def remove(names: Iterable[str], console: Console) -> list[ImportedImage]:
     if unknown := [name for name, found in chosen.items() if not found]:
         known = ", ".join(one.names[0] for one in there) or "none"
         raise UsageError(
-            f"no image was added as {', '.join(unknown)}", next_step=f"there are: {known}"
+            f"no imported image is named {', '.join(unknown)}",
+            next_step=f"imported images: {known}",
         )
     gone = [one for found in chosen.values() for one in found]
     with store.only_builder(console):

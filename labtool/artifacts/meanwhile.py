@@ -97,7 +97,7 @@ class RootfsBuild:
     def __init__(self, place: Entry, pool: ThreadPoolExecutor, included: Sequence[str]) -> None:
         self._included = included
         self._suite = place.version
-        self._progress = "it begins"
+        self._progress = "starting"
         self._children = _Children()
         self._done: Future[None] = pool.submit(place.create, self._make)
 
@@ -133,9 +133,9 @@ class RootfsBuild:
         archive = folder / debian.ROOTFS
         if self._children.run(*debian.bootstrap(archive, self._suite, self._included), said):
             raise ArtifactError(
-                "making the nodes' root file system from Debian packages failed",
+                "failed to build the node root file system from Debian packages",
                 cause="\n".join(lines),
-                next_step="check that `apt-get update` works, then the same command again",
+                next_step="check that a Debian mirror is reachable, then run the command again",
             )
         return {"built": store.now(), "suite": self._suite}
 

@@ -32,7 +32,7 @@ def program_path(versions: Versions, part: str, binary: str) -> Path:
     for one in parts(versions):
         if one.name == part:
             return builder.entry(one).path / binary
-    raise ArtifactError(f"there is no part {part}")
+    raise ArtifactError(f"unknown artifact {part}")
 
 
 def missing_parts(versions: Versions) -> list[Part]:
@@ -89,10 +89,8 @@ def obtain_parts(wanted: Collection[Part], console: Console) -> None:
             _rootfs(place, console) as check_rootfs,
         ):
             if plan.fetched:
-                tell("upstream's releases")
-                with console.step(
-                    f"fetch {len(plan.fetched)} parts of upstream's releases"
-                ) as step:
+                tell("upstream releases")
+                with console.step(f"Download {len(plan.fetched)} upstream releases") as step:
                     places = {part: builder.entry(part) for part in plan.fetched}
                     built |= downloads.finish(places, step)
 
@@ -116,7 +114,7 @@ def _rootfs(place: Entry, console: Console) -> Iterator[Callable[[], None]]:
         return
     with meanwhile.rootfs_made(place) as at_work:
         yield at_work.check
-        with console.step(f"make the nodes' root file system, {place.version}") as step:
+        with console.step(f"Build the node root file system (Debian {place.version})") as step:
             at_work.finish(step)
             step.update(f"{place.size() / 1e6:.0f} MB")
 
@@ -141,12 +139,12 @@ def _build(todo: Mapping[Part, str], console: Console, tell: Callable[[str], Non
         console.say(why)
     left = sorted(todo, key=lambda part: part.seconds)
     times = BuildTime()
-    what = f"{len(left)} parts" if len(left) > 1 else left[0].name
-    console.say(f"building {what} from source, about {clock(times.of(left))} min")
+    what = f"{len(left)} artifacts" if len(left) > 1 else left[0].name
+    console.say(f"Building {what} from source, about {clock(times.of(left))} min")
     with meanwhile.modules_downloaded(left):
         for number, part in enumerate(left, start=1):
             tell(f"{part.name} {part.version}")
-            title = f"build {part.name} {part.version} ({number} of {len(left)})"
+            title = f"Build {part.name} {part.version} ({number} of {len(left)})"
             began = time.monotonic()
             builder.build(part, console, title, times.of([part]))
             times.learn(part, time.monotonic() - began)

@@ -60,8 +60,8 @@ def missing(versions: Versions, cni: str) -> list[str]:
 def by_hand(images: Sequence[str]) -> str:
     """How a person brings images into the cache."""
     return (
-        f"where a registry answers: docker pull each, docker save -o FILE {' '.join(images)}; "
-        "here: labtool artifacts add FILE"
+        "on a host with registry access, pull the images and run docker save -o FILE "
+        f"{' '.join(images)}; then on this host: labtool artifacts add FILE"
     )
 
 
@@ -88,7 +88,7 @@ def ensure(versions: Versions, cni: str, console: Console) -> None:
         if names <= present(versions, cni):  # another labtool made them while this one waited
             return
         _install(packages, place, cni, console)
-        with console.step(f"pack the images of {cni}") as step:
+        with console.step(f"Build the {cni} images") as step:
             _write(wanted, place.path / debian.ROOTFS, archive)
             step.update(f"{archive.stat().st_size / 1e6:.0f} MB")
         imported_images.keep(archive, archive, archives.contents(archive), console, inputs)
@@ -117,13 +117,13 @@ def _install(packages: list[str], place: Entry, cni: str, console: Console) -> N
         return
     with (
         meanwhile.rootfs_made(place, packages) as at_work,
-        console.step(f"get the Debian packages of {cni}'s images") as step,
+        console.step(f"Install Debian packages for the {cni} images") as step,
     ):
         try:
             at_work.finish(step)
         except ArtifactError as error:
             error.what = (
-                f"{cni} takes the Debian packages {', '.join(packages)}; they could not be had"
+                f"failed to install the Debian packages that {cni} requires: {', '.join(packages)}"
             )
             raise
         step.update(f"{place.size() / 1e6:.0f} MB")

@@ -64,7 +64,10 @@ def ensure(versions: Versions, role: Role, console: Console, cni: str) -> Bundle
     place = Entry(f"bundle-{role.value}", versions.kubernetes, digest(values))
     if not place.present:
         build_parts(versions, console)
-        with store.only_builder(console), console.step(f"pack what a {role.value} needs") as step:
+        with (
+            store.only_builder(console),
+            console.step(f"Build the archive for {role.value} nodes") as step,
+        ):
             if not place.present:  # another labtool may have made it while this one waited
                 place.create(lambda folder: _write(folder / ARCHIVE, versions, role, step, cni))
             step.update(f"{place.size() / 1e6:.0f} MB")

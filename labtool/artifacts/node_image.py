@@ -49,13 +49,13 @@ def build(
     """
     cache = paths.private_dir(paths.cache_dir())
     with (
-        engines.reported("making the node image"),
+        engines.reported("building the node image"),
         contextlib.closing(Rootfs(rootfs_archive)) as rootfs,
         tempfile.TemporaryDirectory(prefix=".images-", dir=cache) as scratch,
     ):
         engine = engines.client()
         containerd_root.sweep(engine)
-        with console.step("assemble container images") as step:
+        with console.step("Assemble container images") as step:
             layout = Layout(Path(scratch), rootfs, program)
             for image in images(versions):
                 step.update(image.names[0])
@@ -64,7 +64,7 @@ def build(
                 step.update(more.names[0])
                 layout.take(more.names, more.runtime, more.layer)
             step.update(f"{len(layout.names)} images")
-        with console.step("unpack them and put the node image together") as step:
+        with console.step("Build the node image") as step:
             return _put_together(engine, versions, layout, step, cni)
 
 
@@ -75,9 +75,9 @@ def _put_together(
     tools["busybox"] = layout.scratch("busybox", layout.rootfs.read("usr/bin/busybox"))
     tag = node_image_tag(versions, cni)
     unfinished = f"{engines.unfinished()}{uuid.uuid4().hex[:8]}"
-    step.update("containerd unpacks")
+    step.update("unpacking container images")
     with containerd_root.unpacked(engine, layout, tools) as members:
-        step.update("the engine takes the file system")
+        step.update("importing into Docker")
         first = empty_snapshot.make(layout.program("etcd", "etcd"))
         texts = (
             node_layer.templates(versions)
@@ -103,7 +103,7 @@ def _finish(engine: docker.DockerClient, unfinished: str, tag: str) -> str:
     size = f"{tag}, {image.attrs['Size'] / 1e6:.0f} MB"
     if how == "linked":
         return f"{size}, images shared by all nodes"
-    return f"{size}, images copied into each node: this engine's disk is itself an overlay"
+    return f"{size}, images copied into each node because Docker's data directory is on overlayfs"
 
 
 def trial(engine: docker.DockerClient, tag: str) -> str:
@@ -128,5 +128,5 @@ def trial(engine: docker.DockerClient, tag: str) -> str:
         volume.remove(force=True)
     said = output.decode(errors="replace").strip()
     if said not in ("linked", "copied"):
-        raise ArtifactError("the new node image doesn't lay out its container images", cause=said)
+        raise ArtifactError("the new node image failed to set up its container images", cause=said)
     return str(said)

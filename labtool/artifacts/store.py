@@ -159,7 +159,7 @@ def only_builder(console: Console) -> Iterator[Callable[[str], None]]:
     try:
         lock.acquire(timeout=0)
     except Timeout:
-        with console.step("wait for another labtool to finish building") as step:
+        with console.step("Wait for another labtool process to finish building") as step:
             while True:
                 try:
                     lock.acquire(timeout=_POLL)
@@ -183,7 +183,7 @@ def _read(note: Path) -> str:
     try:
         return note.read_text(encoding="utf-8")
     except OSError:
-        return "it is starting"
+        return "starting"
 
 
 def clock(seconds: float) -> str:

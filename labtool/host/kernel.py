@@ -19,16 +19,16 @@ from labtool import process
 # What nodes need: the module, its name in the kernel's configuration, and what for.
 FEATURES = {
     "overlay": ("OVERLAY_FS", "container file systems"),
-    "bridge": ("BRIDGE", "networks of containers and pods"),
-    "veth": ("VETH", "network cards of pods"),
+    "bridge": ("BRIDGE", "container and pod networks"),
+    "veth": ("VETH", "pod network interfaces"),
     "vxlan": ("VXLAN", "the pod network between nodes"),
-    "nf_tables": ("NF_TABLES", "kube-proxy and network address translation"),
+    "nf_tables": ("NF_TABLES", "kube-proxy and NAT"),
     "nf_conntrack": ("NF_CONNTRACK", "Services"),
     "nfnetlink_queue": (
         "NETFILTER_NETLINK_QUEUE",
         "NetworkPolicies, unless network_policies is none",
     ),
-    "br_netfilter": ("BRIDGE_NETFILTER", "a Service's address reached on the same node"),
+    "br_netfilter": ("BRIDGE_NETFILTER", "Service traffic between pods on the same node"),
 }
 _CALL_IPTABLES = Path("/proc/sys/net/bridge/bridge-nf-call-iptables")
 _CALL_IP6TABLES = Path("/proc/sys/net/bridge/bridge-nf-call-ip6tables")

@@ -37,8 +37,8 @@ class Owner:
     def __str__(self) -> str:
         """The owner as the end of a sentence."""
         if self.who:
-            return f"of {self.who}, with its keys in {self.folder}"
-        return "another user's, or its state folder is lost: its keys are not here"
+            return f"owned by {self.who} (state directory: {self.folder})"
+        return "owned by another user, or its state directory was deleted"
 
 
 def labels(lab: str) -> dict[str, str]:

@@ -24,8 +24,7 @@ _FEDORA = {
     "libc6-dev": "glibc-static",
 }
 _BUNDLE = (
-    "or bring all of it from a Debian or Ubuntu machine: labtool bundle create FILE there, "
-    "labtool bundle load FILE here"
+    "or run labtool bundle create FILE on another host and labtool bundle load FILE on this one"
 )
 
 
@@ -56,9 +55,9 @@ def how_to_install(packages: Sequence[str]) -> str:
     if is_apt():
         return as_root(f"apt-get install -y {' '.join(packages)}")
     release = platform.freedesktop_os_release()
-    line = f"install these by this system's own package manager: {' '.join(packages)}"
+    line = f"install these packages with your package manager: {' '.join(packages)}"
     if release.get("ID") == "fedora":
         line = as_root(f"dnf install {' '.join(_FEDORA.get(name, name) for name in packages)}")
     elif ENGINE in packages:
-        line = "install Docker's engine (docs.docker.com/engine/install) and start it"
+        line = "install and start Docker Engine (https://docs.docker.com/engine/install/)"
     return line if list(packages) == [ENGINE] else f"{line}; {_BUNDLE}"

@@ -129,8 +129,9 @@ def require_room(where: Path, size: int, what: str) -> None:
     free = shutil.disk_usage(where).free
     if free < size + _SPARE_BYTES:
         raise LabtoolError(
-            f"{what} takes {size / 1e6:.0f} MB, and {where} has {free / 1e6:.0f} MB free",
-            next_step="make room: labtool artifacts clean; see labtool saves list",
+            f"{what} needs {size / 1e6:.0f} MB, but {where} has {free / 1e6:.0f} MB free",
+            next_step="free disk space: labtool artifacts clean, or delete saves (labtool "
+            "saves list)",
         )
 
 

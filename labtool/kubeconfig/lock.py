@@ -56,12 +56,14 @@ def _held(lock: Path) -> LabBusyError:
         owner, _, where = lock.read_text(encoding="utf-8").strip().partition(" ")
     except OSError:
         age, owner, where = "of unknown age", "", ""
-    holder = "held by a program that left no name (kubectl leaves none)"
+    holder = "held by an unknown process (possibly kubectl)"
     if owner.isdigit():
         lives = where != socket.gethostname() or Path(f"/proc/{owner}").exists()
-        holder = f"held by process {owner}" if lives else f"left by process {owner}, which is gone"
+        holder = (
+            f"held by process {owner}" if lives else f"left by process {owner}, which has exited"
+        )
     return LabBusyError(
-        f"{lock} did not go away within {LOCK_SECONDS:.0f} s",
-        cause=f"it is {age}, {holder}",
-        next_step=f"if no kubectl or labtool is at work: rm {lock}",
+        f"timed out after {LOCK_SECONDS:.0f} s waiting for the lock {lock}",
+        cause=f"the lock is {age}, {holder}",
+        next_step=f"if neither kubectl nor labtool is running: rm {lock}",
     )

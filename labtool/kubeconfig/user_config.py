@@ -184,7 +184,7 @@ def _put_in(document: Document, lab: Document, name: str) -> None:
     for section, body in _BODIES.items():
         values = lab.fields(section, name, body)
         if values is None:
-            raise LabtoolError(f"the lab's kubeconfig lacks {section}", next_step="labtool create")
+            raise LabtoolError(f"the lab's kubeconfig has no {section}", next_step="labtool create")
         document.put(section, name, body, values)
 
 
@@ -222,7 +222,7 @@ def _target(documents: dict[Path, Document], context: str) -> Path:
         if _exists(place.parent):
             return place
     raise LabtoolError(
-        f"no folder for a kubeconfig: {os.environ.get('KUBECONFIG')}",
+        f"the kubeconfig directory does not exist: {os.environ.get('KUBECONFIG')}",
         next_step=f"mkdir -p {next(iter(documents)).parent}",
     )
 
@@ -258,9 +258,9 @@ def _opened(places: Iterable[Path], ours: str) -> Iterator[dict[Path, Document]]
         try:
             yield documents
             if before != {place: d.others(ours, SELECTED) for place, d in documents.items()}:
-                raise ValueError("other entries hang on those of the lab")  # noqa: TRY301
+                raise ValueError("other entries depend on the lab's entries")  # noqa: TRY301
         except (yaml.YAMLError, ValueError) as error:
-            what = f"{', '.join(map(str, places))} can't be changed safely; it was left as it is"
+            what = f"cannot safely update {', '.join(map(str, places))}; nothing was changed"
             raise _refusal(what, error) from error
         for place, document in documents.items():
             if document.text != texts[place]:
@@ -268,7 +268,7 @@ def _opened(places: Iterable[Path], ours: str) -> Iterator[dict[Path, Document]]
 
 
 def _refusal(what: str, why: Exception) -> LabtoolError:
-    way = "correct it, or set KUBECONFIG to another file; labtool create --no-kubeconfig needs none"
+    way = "fix the file, set KUBECONFIG to another file, or use labtool create --no-kubeconfig"
     return LabtoolError(what, cause=str(why), next_step=way)
 
 
@@ -276,7 +276,7 @@ def _read(place: Path) -> TextFile:
     try:
         return TextFile.decode(place.read_bytes() if _exists(place) else b"")
     except (OSError, ValueError) as error:
-        raise _refusal(f"{place} can't be read", error) from error
+        raise _refusal(f"failed to read {place}", error) from error
 
 
 def _document(place: Path, text: str) -> Document:
@@ -286,11 +286,11 @@ def _document(place: Path, text: str) -> Document:
     try:
         return Document(text)
     except (yaml.YAMLError, ValueError) as error:
-        raise _refusal(f"{place} is no kubeconfig; it was left as it is", error) from error
+        raise _refusal(f"{place} is not a valid kubeconfig; nothing was changed", error) from error
 
 
 def _write(place: Path, content: bytes) -> None:
     try:
         text_file.replace(place, content)
     except OSError as error:
-        raise _refusal(f"{place} can't be written", error) from error
+        raise _refusal(f"failed to write {place}", error) from error

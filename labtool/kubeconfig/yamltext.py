@@ -72,7 +72,7 @@ class Document:
         loader = _LOADER(self.text)
         root = loader.get_node() if loader.check_node() else None
         if not isinstance(root, MappingNode):
-            raise ValueError("its top is no mapping")  # noqa: TRY004 - of a file, not of an argument
+            raise ValueError("the top level is not a mapping")  # noqa: TRY004 - of a file, not of an argument
         self.root = root
 
     # -- what it says -------------------------------------------------------------------
@@ -135,7 +135,7 @@ class Document:
         if isinstance(value, SequenceNode):
             return key, value
         if value and value.tag != _NULL:
-            raise ValueError(f"{section} in it is no list")
+            raise ValueError(f"{section} is not a list")
         return key, SequenceNode("", [])
 
     def _items(self, section: str) -> list[Node]:
@@ -158,7 +158,7 @@ class Document:
         dash = re.compile(rf"{_LINE_START} {{{column}}}-(?=\s)")
         starts = [m.start() for m in dash.finditer(self.text, first, items.end_mark.index)]
         if len(starts) != len(items.value):
-            raise ValueError("a list in it is written in a way that can't be changed in part")
+            raise ValueError("a list uses YAML syntax that cannot be edited in place")
         end = [*starts, items.end_mark.index][index + 1]
         return starts[index], self._without_tail(starts[index], end, column)
 
@@ -201,7 +201,7 @@ class Document:
 
     def _set(self, mapping: Node | None, key: str, text: str) -> None:
         if not isinstance(mapping, MappingNode):
-            raise ValueError(f"{key} can't be set in it")  # noqa: TRY004 - as above
+            raise ValueError(f"cannot set {key}")  # noqa: TRY004 - as above
         found = _value(mapping, key)
         new = json.dumps(text) if mapping.flow_style else _scalar(text)
         if found is None and mapping.flow_style:
@@ -211,7 +211,7 @@ class Document:
             at = self._without_tail(start, mapping.end_mark.index, column)
             self._insert(at, [f"{key}: {new}"], column)
         elif not isinstance(found, ScalarNode):
-            raise ValueError(f"{key} in it is no string")
+            raise ValueError(f"{key} is not a string")
         elif (found.tag, found.value) != (_STR, text):
             start, end = found.start_mark.index, found.end_mark.index
             # The text of a block scalar (|) ends with its line.

@@ -57,7 +57,7 @@ class DockerProvider:
         except (DockerException, OSError) as error:
             answer, why = engine.ping()
             raise ProviderError(
-                f"the Docker engine at {engine.url()} can't be used: {answer}",
+                f"cannot connect to the Docker daemon at {engine.url()}: {answer}",
                 cause=why or str(error),
                 next_step="labtool doctor",
             ) from error
@@ -201,8 +201,8 @@ class DockerProvider:
         self._each(partial(docker_networks.remove, api), there)
         self._remove_volumes(mine)
         return [
-            f"container {guest} is no machine of lab {lab}: "
-            "it was disconnected from the lab's network, and stays"
+            f"container {guest} is not a node of lab {lab}: it was disconnected from the lab "
+            "network but not removed"
             for guest in guests
         ]
 
@@ -293,5 +293,6 @@ class DockerProvider:
             return parallel.each(action, items)
         except APIError as error:
             raise ProviderError(
-                f"the engine refused: {error.explanation}", next_step="labtool doctor"
+                f"the Docker daemon returned an error: {error.explanation}",
+                next_step="labtool doctor",
             ) from error

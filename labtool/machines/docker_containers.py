@@ -155,13 +155,13 @@ def create(
         )
     except ImageNotFound as error:
         raise ProviderError(
-            f"the node image {image} is gone", next_step="labtool artifacts build"
+            f"node image {image} not found", next_step="labtool artifacts build"
         ) from error
     except APIError as error:
         raise ProviderError(
-            f"machine {node.machine} can't be made",
+            f"failed to create node container {node.machine}",
             cause=str(error.explanation),
-            next_step="fix the cause, then the same command again",
+            next_step="fix the cause, then run the command again",
         ) from error
 
 
@@ -195,9 +195,10 @@ def remove_volume(api: APIClient, volume: str) -> str:
         if not users:
             raise
         raise ProviderError(
-            f"volume {volume} is in use by {', '.join(users)}, which is no machine of the lab",
+            f"volume {volume} is in use by a container outside the lab: {', '.join(users)}",
             cause=str(error.explanation),
-            next_step=f"docker rm {' '.join(users)} if you can do without; then delete again",
+            next_step=f"docker rm {' '.join(users)} (if no longer needed), then delete the lab "
+            "again",
         ) from error
     return volume
 

@@ -88,7 +88,7 @@ class PausedMachines:
             self._api.start(self._helper)
         except APIError as error:
             raise ProviderError(
-                f"{self._helper}, which copies files, can't be made", cause=str(error.explanation)
+                f"failed to create helper container {self._helper}", cause=str(error.explanation)
             ) from error
         return self
 
@@ -226,7 +226,7 @@ class PausedMachines:
         source = subprocess.PIPE if stdin is not None else stream or subprocess.DEVNULL
         with self._lock:
             if self._over:
-                raise ProviderError(f"{node.machine}: copying its files was interrupted")
+                raise ProviderError(f"{node.machine}: the file copy was interrupted")
             client = subprocess.Popen(
                 container_exec.command(self._helper, argv),
                 stdin=source,
@@ -237,7 +237,7 @@ class PausedMachines:
         said = client.communicate(stdin)[1]
         if client.returncode:
             raise ProviderError(
-                f"{node.machine}: its files could not be copied ({argv[0]})",
+                f"{node.machine}: failed to copy files ({argv[0]})",
                 cause=said.decode(errors="replace")[-2000:],
             )
         return said
@@ -248,7 +248,8 @@ class PausedMachines:
             parallel.each(action, machines)
         except APIError as error:
             raise ProviderError(
-                f"the engine refused: {error.explanation}", next_step="labtool doctor"
+                f"the Docker daemon returned an error: {error.explanation}",
+                next_step="labtool doctor",
             ) from error
 
     def _pid(self, node: Node) -> int:

@@ -63,9 +63,9 @@ def make(api: APIClient, topology: Topology) -> str:
         )
     except APIError as error:
         raise ProviderError(
-            f"network {topology.name} ({topology.subnet}) can't be made",
+            f"failed to create network {topology.name} ({topology.subnet})",
             cause=str(error.explanation),
-            next_step="docker network ls; set network.nodes or choose another --name",
+            next_step="check docker network ls, then set network.nodes or choose another --name",
         ) from error
     return str(made["Id"])
 

@@ -55,15 +55,15 @@ def ensure_engine(console: Console, *, install: bool) -> None:
         chosen = f"context {context}" if context else "DOCKER_HOST"
         own = "DOCKER_CONTEXT=default" if context else "unset DOCKER_HOST"
         raise PreflightError(
-            f"no engine answers at {engine.url()}, which {chosen} names",
+            f"cannot connect to the Docker daemon at {engine.url()} (set by {chosen})",
             cause=found.detail,
-            next_step=f"start that engine, or use this machine's own: {own}",
+            next_step=f"start that daemon, or use the local one: {own}",
         )
     if shutil.which("dockerd") is None:
-        install_packages(console, [packages.ENGINE], "no Docker engine is here", install=install)
+        install_packages(console, [packages.ENGINE], "Docker is not installed", install=install)
     elif os.geteuid() != 0:
         raise PreflightError(
-            "the Docker engine is installed and does not answer",
+            "Docker is installed, but the daemon is not responding",
             cause=found.detail,
             next_step="sudo systemctl start docker",
         )
@@ -111,7 +111,7 @@ def ensure_packages(
         why = "\n".join(
             [
                 *filter(None, dict.fromkeys(compiled.values())),
-                "building the node image needs more packages",
+                "building the node image requires more packages",
             ]
         )
         install_packages(console, missing, why, install=install)
@@ -137,10 +137,12 @@ def install_packages(console: Console, names: Sequence[str], why: str, *, instal
     if not install:
         raise PreflightError(f"{why}, and --no-install was given", next_step=line)
     if not packages.is_apt():
-        raise PreflightError(f"{why}; here labtool installs nothing by itself", next_step=line)
+        raise PreflightError(
+            f"{why}, and automatic installation requires Debian or Ubuntu", next_step=line
+        )
     if os.geteuid() != 0:
-        raise PreflightError(f"{why}, and installing takes root", next_step=line)
-    console.say(f"{why}: installing {', '.join(wanted)} from the distribution's packages")
+        raise PreflightError(f"{why}, and installing packages requires root", next_step=line)
+    console.say(f"{why}: installing {', '.join(wanted)}")
     with console.step(f"apt-get install {' '.join(wanted)}"):
         try:
             _apt("install", *wanted)
@@ -157,11 +159,11 @@ def install_packages(console: Console, names: Sequence[str], why: str, *, instal
 def _not_installed(wanted: Sequence[str], line: str, error: CommandError) -> PreflightError:
     if _WOULD_REMOVE in error.cause:
         line = (
-            "nothing is removed without you: install the engine that belongs to what is here "
-            f"(beside docker-ce-cli: apt-get install docker-ce), or decide yourself: {line}"
+            "apt would remove installed packages. Install the matching daemon (for "
+            f"docker-ce-cli: apt-get install docker-ce), or accept the removal: {line}"
         )
     return PreflightError(
-        f"{' '.join(wanted)} could not be installed", cause=error.cause, next_step=line
+        f"failed to install {' '.join(wanted)}", cause=error.cause, next_step=line
     )
 
 
@@ -179,20 +181,20 @@ def _apt(verb: str, *names: str) -> None:
 def _start(console: Console) -> None:
     """Start the installed engine by whatever starts services here; wait until it answers."""
     if Path("/run/systemd/system").is_dir():
-        console.say("starting the Docker engine: systemctl start docker")
+        console.say("Starting the Docker daemon: systemctl start docker")
         process.run(["systemctl", "start", "docker"], check=False)
-        with console.step("waiting for the Docker engine"):
+        with console.step("Wait for the Docker daemon"):
             wait_for_engine(engine.url(), hint="journalctl -u docker --no-pager | tail")
         return
     if _engine_process():  # a package's own start script may have been faster
         wait_for_engine(engine.url(), hint="cat /var/log/docker.log")
         return
     log = paths.private_dir(paths.log_dir()) / "dockerd.log"
-    console.say(f"no service manager runs here: starting dockerd itself, detached; log: {log}")
-    with console.step("waiting for the Docker engine"):
+    console.say(f"No service manager found: starting dockerd in the background (log: {log})")
+    with console.step("Wait for the Docker daemon"):
         pid = start_dockerd(log)
         wait_for_engine(engine.url(), hint=f"tail {log}", log=log, pid=pid)
-    console.say(f"the Docker engine runs as process {pid}; it stops with:  kill {pid}")
+    console.say(f"The Docker daemon is running with PID {pid}. To stop it: kill {pid}")
 
 
 def start_dockerd(log: Path, arguments: Sequence[str] = ()) -> int:
@@ -227,9 +229,11 @@ def wait_for_engine(
         if answer is Answer.DENIED:
             raise denied_error(where)
         if pid and _has_ended(pid):
-            raise WaitTimeoutError("dockerd ended as it started", cause=_tail(log), next_step=hint)
+            raise WaitTimeoutError(
+                "dockerd exited during startup", cause=_tail(log), next_step=hint
+            )
     raise WaitTimeoutError(
-        f"the Docker engine did not answer within {seconds:.0f} s",
+        f"timed out after {seconds:.0f} s waiting for the Docker daemon",
         cause=_tail(log) or detail,
         next_step=hint,
     )

@@ -36,17 +36,17 @@ def check(topology: Topology) -> list[Finding]:
     there = {name: one for one in imported_images.for_lab(cni.name) for name in one.names}
     missing = _missing(topology)
     if builds(topology):
-        return [Finding(Level.OK, "images", f"{len(missing)} images of {cni.name}: built here")]
+        return [Finding(Level.OK, "images", f"{len(missing)} {cni.name} images: built from source")]
     if reasons := [why for image in missing for why in _refusals(image, topology)]:
         return [_not_to_be_had(missing, sorted(set(reasons)))]
     for program in cni.needs(topology.spec):
         image = there.get(wanted[program.image])
         if image and not image.read(program.name):
-            lacks = f"{image.names[0]}, as it was added, has no {program.name}"
+            lacks = f"the imported image {image.names[0]} has no {program.name}"
             what = f"{lacks}, which {program.does}"
             return [Finding(Level.FAIL, "images", what, program.cure)]
-    where = "fetched by the nodes" if missing else "added"
-    return [Finding(Level.OK, "images", f"{len(wanted)} images of {cni.name}: {where}")]
+    where = "pulled by the nodes" if missing else "added"
+    return [Finding(Level.OK, "images", f"{len(wanted)} {cni.name} images: {where}")]
 
 
 def _missing(topology: Topology) -> list[str]:
@@ -67,9 +67,8 @@ def _not_to_be_had(missing: list[str], reasons: list[str]) -> Finding:
     return Finding(
         Level.FAIL,
         "images",
-        f"labtool doesn't build {', '.join(missing)}; they were not added, and no registry gives "
-        f"them ({'; '.join(reasons)})",
-        f"{network_images.by_hand(missing)}. Or name a mirror in lab.yaml: "
+        f"cannot pull {', '.join(missing)}, and the cache has no copy ({'; '.join(reasons)})",
+        f"{network_images.by_hand(missing)}. Or set a mirror in lab.yaml: "
         f"registries: {{{registry}: {{mirrors: [URL]}}}} (docs/registries.md)",
     )
 
@@ -115,4 +114,4 @@ def _refusal(url: str, asked: Mapping[str, Any], topology: Topology) -> str:
             status = client.head(url, headers={"Accept": ", ".join(_MANIFESTS)}).status_code
     except (httpx2.HTTPError, OSError) as error:
         return str(error) or type(error).__name__
-    return "" if status in _ANSWERS else f"answers {status}"
+    return "" if status in _ANSWERS else f"HTTP {status}"

@@ -109,12 +109,14 @@ def require(findings: Iterable[Finding]) -> None:
     for finding in failed:
         lines.append(f"{finding.name}: {finding.what}")
         if finding.cure:
-            lines.append(f"  cure: {finding.cure}")
+            lines.append(f"  fix: {finding.cure}")
     noun = "check" if len(failed) == 1 else "checks"
     raise PreflightError(
         f"{len(failed)} preflight {noun} failed; nothing was created",
         cause="\n".join(lines),
-        next_step=failed[0].cure if len(failed) == 1 else "apply the cures, then: labtool doctor",
+        next_step=failed[0].cure
+        if len(failed) == 1
+        else "apply the fixes, then run: labtool doctor",
     )
 
 

@@ -55,12 +55,13 @@ def check_inotify(topology: Topology, host: HostFacts, engine: EngineFacts) -> l
 def _inotify(kind: str, have: int, need: int, step: int) -> Finding:
     name = f"inotify {kind}"
     if have >= need:
-        return Finding(Level.OK, name, f"{have}; about {need} are needed")
+        return Finding(Level.OK, name, f"{have} (about {need} needed)")
     setting = f"fs.inotify.max_user_{kind}={max(step, -(-need // step) * step)}"
     return Finding(
         Level.WARN,
         name,
-        f"the limit is {have} and about {need} are needed ('too many open files' otherwise)",
+        f"the inotify {kind} limit is {have}, but about {need} are needed to avoid 'too many open "
+        "files' errors",
         packages.as_root(f"sysctl -w {setting}"),
         ("sysctl", "-w", setting),
     )
@@ -82,7 +83,7 @@ def check_subnets(topology: Topology) -> Finding:
                 f"set network.{other_name} in lab.yaml",
             )
     said = ", ".join(f"{name} {cidr}" for name, cidr in ranges.items())
-    return Finding(Level.OK, "subnets", f"{said}: apart from each other and from all routes")
+    return Finding(Level.OK, "subnets", f"{said}: no overlap with each other or with host routes")
 
 
 def check_memory(topology: Topology, host: HostFacts, engine: EngineFacts) -> Finding:
@@ -90,16 +91,16 @@ def check_memory(topology: Topology, host: HostFacts, engine: EngineFacts) -> Fi
     need = sum(MEMORY_MIB[n.role] for n in topology.nodes)
     need += topology.cni.memory_mib * len(topology.cluster_nodes)
     have = (host.memory_bytes if engine.is_local else engine.memory_bytes) // MIB
-    text = f"{have} MiB available; {topology.name} takes about {need} MiB"
+    text = f"{have} MiB available; {topology.name} needs about {need} MiB"
     if have < need:
         return Finding(
             Level.FAIL,
             "memory",
             text,
-            "stop other labs (labtool list), or make a smaller one: labtool create 1-node",
+            "stop other labs (labtool list), or create a smaller one: labtool create 1-node",
         )
     if have < need + _MEMORY_HEADROOM_MIB:
-        return Finding(Level.WARN, "memory", f"{text}, which leaves little for your own pods")
+        return Finding(Level.WARN, "memory", f"{text}, which leaves little memory for workloads")
     return Finding(Level.OK, "memory", text)
 
 
@@ -107,14 +108,16 @@ def check_port(topology: Topology, machine: MachineFacts) -> Finding:
     """The API's port on the host is free."""
     port = topology.api_port
     if not port:
-        return Finding(Level.OK, "api port", f"none is needed: the API is at {topology.api_server}")
+        return Finding(
+            Level.OK, "api port", f"not needed: the API server is at {topology.api_server}"
+        )
     if machine.api_port_free:
         return Finding(Level.OK, "api port", f"127.0.0.1:{port} is free")
     return Finding(
         Level.FAIL,
         "api port",
-        f"port {port} of 127.0.0.1 is taken (see who: ss -ltnp 'sport = :{port}')",
-        "set api_port to another port, or to 0 for a free one",
+        f"127.0.0.1:{port} is already in use (find the process: ss -ltnp 'sport = :{port}')",
+        "set api_port to another port, or to 0 to select a free port",
     )
 
 
@@ -126,10 +129,10 @@ def check_names(topology: Topology, engine: EngineFacts) -> Finding:
         return Finding(
             Level.FAIL,
             "names",
-            f"containers with these names are there and are not this lab's: {', '.join(taken)}",
-            "choose another name: --name",
+            f"container names already in use outside this lab: {', '.join(taken)}",
+            "choose another name with --name",
         )
-    return Finding(Level.OK, "names", f"{len(mine)} container names are free")
+    return Finding(Level.OK, "names", f"{len(mine)} container names are available")
 
 
 def check_disk(topology: Topology, engine: EngineFacts, machine: MachineFacts) -> list[Finding]:
@@ -154,12 +157,14 @@ def check_disk(topology: Topology, engine: EngineFacts, machine: MachineFacts) -
 def _disk(name: str, have: int, need: int, nodes: int, stopped: Sequence[str] = ()) -> Finding:
     what = f"{have / GIB:.1f} GiB free; {need / GIB:.1f} GiB are needed"
     if nodes:
-        what += f" ({nodes} machines of {_NODE_DISK_MIB} MiB"
-        what += ", and building the node image)" if need > nodes * _NODE_DISK_MIB * MIB else ")"
+        what += f" ({nodes} nodes at {_NODE_DISK_MIB} MiB each"
+        what += ", plus the node image build)" if need > nodes * _NODE_DISK_MIB * MIB else ")"
     if have < need:
         cure = "docker image prune; docker builder prune; labtool artifacts clean"
         if stopped:
-            cure += f" (but no docker system prune: it deletes stopped labs, {', '.join(stopped)})"
+            cure += (
+                f" (avoid docker system prune, which removes stopped labs: {', '.join(stopped)})"
+            )
         return Finding(Level.FAIL, name, what, cure)
     return Finding(Level.OK, name, what)
 
@@ -169,6 +174,8 @@ def check_swap(kernel: KernelFacts) -> Finding:
     if kernel.swap_bytes:
         amount = kernel.swap_bytes / GIB
         return Finding(
-            Level.OK, "swap", f"{amount:.1f} GiB of swap is on: kubelets run with failSwapOn: false"
+            Level.OK,
+            "swap",
+            f"{amount:.1f} GiB of swap is enabled: kubelets run with failSwapOn: false",
         )
     return Finding(Level.OK, "swap", "off")

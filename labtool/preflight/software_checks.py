@@ -33,16 +33,16 @@ def check_engine(engine: EngineFacts) -> Finding:
         return Finding(
             Level.FAIL,
             "engine",
-            f"no Docker engine answers at {engine.url}: {engine.detail}",
-            f"{packages.as_root('systemctl start docker')}; where there is none: "
-            f"{packages.how_to_install([packages.ENGINE])} (./lab in a clone does both)",
+            f"cannot connect to the Docker daemon at {engine.url}: {engine.detail}",
+            f"{packages.as_root('systemctl start docker')}; if Docker is not installed: "
+            f"{packages.how_to_install([packages.ENGINE])}",
         )
     if _numbers(engine.version) < _ENGINE_MINIMUM and engine.version[:1].isdigit():
         return Finding(
             Level.FAIL,
             "engine",
-            f"Docker {engine.version} is older than 20.10, which brought private cgroups",
-            f"{packages.how_to_install([packages.ENGINE])}, or a newer engine of its maker",
+            f"Docker {engine.version} is too old: cgroup namespaces require 20.10 or later",
+            f"{packages.how_to_install([packages.ENGINE])}, or upgrade Docker Engine",
         )
     return Finding(Level.OK, "engine", f"Docker {engine.version} at {engine.url}")
 
@@ -53,7 +53,7 @@ def check_storage(engine: EngineFacts) -> Finding:
         return Finding(
             Level.WARN,
             "storage",
-            "the engine's storage driver is vfs: each node copies the whole image (about 2 GiB)",
+            "Docker uses the vfs storage driver: each node copies the whole image (about 2 GiB)",
             'set {"storage-driver": "overlay2"} in /etc/docker/daemon.json and restart docker',
         )
     return Finding(Level.OK, "storage", f"storage driver {engine.storage_driver}")
@@ -65,8 +65,8 @@ def check_cgroup(host: HostFacts, engine: EngineFacts) -> Finding:
         return Finding(
             Level.FAIL,
             "cgroup",
-            "the kernel's control group for memory is off, so no pod with a limit can start",
-            "add cgroup_memory=1 cgroup_enable=memory to the kernel's command line (Raspberry Pi: "
+            "the memory cgroup controller is disabled, so pods with memory limits cannot start",
+            "add cgroup_memory=1 cgroup_enable=memory to the kernel command line (Raspberry Pi: "
             "/boot/firmware/cmdline.txt), then reboot",
         )
     driver = "systemd" if host.cgroup_version == 2 else "cgroupfs"  # noqa: PLR2004
@@ -87,8 +87,8 @@ def check_kernel(topology: Topology, kernel: KernelFacts) -> list[Finding]:
         Finding(
             Level.FAIL,
             "kernel",
-            f"Linux {kernel.release} has no {feature}, needed for {FEATURES[feature][1]}",
-            f"boot a kernel with CONFIG_{FEATURES[feature][0]} (any distribution's has it)",
+            f"Linux {kernel.release} has no {feature} module, required for {FEATURES[feature][1]}",
+            f"boot a kernel with CONFIG_{FEATURES[feature][0]}, such as a distribution kernel",
         )
         for feature in sorted(needed & kernel.absent)
     ]
@@ -101,7 +101,7 @@ def check_kernel(topology: Topology, kernel: KernelFacts) -> list[Finding]:
             Finding(
                 Level.FAIL,
                 "kernel",
-                f"{topology.cni.name} needs Linux {least}; this is {kernel.release}",
+                f"{topology.cni.name} requires Linux {least} or later (found {kernel.release})",
                 "set cni: flannel in lab.yaml, or boot a newer kernel",
             )
         )
@@ -111,13 +111,13 @@ def check_kernel(topology: Topology, kernel: KernelFacts) -> list[Finding]:
             Finding(
                 Level.FAIL,
                 "kernel",
-                f"kube-proxy's nftables mode needs Linux 5.13; this is {kernel.release}",
+                f"kube-proxy's nftables mode requires Linux 5.13 or later (found {kernel.release})",
                 "set proxy_mode: iptables in lab.yaml",
             )
         )
     if not found:
         unsure = ", ".join(sorted(needed & kernel.unknown))
-        tail = f" (can't be seen from here: {unsure})" if unsure else ""
+        tail = f" (could not detect: {unsure})" if unsure else ""
         have = ", ".join(sorted(needed & kernel.present))
         found = [Finding(Level.OK, "kernel", f"Linux {kernel.release}: {have}{tail}")]
     return found
@@ -131,7 +131,8 @@ def _bridge_findings(topology: Topology, kernel: KernelFacts) -> list[Finding]:
             Finding(
                 Level.FAIL,
                 "bridge-nf-call",
-                "br_netfilter is not loaded: a pod could not reach a Service's pod on its own node",
+                "br_netfilter is not loaded, so pods cannot reach Service endpoints on their own "
+                "node",
                 packages.as_root("modprobe br_netfilter"),
                 ("modprobe", "br_netfilter"),
             )
@@ -157,12 +158,16 @@ def _ipv6_findings(kernel: KernelFacts) -> list[Finding]:
     """Turning IPv6 on concerns the whole host, so it is asked for and not done."""
     cures = {
         "off": packages.as_root("sysctl -w net.ipv6.conf.all.disable_ipv6=0"),
-        "absent": "boot without ipv6.disable=1, a kernel with CONFIG_IPV6",
+        "absent": "boot a kernel with CONFIG_IPV6 and without ipv6.disable=1",
     }
     if kernel.ipv6 not in cures:
         return []
-    why = "net.ipv6.conf.all.disable_ipv6 is 1" if kernel.ipv6 == "off" else "the kernel has none"
-    what = f"this lab needs IPv6, which is off here: {why}"
+    why = (
+        "net.ipv6.conf.all.disable_ipv6 is 1"
+        if kernel.ipv6 == "off"
+        else "the kernel does not support it"
+    )
+    what = f"this lab requires IPv6, which is disabled on the host: {why}"
     return [Finding(Level.FAIL, "ipv6", what, cures[kernel.ipv6])]
 
 
@@ -171,15 +176,15 @@ def check_build(machine: MachineFacts) -> list[Finding]:
     found = []
     why = "".join(f"\n{reason}" for reason in machine.why)
     if not machine.compiles:
-        said = "not needed: programs are there, or come from upstream's releases"
+        said = "not needed: the binaries are cached or will be downloaded"
         found.append(Finding(Level.OK, "go", said))
     elif machine.go_version is None:
         found.append(
             Finding(
                 Level.FAIL,
                 "go",
-                f"the node image must be built, and there is no Go{why}",
-                "install Go 1.26 or newer (https://go.dev/dl) and put its bin folder on the PATH",
+                f"building the node image requires Go, which is not installed{why}",
+                "install Go 1.26 or later (https://go.dev/dl) and add its bin directory to PATH",
             )
         )
     elif _numbers(machine.go_version) < _GO_MINIMUM:
@@ -188,7 +193,7 @@ def check_build(machine: MachineFacts) -> list[Finding]:
                 Level.FAIL,
                 "go",
                 f"Go {machine.go_version} is too old to build the node image: 1.26 is needed{why}",
-                "install Go 1.26 or newer (https://go.dev/dl) and put its bin folder first",
+                "install Go 1.26 or later (https://go.dev/dl) and put it first in PATH",
             )
         )
     else:
@@ -199,12 +204,12 @@ def check_build(machine: MachineFacts) -> list[Finding]:
             Finding(
                 Level.FAIL,
                 "packages",
-                f"the node image must be built, and these are missing: {names}",
+                f"building the node image requires these packages: {names}",
                 f"{packages.how_to_install(machine.missing_packages)} (./lab in a clone does it)",
             )
         )
     else:
-        found.append(Finding(Level.OK, "packages", "all that building the node image takes"))
+        found.append(Finding(Level.OK, "packages", "all build dependencies are installed"))
     return found
 
 

@@ -74,7 +74,7 @@ def test_what_is_no_archive_of_images(tmp_path: Path) -> None:
     text = tmp_path / "a.txt"
     text.write_text("hello")
     for file in (text, tar_of(tmp_path / "b.tar", {"c": 1})):
-        with pytest.raises(UsageError, match="no archive of container images"):
+        with pytest.raises(UsageError, match="not a container image archive"):
             archives.contents(file)
 
 
@@ -112,7 +112,7 @@ def test_an_archive_that_lists_more_platforms_than_it_has(
     }
     assert archives.named(tar_of(tmp_path / "a.tar", files), "a.tar")[0].names == ("x.y/app:1",)
     del files["blobs/sha256/m"]
-    with pytest.raises(UsageError, match=r"b\.tar has no image for amd64 machines"):
+    with pytest.raises(UsageError, match=r"b\.tar has no image for amd64"):
         archives.named(tar_of(tmp_path / "b.tar", files), "b.tar")
 
 
@@ -140,12 +140,12 @@ def test_a_packed_archive_is_read_as_docker_load_does(
 def test_a_packed_archive_that_can_not_be_read(tmp_path: Path) -> None:
     """Cut short, or by a program that Python lacks."""
     (tmp_path / "a").write_bytes(gzip.compress(b"a" * 99)[:-9])
-    with pytest.raises(UsageError, match="can't be unpacked"), archives.unpacked(tmp_path / "a"):
+    with pytest.raises(UsageError, match="failed to decompress"), archives.unpacked(tmp_path / "a"):
         pass
     damaged = bytearray(gzip.compress(bytes(range(256)) * 99))
     damaged[20:60] = bytes(40)
     (tmp_path / "c").write_bytes(damaged)
-    with pytest.raises(UsageError, match="can't be unpacked"), archives.unpacked(tmp_path / "c"):
+    with pytest.raises(UsageError, match="failed to decompress"), archives.unpacked(tmp_path / "c"):
         pass
     (tmp_path / "b").write_bytes(b"\x28\xb5\x2f\xfd and more")
     with pytest.raises(UsageError, match="zstd -d"), archives.unpacked(tmp_path / "b"):

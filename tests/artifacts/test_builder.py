@@ -79,7 +79,7 @@ def test_a_failure_names_the_part_and_the_reason(fake_go: FakeGo, versions: Vers
     fake_go("".join(f"echo '{line}' >&2; " for line in said) + "exit 1")
     with pytest.raises(ArtifactError) as caught:
         builder.build(part(versions, "coredns"), QUIET, "build coredns", 10)
-    assert caught.value.what == f"building coredns {versions.coredns} failed"
+    assert caught.value.what == f"failed to build coredns {versions.coredns}"
     assert caught.value.cause == "x.go:7:2: undefined: nonsense"
     assert "labtool artifacts build" in caught.value.next_step
 
@@ -103,7 +103,7 @@ def test_a_failure_leaves_nothing(fake_go: FakeGo, versions: Versions) -> None:
 def test_no_go(monkeypatch: pytest.MonkeyPatch, versions: Versions) -> None:
     """Told before minutes of work."""
     monkeypatch.setenv("PATH", "/nowhere")
-    with pytest.raises(ArtifactError, match=r"Go is not on the PATH.*1\.26"):
+    with pytest.raises(ArtifactError, match=r"Go was not found in PATH.*1\.26"):
         builder.check_compilers(parts(versions))
 
 
@@ -231,7 +231,7 @@ def test_two_never_build_at_once(
         thread.start()
     for thread in threads:
         thread.join()
-    assert "wait for another labtool" in capsys.readouterr().err
+    assert "Wait for another labtool" in capsys.readouterr().err
     calls = (store.parts_dir().parent / "calls").read_text().split()
     assert len(calls) == len(small)
 

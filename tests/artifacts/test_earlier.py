@@ -44,7 +44,9 @@ def test_else_it_is_the_minors_newest_patch(
 ) -> None:
     """Which is said; and it knows the lab's images by the names that its pods use."""
     assert choose(THEN, "labtool/node:v1.36.3-bbbbbbbbbbbb") == f"made of {DEFAULT}"
-    assert f"A new machine gets {DEFAULT}" in " ".join(capsys.readouterr().err.split())
+    assert f"New nodes use the compatible version {DEFAULT}" in " ".join(
+        capsys.readouterr().err.split()
+    )
     names = earlier.needed_names(THEN, "flannel", f"labtool/node:{DEFAULT}-cccccccccccc")
     assert set(images(THEN).values()) <= set(names)
     assert earlier.needed_names(THEN, "flannel", OWN) == ()
@@ -52,7 +54,7 @@ def test_else_it_is_the_minors_newest_patch(
 
 def test_a_minor_that_is_gone_says_the_way(choose: Callable[..., str]) -> None:
     """Nothing is built that only claims to be of that release."""
-    with pytest.raises(ArtifactError, match=r"v1\.29\.4 can't be built any more") as refused:
+    with pytest.raises(ArtifactError, match=r"v1\.29\.4 .* no longer supported") as refused:
         choose(replace(NOW, kubernetes="v1.29.4"), OWN)
     assert "labtool upgrade" in refused.value.next_step
 

@@ -74,7 +74,7 @@ def test_who_does_not_say_its_version_is_asked_by_the_sdk(
 def test_no_engine(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """That is no missing image."""
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none.sock")
-    with pytest.raises(ArtifactError, match="engine doesn't answer") as caught:
+    with pytest.raises(ArtifactError, match="cannot connect to the Docker") as caught:
         engine_images.image_exists(PRESENT)
     assert caught.value.next_step == "labtool doctor"
 

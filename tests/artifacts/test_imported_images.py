@@ -121,7 +121,7 @@ def test_one_of_the_same_name_makes_place(
     ("images", "arch", "said"),
     [
         ({"": {}}, architecture(), "has no name"),
-        ({"my/app:1": {}}, "mips", "is for mips machines"),
+        ({"my/app:1": {}}, "mips", "is built for mips"),
         ({}, architecture(), "has no image for"),
     ],
 )
@@ -147,7 +147,7 @@ def test_an_archive_that_was_cut_short_is_called_damaged(tmp_path: Path) -> None
                 info = tarfile.TarInfo(name)
                 info.size = len(data)
                 tar.addfile(info, io.BytesIO(data))
-        with pytest.raises(UsageError, match=r"b\.tar is damaged") as caught:
+        with pytest.raises(UsageError, match=r"b\.tar is corrupt") as caught:
             imported_images.add(tmp_path / "b.tar", Console(quiet=True))
         assert "docker save" in caught.value.next_step
         assert not imported_images.everything()
@@ -173,7 +173,7 @@ def test_commands(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert f"sha256:{rows['docker.io/my/app']['digest']}" == digests["docker.io/my/app:1"]
     run("clean", "--all", "--yes")
     assert len(imported_images.everything()) == 2
-    with pytest.raises(UsageError, match="no image was added as nobody") as caught:
+    with pytest.raises(UsageError, match="no imported image is named nobody") as caught:
         run("remove", "my/app:1", "nobody")
     assert "docker.io/my/app:1" in caught.value.next_step
     assert len(imported_images.everything()) == 2

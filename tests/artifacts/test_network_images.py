@@ -119,7 +119,7 @@ def test_two_labtools_make_them_once(
         ]:
             done.result()
     assert network_images.present(versions, "cilium") == {NAME}
-    assert capsys.readouterr().err.count("pack the images of cilium") == 1
+    assert capsys.readouterr().err.count("Build the cilium images") == 1
 
 
 @pytest.mark.usefixtures("mmdebstrap")
@@ -140,7 +140,7 @@ def test_packages_that_cannot_be_had_are_named(
 ) -> None:
     """With the reason that apt gave."""
     mmdebstrap("echo E: Unable to locate package clang; exit 1")
-    with pytest.raises(ArtifactError, match="cilium takes the Debian packages clang,") as caught:
+    with pytest.raises(ArtifactError, match="that cilium requires: clang,") as caught:
         network_images.ensure(versions, "cilium", QUIET)
     assert "Unable to locate package clang" in caught.value.cause
     assert imported_images.everything() == ()

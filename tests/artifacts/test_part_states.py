@@ -94,8 +94,8 @@ def test_clean_keeps_what_is_used(
     assert not cache["old"].exists()
     assert [tag.rpartition(":")[2] for tag in engine[1:]] == ["used"]
     said = capsys.readouterr().err
-    assert "labtool/node:used stays" in said
-    assert "removed 1 parts and 1 node images" in said
+    assert "labtool/node:used was not removed" in said
+    assert "Removed 1 artifacts and 1 node images" in said
 
 
 def test_a_clean_that_was_interrupted_leaves_no_part_without_files(
@@ -161,7 +161,7 @@ def test_program_path(versions: Versions) -> None:
     """Other parts of labtool find a program, and a mistake is told."""
     path = artifacts.program_path(versions, "kubernetes", "kubectl")
     assert path.name == "kubectl"
-    with pytest.raises(ArtifactError, match="no part kubctl"):
+    with pytest.raises(ArtifactError, match="unknown artifact kubctl"):
         artifacts.program_path(versions, "kubctl", "kubectl")
 
 
@@ -228,7 +228,7 @@ def test_command_build_names_images_that_labtool_does_not_build(
     monkeypatch.setenv("LABTOOL_SOURCE", "build")
     assert cli.run(["artifacts", "build", "--cni", "cilium"]) == 1
     said = capsys.readouterr().err
-    assert "Go is not on the PATH" in said
+    assert "Go was not found in PATH" in said
     assert "docker save -o FILE quay.io/cilium/" in said
 
 

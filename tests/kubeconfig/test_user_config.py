@@ -140,9 +140,9 @@ def test_a_file_stays_as_its_editor_saved_it(mark: str, end: str, mine: Path) ->
 @pytest.mark.parametrize(
     ("content", "said"),
     [
-        (b"- a list", "no mapping"),
+        (b"- a list", "not a mapping"),
         (b"a: [", "parsing a flow"),
-        (b"just text", "no mapping"),
+        (b"just text", "not a mapping"),
         (b"a: b\n\x00", "null characters"),
         ("a: b\n# Käthe".encode("latin-1"), "line 2 is not valid UTF-8"),
         ("a: b\n".encode("utf-16-le"), "save it as UTF-8"),
@@ -175,7 +175,7 @@ def test_a_kubeconfig_that_cannot_be_read_names_the_ways_round_it(mine: Path) ->
     """A folder stands in its place, as Docker makes one for a volume that isn't there."""
     mine.unlink()
     mine.mkdir()
-    with pytest.raises(LabtoolError, match="can't be read") as caught:
+    with pytest.raises(LabtoolError, match="failed to read") as caught:
         merge("a")
     assert "KUBECONFIG" in caught.value.next_step
     assert "--no-kubeconfig" in caught.value.next_step
@@ -188,7 +188,7 @@ def test_an_entry_that_others_hang_on_is_not_torn_out(mine: Path) -> None:
     text = text.replace("context:\n    cluster: labtool-a", "context: &a\n    cluster: labtool-a")
     text = text.replace("# vim", "- name: same\n  context: *a\n# vim")
     mine.write_text(text, encoding="utf-8")
-    with pytest.raises(LabtoolError, match="can't be changed safely"):
+    with pytest.raises(LabtoolError, match="cannot safely update"):
         user_config.remove("labtool-a")
     assert mine.read_text(encoding="utf-8") == text
 
@@ -408,7 +408,7 @@ def test_eight_writers_at_once_lose_nothing(mine: Path) -> None:
 
 @pytest.mark.parametrize(
     ("content", "said"),
-    [("", "left no name"), ("999999999 elsewhere\n", "held by process 999999999")],
+    [("", "unknown process"), ("999999999 elsewhere\n", "held by process 999999999")],
 )
 def test_a_stale_lock_is_told_with_holder_and_age(
     content: str, said: str, mine: Path, monkeypatch: pytest.MonkeyPatch
@@ -436,5 +436,5 @@ def test_a_lock_of_a_process_that_is_gone_is_told_so(
     dead.wait()
     host = os.uname().nodename
     mine.with_name("config.lock").write_text(f"{dead.pid} {host}\n", encoding="utf-8")
-    with pytest.raises(LabBusyError, match="which is gone"):
+    with pytest.raises(LabBusyError, match="which has exited"):
         merge("a")

@@ -548,10 +548,10 @@ def test_execute(provider: DockerProvider, fake: FakeEngine) -> None:
     [
         (
             APIError("500", explanation="no space left"),
-            "1-node-m1 can't be made",
+            "create node container 1-node-m1",
             "same command again",
         ),
-        (ImageNotFound("404", explanation="gone"), "image some is gone", "artifacts build"),
+        (ImageNotFound("404", explanation="gone"), "image some not found", "artifacts build"),
     ],
 )
 def test_a_refusal_is_told_with_the_way_on(
@@ -575,7 +575,7 @@ def test_a_new_lab_never_takes_a_network_that_is_there(
 ) -> None:
     """Two people typed the same command at once; the second one would have the first one's lab."""
     provider.reserve(plan("1-node"))
-    with pytest.raises(ProviderError, match=r"network 1-node .* can't be made") as caught:
+    with pytest.raises(ProviderError, match=r"failed to create network 1-node") as caught:
         provider.reserve(plan("1-node"))
     assert "already exists" in caught.value.cause
     assert len(fake.networks_there) == 1
@@ -598,8 +598,8 @@ def test_somebodys_container_on_the_network_stays_without_it(
     fake.guests["id-1"] = ["client", "database"]
     said = provider.delete("1-node")
     assert [line.split(":")[0] for line in said] == [
-        "container client is no machine of lab 1-node",
-        "container database is no machine of lab 1-node",
+        "container client is not a node of lab 1-node",
+        "container database is not a node of lab 1-node",
     ]
     assert not fake.networks_there
     assert provider.delete("1-node") == []
@@ -611,7 +611,7 @@ def test_a_volume_that_somebodys_container_uses_is_told_with_its_name(
     """It may be a backup at work; all else of the lab is gone."""
     ensure(provider, plan("1-node"))
     fake.users["1-node-m1-etcd"] = ["backup"]
-    with pytest.raises(ProviderError, match="1-node-m1-etcd is in use by backup") as caught:
+    with pytest.raises(ProviderError, match="1-node-m1-etcd is in use by .*: backup") as caught:
         provider.delete("1-node")
     assert "docker rm backup" in caught.value.next_step
     assert not fake.networks_there
@@ -682,5 +682,5 @@ def test_t24_an_engine_that_cannot_be_reached(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr(engine, "ping", lambda: (engine.Answer.DENIED, "Permission denied"))
     with pytest.raises(ProviderError) as caught:
         DockerProvider()
-    assert "unix:///var/run/docker.sock can't be used: permission denied" in caught.value.what
+    assert "unix:///var/run/docker.sock: permission denied" in caught.value.what
     assert caught.value.next_step == "labtool doctor"

@@ -71,7 +71,7 @@ def test_without_either_both_ways_are_said() -> None:
     for part in (
         NODE,
         "quay.io/calico/cni:v3.32.1",
-        "no registry gives them (https://quay.io: ",
+        "the cache has no copy (https://quay.io: ",
         "labtool artifacts add FILE",
         "registries: {quay.io: {mirrors: [URL]}}",
     ):
@@ -87,12 +87,12 @@ def test_a_mirror_must_have_all_of_them(mirror: Mirror) -> None:
         mirror.has = {"calico/node", "calico/cni"}
         (found,) = image_access.check(lab(registries=registries))
         assert found.level is Level.FAIL
-        assert f"{url}: answers 404" in found.what
+        assert f"{url}: HTTP 404" in found.what
         mirror.has.add("calico/kube-controllers")
         (found,) = image_access.check(lab(registries=registries))
         assert (found.level, found.what) == (
             Level.OK,
-            "3 images of calico: fetched by the nodes",
+            "3 calico images: pulled by the nodes",
         )
     assert "/v2/calico/node/manifests/v3.32.1?ns=quay.io" in mirror.asked
 
@@ -156,7 +156,7 @@ def test_what_labtool_can_build_is_built_where_nobody_gives_it(
     builds = source != "release"
     assert bool(mirror.asked) is (source != "build")
     assert found.level is (Level.OK if builds else Level.FAIL)
-    assert ("2 images of cilium: built here" if builds else "no registry gives them") in found.what
+    assert ("2 cilium images: built from" if builds else "the cache has no copy") in found.what
     assert image_access.builds(planned) is builds
     mirror.has = {"cilium/cilium", "cilium/operator-generic"}
     assert image_access.builds(planned) is (source == "build")

@@ -74,8 +74,8 @@ def test_all_failures_come_at_once_with_their_cures(three_masters: Topology) -> 
     said = str(caught.value)
     for part in (
         "5 preflight checks failed",
-        "memory: 1024 MiB available; 3-master takes about 1560 MiB",
-        "choose another name: --name",
+        "memory: 1024 MiB available; 3-master needs about 1560 MiB",
+        "choose another name with --name",
         "sysctl -w net.bridge.bridge-nf-call-iptables=1",
         "there is no Go",
         "apt-get install -y gcc",
@@ -89,9 +89,9 @@ def test_t13_few_inotify_instances() -> None:
     low = replace(HOST, inotify_instances=128, inotify_watches=4096)
     instances, watches = room_checks.check_inotify(lab, low, ENGINE)
     assert instances.level is watches.level is Level.WARN
-    assert "the limit is 128" in instances.what
+    assert "limit is 128" in instances.what
     assert instances.cure == packages.as_root("sysctl -w fs.inotify.max_user_instances=1024")
-    assert "the limit is 4096" in watches.what
+    assert "limit is 4096" in watches.what
     assert watches.cure == packages.as_root("sysctl -w fs.inotify.max_user_watches=524288")
 
 
@@ -107,7 +107,7 @@ def test_t13_root_raises_the_limit_and_says_so(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """T13: for the running system only; without root nothing is tried."""
-    finding = Finding(Level.WARN, "inotify instances", "the limit is 128", "x", ("echo", "done"))
+    finding = Finding(Level.WARN, "inotify instances", "limit is 128", "x", ("echo", "done"))
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     assert inspection.heal([finding], Console()) == [finding]
     monkeypatch.setattr(os, "geteuid", lambda: 0)
@@ -198,7 +198,7 @@ def test_cures_that_take_root_can_be_typed_by_others(monkeypatch: pytest.MonkeyP
     ("facts", "cure"),
     [
         (replace(KERNEL, ipv6="off"), "sysctl -w net.ipv6.conf.all.disable_ipv6=0"),
-        (replace(KERNEL, ipv6="absent"), "boot without ipv6.disable=1"),
+        (replace(KERNEL, ipv6="absent"), "without ipv6.disable=1"),
         (replace(KERNEL, bridge_nf_call6=0), "sysctl -w net.bridge.bridge-nf-call-ip6tables=1"),
     ],
 )
@@ -242,7 +242,7 @@ def test_a_pod_network_that_needs_a_newer_kernel() -> None:
     cilium = plan(cni="cilium", proxy_mode="iptables")
     assert software_checks.check_kernel(cilium, KERNEL)[0].level is Level.OK
     (finding,) = software_checks.check_kernel(cilium, replace(KERNEL, release="5.4.0-42-generic"))
-    assert "cilium needs Linux 5.10; this is 5.4.0-42-generic" in finding.what
+    assert "cilium requires Linux 5.10 or later (found 5.4.0-42-generic" in finding.what
 
 
 def test_a_root_file_system_from_a_bundle_needs_no_packages(
@@ -256,7 +256,7 @@ def test_a_root_file_system_from_a_bundle_needs_no_packages(
         found = inspection.inspect(three_masters, HOST, ENGINE, image_present=False)
         return next(one for one in found if one.name == "packages")
 
-    assert "these are missing: mmdebstrap" in packages().what
+    assert "requires these packages: mmdebstrap" in packages().what
     missing_parts.rootfs_entry().create(lambda _: {})
     assert packages().level is Level.OK
     monkeypatch.setattr(image_access, "builds", lambda _: True)
@@ -267,7 +267,7 @@ def test_t15_swap_is_detected_and_borne_on_purpose() -> None:
     """T15: kubelets run with failSwapOn: false, and it is said."""
     finding = room_checks.check_swap(replace(KERNEL, swap_bytes=2 * GIB))
     assert finding.level is Level.OK
-    assert finding.what == "2.0 GiB of swap is on: kubelets run with failSwapOn: false"
+    assert finding.what == "2.0 GiB of swap is enabled: kubelets run with failSwapOn: false"
 
 
 def test_t18_a_disk_nearly_full(three_masters: Topology) -> None:
@@ -275,13 +275,13 @@ def test_t18_a_disk_nearly_full(three_masters: Topology) -> None:
     tight = replace(MACHINE, engine_disk_free=GIB)
     (finding,) = room_checks.check_disk(three_masters, ENGINE, tight)
     assert finding.level is Level.FAIL
-    assert "1.0 GiB free; 1.2 GiB are needed (4 machines of 300 MiB)" in finding.what
+    assert "1.0 GiB free; 1.2 GiB are needed (4 nodes at 300 MiB each)" in finding.what
     build = replace(MACHINE, engine_disk_free=10 * GIB, image_present=False)
     assert "docker image prune; docker builder prune; labtool artifacts clean" in finding.cure
     assert "system prune" not in finding.cure
     stopped = replace(ENGINE, stopped=("blue", "green"))
     (finding,) = room_checks.check_disk(three_masters, stopped, tight)
-    assert "no docker system prune: it deletes stopped labs, blue, green" in finding.cure
+    assert "avoid docker system prune, which removes stopped labs: blue, green" in finding.cure
     (finding,) = room_checks.check_disk(three_masters, ENGINE, build)
     assert finding.level is Level.FAIL
     apart = replace(build, same_disk=False, cache_disk_free=GIB)
@@ -326,9 +326,9 @@ def test_an_engine_without_layers_is_a_warning() -> None:
 @pytest.mark.parametrize(
     ("facts", "said"),
     [
-        (EngineFacts("unix:///x", Answer.SILENT, "refused"), "no Docker engine answers"),
+        (EngineFacts("unix:///x", Answer.SILENT, "refused"), "cannot connect to the Docker"),
         (EngineFacts(ENGINE.url, Answer.DENIED), "join group docker"),
-        (replace(ENGINE, version="19.03.1"), "older than 20.10"),
+        (replace(ENGINE, version="19.03.1"), "require 20.10"),
     ],
 )
 def test_an_engine_that_is_no_use_fails(facts: EngineFacts, said: str) -> None:
@@ -457,7 +457,7 @@ def test_a_kernel_that_tells_nothing_is_unknown_not_absent(
     assert facts.unknown == set(FEATURES)
     findings = software_checks.check_kernel(three_masters, replace(facts, bridge_nf_call=1))
     assert [f.level for f in findings] == [Level.OK]
-    assert "can't be seen from here" in findings[0].what
+    assert "could not detect" in findings[0].what
 
 
 def test_go_is_asked_for_its_version(monkeypatch: pytest.MonkeyPatch) -> None:

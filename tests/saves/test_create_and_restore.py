@@ -261,7 +261,7 @@ def test_no_room_is_said_while_machines_go_on(
     """With both numbers."""
     full = shutil.disk_usage("/")._replace(free=100)
     monkeypatch.setattr(shutil, "disk_usage", lambda _: full)
-    with pytest.raises(LabtoolError, match=r"takes 0 MB, and .* has 0 MB free"):
+    with pytest.raises(LabtoolError, match=r"needs 0 MB, but .* has 0 MB free"):
         create.take(planned, QUIET, "whole", replace=False)
     assert world.did == ["freeze running", "stage m1", "thaw"]
 

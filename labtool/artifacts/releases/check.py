@@ -96,13 +96,13 @@ def compare(
     with closing(web.client(asked.ca)) as client:
         found = parallel.each(look, some)
     if found and not any(row.upstream for row in found):
-        raise ArtifactError("upstream can't be asked", cause=found[0].why)
+        raise ArtifactError("cannot query the upstream release servers", cause=found[0].why)
     return found
 
 
 def _hashed(client: httpx2.Client, urls: list[str], headers: dict[str, str] | None = None) -> str:
     """The digest of what the first address with the file sends."""
-    said = "no mirror has it"
+    said = "not found on any mirror"
     for url in urls:
         total = hashlib.sha256()
         with client.stream("GET", url, headers=headers) as answer:
@@ -110,7 +110,7 @@ def _hashed(client: httpx2.Client, urls: list[str], headers: dict[str, str] | No
                 for chunk in answer.iter_raw():
                     total.update(chunk)
                 return total.hexdigest()
-            said = f"{answer.url.host} answers {answer.status_code} {answer.reason_phrase}"
+            said = f"{answer.url.host} returned {answer.status_code} {answer.reason_phrase}"
     raise ArtifactError(said)
 
 
@@ -121,7 +121,7 @@ def _image(client: httpx2.Client, urls: list[str]) -> str:
 def _listed(client: httpx2.Client, source: Source, asked: downloads.Downloads) -> str:
     """The digest in upstream's list: beside the file's name, or alone in its line."""
     name = source.address.rpartition("/")[2]
-    said = "upstream's list of digests can't be had"
+    said = "failed to download the upstream checksum file"
     for url in reach.addresses(Source(source.sums, sums=source.sums), asked):
         answer = client.get(url)
         lines = answer.text.splitlines() if answer.is_success else []
@@ -131,5 +131,5 @@ def _listed(client: httpx2.Client, source: Source, asked: downloads.Downloads) -
         if len(found) == 1:
             return found.pop()
         where = web.shown(str(answer.url))
-        said = f"{where} answers {answer.status_code}, with {len(found)} digests of {name}"
+        said = f"{where} returned {answer.status_code} with {len(found)} checksums for {name}"
     raise ArtifactError(said)

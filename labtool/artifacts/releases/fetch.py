@@ -83,10 +83,11 @@ class Fetcher:
                 else:
                     return path
         raise ArtifactError(
-            "a released file can't be had",
-            cause="\n".join(refusals) or "there is no address: mirrors_only, and no mirror for it",
-            next_step="the same command resumes the download; "
-            "--source build makes all from pinned sources instead",
+            "failed to download a release artifact",
+            cause="\n".join(refusals)
+            or "mirrors_only is set, but no mirror is configured for this file",
+            next_step="run the command again to resume the download, or use --source build to "
+            "build from pinned sources",
         )
 
     def _checked(self, url: str, sha256: str, path: Path, headers: Mapping[str, str]) -> None:
@@ -101,8 +102,8 @@ class Fetcher:
                 return
             part.unlink()
         raise RefusedError(
-            f"this isn't the file that was released, and it is not used\n"
-            f"  expected sha256 {sha256}\n  received sha256 {got}"
+            f"checksum mismatch; the file was discarded\n  expected sha256 {sha256}\n  received "
+            f"sha256 {got}"
         )
 
     def _persist(self, url: str, part: Path, headers: Mapping[str, str]) -> None:
@@ -127,7 +128,7 @@ class Fetcher:
 
     def _require_wanted(self) -> None:
         if self._over.is_set():
-            raise RefusedError("it is no longer wanted")
+            raise RefusedError("the download was canceled")
 
     def _read(self, url: str, part: Path, headers: Mapping[str, str]) -> None:
         have = _size(part)
@@ -160,14 +161,14 @@ def _require_file(answer: httpx2.Response) -> None:
         _BusyError: for now.
     """
     code = answer.status_code
-    said = f"{answer.url.host} answers {code} {answer.reason_phrase}"
+    said = f"{answer.url.host} returned {code} {answer.reason_phrase}"
     if code in _BUSY or code >= HTTPStatus.INTERNAL_SERVER_ERROR:
         raise _BusyError(said, retry_after(answer.headers.get("Retry-After", "")))
     if not answer.is_success:
         raise RefusedError(said)
     if answer.headers.get("Content-Type", "").startswith("text/html"):
         raise RefusedError(
-            f"{answer.url.host} answers with a web page: does this network ask for a login?"
+            f"{answer.url.host} returned a web page: check whether this network requires a login"
         )
 
 

@@ -50,11 +50,11 @@ class Meter:
             began, before = self._samples[0]
             speed = (self._came - before) / max(now - began, 0.001)
         if not size:
-            return "asking for the files"
+            return "connecting"
         done = f"{have / 1e6:.0f} of {size / 1e6:.0f} MB"
         if have >= size:
-            return f"{size / 1e6:.0f} MB are here, taking programs out"
+            return f"{size / 1e6:.0f} MB downloaded, extracting binaries"
         if speed < 1:
-            return f"{done}, nothing comes at the moment"
+            return f"{done}, stalled"
         left = (size - have) / speed
         return f"{done}, {speed / 1e6:.1f} MB/s, about {clock(left)} min left"

@@ -65,15 +65,15 @@ def plan(todo: Sequence[Part]) -> Plan:
     fetched = {part: way for part, way in ways.items() if way}
     if source == "release" and built:
         raise ArtifactError(
-            "not everything can be had from upstream's releases",
+            "some artifacts cannot be downloaded from upstream releases",
             cause="\n".join(built.values()),
-            next_step="--source auto builds what is named here from pinned sources",
+            next_step="use --source auto to build them from pinned sources",
         )
     if source == "auto":
         silent = reach.unreachable(source for way in fetched.values() for source in way)
         hosts = "; ".join(silent.values())
         for part in [p for p, way in fetched.items() if any(s.host in silent for s in way)]:
-            built[part] = f"upstream's releases can't be reached: {hosts}"
+            built[part] = f"cannot reach the upstream release servers: {hosts}"
             del fetched[part]
     return Plan(fetched, built)
 
@@ -81,11 +81,11 @@ def plan(todo: Sequence[Part]) -> Plan:
 def _no_digest(part: Part) -> str:
     """Which digest is missing, and the one command that makes it."""
     if not (missing := sources.missing(part)):
-        return f"{part.name} {part.version}: no release of upstream's has it as labtool takes it"
+        return f"{part.name} {part.version}: upstream publishes no suitable binary"
     release = f" {part.version}" if part.name == "kubernetes" else ""
     return (
-        f"{part.name} {part.version}: the digest of {missing[0]} isn't recorded; on a machine with "
-        f"internet this does it: labtool artifacts digests{release} --add"
+        f"{part.name} {part.version}: no checksum is recorded for {missing[0]}; on a host with "
+        f"internet access, run: labtool artifacts digests{release} --add"
     )
 
 
@@ -142,7 +142,10 @@ class Fetching:
         # Daemons, since a Ctrl-C doesn't wait for a silent server.
         self._threads = [
             threading.Thread(
-                target=self._work, args=(part, source), name=f"fetch {source.address}", daemon=True
+                target=self._work,
+                args=(part, source),
+                name=f"download {source.address}",
+                daemon=True,
             )
             for part, way in wanted.items()
             for source in way

@@ -33,7 +33,7 @@ def _ask(sources: tuple[Source, ...], asked: Downloads) -> dict[str, str]:
     answers: queue.SimpleQueue[tuple[str, str]] = queue.SimpleQueue()
     web.authorities(asked.ca)  # a file that is none is reported here, and not in a thread
     seconds = DEADLINE_SECONDS if shutil.which("go") else PATIENT_SECONDS
-    silent = {source.host: f"no answer within {seconds:.0f} s" for source in sources}
+    silent = {source.host: f"no response within {seconds:.0f} s" for source in sources}
 
     def look(source: Source) -> None:
         # Of its own, so that a silent host's is closed whenever that one gives up.
@@ -64,13 +64,13 @@ def addresses(source: Source, asked: Downloads) -> list[str]:
 
 def _first_answer(client: httpx2.Client, urls: list[str]) -> str:
     """Empty if one of them answers, whatever it says; else why the last one didn't."""
-    why = "there is no mirror for it"
+    why = "no mirror is configured"
     for url in urls:
         try:
             with client.stream("GET", url, headers={"Range": "bytes=0-0"}) as answer:
                 if not answer.headers.get("Content-Type", "").startswith("text/html"):
                     return ""
-                why = f"{answer.url.host}: a web page instead of the file"
+                why = f"{answer.url.host} returned a web page instead of the file"
         except httpx2.HTTPError as error:
             why = web.explain(error)
     return why

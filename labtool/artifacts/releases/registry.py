@@ -91,7 +91,7 @@ class Registry:
             if (machine.get("os"), machine.get("architecture")) == ("linux", self._architecture):
                 return self._manifest(name, one["digest"])
         raise ArtifactError(
-            f"{name.host}/{name.repository}:{name.tag} isn't released for {self._architecture}"
+            f"{name.host}/{name.repository}:{name.tag} is not published for {self._architecture}"
         )
 
     def _get(self, name: Name, kind: str, digest: str) -> Path:

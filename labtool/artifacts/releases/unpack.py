@@ -43,5 +43,5 @@ def take(file: Path, wanted: Mapping[str, str], folder: Path) -> set[str]:
                 if len(found) == len(wanted):
                     break
     except tarfile.TarError as error:
-        raise ArtifactError(f"{file.name} is packed in a way unknown here: {error}") from error
+        raise ArtifactError(f"{file.name} has an unsupported archive format: {error}") from error
     return found

@@ -40,7 +40,7 @@ class Proxied(httpx2.BaseTransport):
                         verify=self._context, trust_env=False, proxy=proxy or None
                     )
                 except (ImportError, ValueError, httpx2.InvalidURL) as error:
-                    said = f"the proxy of the environment can't be used: {error}"
+                    said = f"invalid proxy in the environment: {error}"
                     raise httpx2.ProxyError(said, request=request) from error
             return self._ways[proxy]
 
@@ -62,7 +62,7 @@ def authorities(ca: str) -> ssl.SSLContext:
         try:
             context.load_verify_locations(ca)
         except (ssl.SSLError, OSError) as error:
-            raise UsageError(f"{ca} has no certificate in PEM form", cause=str(error)) from error
+            raise UsageError(f"{ca} contains no PEM certificate", cause=str(error)) from error
     return context
 
 
@@ -115,10 +115,10 @@ def _holds(word: str, address: ipaddress.IPv4Address | ipaddress.IPv6Address) ->
 
 # Words of OpenSSL, and what they mean to somebody who downloads.
 _TLS = {
-    "CERTIFICATE_VERIFY_FAILED": "its certificate is of an authority that this machine doesn't "
-    "know; where a company's proxy opens TLS, name its CA: LABTOOL_CA=FILE",
-    "WRONG_VERSION_NUMBER": "the answer is no TLS: does a proxy or a login page stand between?",
-    "RECORD_LAYER_FAILURE": "the answer is no TLS: does a proxy or a login page stand between?",
+    "CERTIFICATE_VERIFY_FAILED": "certificate signed by unknown authority; if a proxy "
+    "intercepts TLS, set LABTOOL_CA=FILE to its CA certificate",
+    "WRONG_VERSION_NUMBER": "the response is not TLS: check for a proxy or a captive portal",
+    "RECORD_LAYER_FAILURE": "the response is not TLS: check for a proxy or a captive portal",
 }
 
 
@@ -126,9 +126,9 @@ def explain(error: httpx2.HTTPError) -> str:
     """Why a request got no answer: cause, the host that a redirect led to, and the proxy."""
     said = str(error) or type(error).__name__
     if isinstance(error, httpx2.ConnectTimeout):
-        said = f"no connection within {CONNECT_SECONDS:.0f} s"
+        said = f"connection timed out after {CONNECT_SECONDS:.0f} s"
     elif isinstance(error, httpx2.TimeoutException):
-        said = f"silent for {SILENCE_SECONDS:.0f} s"
+        said = f"no data received for {SILENCE_SECONDS:.0f} s"
     said = next((words for sign, words in _TLS.items() if sign in said), said)
     try:
         url = error.request.url

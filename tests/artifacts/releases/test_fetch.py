@@ -75,9 +75,9 @@ def test_a_silent_server_is_asked_again(
 def test_the_next_run_goes_on_where_the_last_one_ended(upstream: Upstream, tmp_path: Path) -> None:
     """Hundreds of megabytes aren't fetched twice because a line was down for a minute."""
     upstream.faults["kubelet"] = [breaks(70_000), *[busy(503)] * 4]
-    with pytest.raises(ArtifactError, match="can't be had") as caught:
+    with pytest.raises(ArtifactError, match="failed to download") as caught:
         get(upstream, tmp_path)
-    assert "127.0.0.1 answers 503" in caught.value.cause
+    assert "127.0.0.1 returned 503" in caught.value.cause
     upstream.asked.clear()
     assert get(upstream, tmp_path).read_bytes() == FILE
     assert upstream.asked == [(f"/files/{NAME}", "bytes=70000-")]
@@ -110,7 +110,7 @@ def test_a_login_page_is_no_file(upstream: Upstream, tmp_path: Path) -> None:
     upstream.faults["kubelet"] = [breaks(500), login_page]
     with pytest.raises(ArtifactError) as caught:
         get(upstream, tmp_path)
-    assert "does this network ask for a login?" in caught.value.cause
+    assert "network requires a login" in caught.value.cause
     assert get(upstream, tmp_path).read_bytes() == FILE
     assert upstream.asked[-1][1] == "bytes=500-"
 
@@ -150,7 +150,7 @@ def test_retry_after(seconds: int) -> None:
 def test_progress_says_bytes_speed_and_time() -> None:
     """A file that is resumed counts as come, but not as quick."""
     meter = Meter()
-    assert "asking" in meter.text()
+    assert "connecting" in meter.text()
     meter.begin("a", 50_000_000, 100_000_000)
     meter.begin("b", 0, 100_000_000)
     meter.add("b", 10_000_000)

@@ -92,7 +92,7 @@ def test_what_upstream_releases_in_no_usable_form_is_built(
     monkeypatch.setenv("LABTOOL_SOURCE", "release")
     with pytest.raises(ArtifactError) as caught:
         obtain.plan(wanted)
-    assert f"{wanted[0].name} {wanted[0].version}: no release" in caught.value.cause
+    assert f"{wanted[0].name} {wanted[0].version}: upstream publishes no" in caught.value.cause
     assert "--source auto" in caught.value.next_step
 
 
@@ -122,8 +122,8 @@ def test_unreachable_releases_are_found_out_within_seconds(
         missing_parts.build_parts(versions, Console())
     assert time.monotonic() - began < 15
     said = capsys.readouterr().err
-    assert "upstream's releases can't be reached" in said
-    assert "building 12 parts from source" in said
+    assert "cannot reach the upstream release servers" in said
+    assert "Building 12 artifacts from source" in said
     assert len(built) == 12
 
 
@@ -135,7 +135,7 @@ def test_a_wrong_release_is_built_instead(
     missing_parts.build_parts(versions, Console())
     assert built == ["runc"]
     said = capsys.readouterr().err
-    assert "runc v1.5.3: a released file can't be had" in said
+    assert "runc v1.5.3: failed to download a release artifact" in said
     assert "expected sha256" in said
 
 
@@ -158,7 +158,7 @@ def test_releases_alone_where_one_is_gone(
     monkeypatch.setenv("LABTOOL_SOURCE", "release")
     gone = next(address for address in upstream.files if "coredns_" in address)
     content = upstream.files.pop(gone)
-    with pytest.raises(ArtifactError, match="can't be had") as caught:
+    with pytest.raises(ArtifactError, match="failed to download") as caught:
         missing_parts.build_parts(versions, Console(quiet=True))
     assert "--source build" in caught.value.next_step
     upstream.files[gone] = content
@@ -173,7 +173,7 @@ def test_a_try_that_fails_ends_its_other_downloads(
     monkeypatch.setenv("LABTOOL_SOURCE", "release")
     del upstream.files[next(address for address in upstream.files if "coredns_" in address)]
     upstream.faults["runc.amd64"] = [trickles]
-    with pytest.raises(ArtifactError, match="can't be had"):
+    with pytest.raises(ArtifactError, match="failed to download"):
         missing_parts.build_parts(versions, Console(quiet=True))
     assert [t.name for t in threading.enumerate() if t.name.startswith("fetch ")] == []
 
@@ -183,7 +183,7 @@ def test_a_missing_digest_and_no_compiler(
 ) -> None:
     """The message says why a compiler is asked for at all."""
     monkeypatch.setenv("PATH", "/nowhere")
-    with pytest.raises(ArtifactError, match="Go is not on the PATH") as caught:
+    with pytest.raises(ArtifactError, match="Go was not found in PATH") as caught:
         missing_parts.build_parts(RELEASES["v1.36.8"], Console(quiet=True))
     assert "labtool artifacts digests v1.36.8 --add" in caught.value.cause
 
