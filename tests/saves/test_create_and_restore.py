@@ -426,7 +426,7 @@ def test_the_labs_own_network_is_no_obstacle(keep: Callable[..., Save], world: W
     world.networks = world.own = ("172.30.0.0/24",)
     restore.load(keep(), QUIET)
     world.own = ()
-    with pytest.raises(PreflightError, match="cannot load .* on this host"):
+    with pytest.raises(PreflightError, match=r"cannot load .* on this host"):
         restore.load(keep(), QUIET)
 
 

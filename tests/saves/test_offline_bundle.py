@@ -154,7 +154,7 @@ def test_a_damaged_bundle_changes_nothing(bundle: Path) -> None:
     whole = bundle.read_bytes()
     name = f"parts/{builder.entry(parts(VERSIONS)[0]).path.name}/kubectl"
     rewritten(bundle, {name: b"kubectI"})
-    with pytest.raises(UsageError, match="checksum mismatch for .*kubectl"):
+    with pytest.raises(UsageError, match=r"checksum mismatch for .*kubectl"):
         offline_bundle.load(bundle, Console(quiet=True))
     for content in (whole[: len(whole) // 2], b"no bundle", gzip.compress(b"nor this")):
         bundle.write_bytes(content)

@@ -89,10 +89,10 @@ def test_t12_another_order_of_families_is_refused() -> None:
     """T12: kube-controller-manager would hand out addresses of the wrong family first."""
     pods, services = f"10.244.0.0/16,{PODS6}", f"{SERVICES6},10.96.0.0/16"
     said = refused(family="dual", pods=pods, services=services)
-    assert f"network.services {services} begins with IPv6" in said
+    assert f"network.services {services} starts with IPv6" in said
     assert f"network.pods {pods} with IPv4" in said
     said = refused(family="dual", nodes="fd03::/64,192.0.2.0/24")
-    assert "network.nodes fd03::/64,192.0.2.0/24 begins with IPv6" in said
+    assert "network.nodes fd03::/64,192.0.2.0/24 starts with IPv6" in said
 
 
 @pytest.mark.parametrize(

@@ -102,7 +102,7 @@ def test_a_folder_of_no_role_is_told_before_anything_is_made(tmp_path: Path) -> 
         "mine/kubelet/a.j2:2: ",
     ):
         assert words in said
-    with pytest.raises(SpecError, match="1:1: overrides: directory .* does not exist"):
+    with pytest.raises(SpecError, match=r"1:1: overrides: directory .* does not exist"):
         load(tmp_path, "overrides: other\n")
 
 
