@@ -58,7 +58,7 @@ def defrag(target: Target, console: Console, *, compact: bool = False) -> list[D
     sight = look(target)
     quorum.require(sight, everybody=True)
     for learner in (s.name for s in sight.inside if s.learner):
-        console.say(f"{learner} is left out: a learner can't be defragmented")
+        console.say(f"Skipping {learner}: a learner cannot be defragmented")
     if compact:
         _compact(sight, console)
     done: list[Defragmented] = []
@@ -89,7 +89,9 @@ def _defrag_one(target: Target, seen: MemberStatus, console: Console) -> Defragm
             before, began = client.status().size, time.monotonic()
             client.defragment()
             took, after = time.monotonic() - began, client.status().size
-        step.update(f"{size_text(before)} to {size_text(after)}, away for {seconds_text(took)}")
+        step.update(
+            f"{size_text(before)} to {size_text(after)}, unavailable for {seconds_text(took)}"
+        )
     return Defragmented(seen.name, before, after, took)
 
 
@@ -106,7 +108,7 @@ def _wait_whole(target: Target) -> ClusterStatus:
         if not late:
             return sight
     raise WaitTimeoutError(
-        f"{', '.join(late)} did not come back within {HEALTHY_SECONDS:.0f} s",
+        f"{', '.join(late)} did not become healthy within {HEALTHY_SECONDS:.0f} s",
         next_step=target.command("status"),
     )
 
@@ -131,7 +133,7 @@ def alarms(target: Target) -> list[tuple[str, Alarm]]:
 
 def raised_by(name: str, alarm: Alarm) -> str:
     """Whom an alarm is about: CORRUPT has no member where etcd can't tell (corrupt.go)."""
-    return "some member (etcd can't tell which)" if alarm.member == "0" else name
+    return "unidentified member" if alarm.member == "0" else name
 
 
 def disarm(target: Target, console: Console, *, corrupt: bool = False) -> list[tuple[str, Alarm]]:
@@ -155,7 +157,7 @@ def disarm(target: Target, console: Console, *, corrupt: bool = False) -> list[t
     if any(a.kind == "CORRUPT" for _, a in found) and not corrupt:
         names = ", ".join(raised_by(name, a) for name, a in found if a.kind == "CORRUPT")
         raise UsageError(
-            f"{names}: data that differ from the other members' don't repair themselves",
+            f"{names}: the CORRUPT alarm requires manual repair",
             next_step=f"{target.command('check')}; replace the member; then disarm with --corrupt",
         )
     if any(a.kind == "NOSPACE" for _, a in found):
@@ -174,7 +176,7 @@ def disarm(target: Target, console: Console, *, corrupt: bool = False) -> list[t
 def _alarms(sight: ClusterStatus) -> tuple[Alarm, ...]:
     seen = next((s for s in sight.inside if s.linear.done), None)
     if seen is None:
-        raise LabtoolError(f"no member of etcd of {sight.target.name} answers")
+        raise LabtoolError(f"no etcd member of {sight.target.name} responds")
     with sight.target.client(seen.url) as client:
         return client.alarms()
 
@@ -182,15 +184,15 @@ def _alarms(sight: ClusterStatus) -> tuple[Alarm, ...]:
 def _require_space(sight: ClusterStatus) -> None:
     """Stop where the alarm would be raised again by the next write."""
     full = [
-        f"{s.name} has {size_text(s.status.size)} of {size_text(s.quota)}"
+        f"{s.name} uses {size_text(s.status.size)} of {size_text(s.quota)}"
         for s in _voters(sight)
         if s.status and s.quota and s.status.size + min(_LARGEST_WRITE, _ROOM * s.quota) >= s.quota
     ]
     if full:
         raise UsageError(
-            "there is still no space: the alarm would be raised again by the next write",
+            "there is still no space: the next write would raise the alarm again",
             cause="\n".join(full),
-            next_step=f"{sight.target.command('defrag --compact')}; if that isn't enough, delete "
-            "what etcd lets go now (ConfigMaps, Secrets, Events; no pods, no namespaces) and do it "
-            "again, or raise --quota-backend-bytes",
+            next_step=f"{sight.target.command('defrag --compact')}. If that is not enough, delete "
+            "ConfigMaps, Secrets or Events and repeat it, or raise "
+            "--quota-backend-bytes",
         )

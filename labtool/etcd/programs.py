@@ -39,6 +39,6 @@ def find(topology: Topology | None = None) -> Programs:
         if len(pair) == 2 and all(path.exists() for path in pair):  # noqa: PLR2004 - both
             return Programs(*pair)
     raise LabtoolError(
-        "etcd and etcdutl are neither on the PATH nor built",
-        next_step="labtool artifacts build, or put them on the PATH",
+        "etcd and etcdutl were not found in PATH or in the artifact cache",
+        next_step="run labtool artifacts build, or add them to PATH",
     )

@@ -22,7 +22,7 @@ from labtool.plan.topology import Topology
 from labtool.state import lab, operations
 from labtool.state.operations import Kind
 
-_EMPTY = f"! pidof etcd || {{ echo 'etcd did not end'; exit 1; }}; rm -rf {DATA}/member"
+_EMPTY = f"! pidof etcd || {{ echo 'etcd did not exit'; exit 1; }}; rm -rf {DATA}/member"
 
 
 def replace(topology: Topology, work: Work, name: str) -> Node:
@@ -43,7 +43,7 @@ def replace(topology: Topology, work: Work, name: str) -> Node:
         etcd = Etcd(work.provider, there, but=name)
         data = retire.has_data(work.provider, there, node)
         if standing(etcd.of(node), data=data) is not Standing.LEARNS:
-            with work.console.step(f"Remove the member of {name} and its data"):
+            with work.console.step(f"Remove etcd member {name} and its data"):
                 _strike_out(work, there, node, etcd)
             etcd.add_learner(node)
         listed = _listing_all(there, node)
@@ -60,21 +60,21 @@ def _asked(there: Topology, work: Work, name: str) -> Node:
     begun = operations.find(there.name, Kind.MEMBER)
     if begun and begun.data["member"] != name:
         raise UsageError(
-            f"the member of {begun.data['member']} is half replaced, which comes first",
+            f"the replacement of etcd member {begun.data['member']} must be finished first",
             next_step=begun.resume_command,
         )
     names = [n.name for n in there.etcd_members]
     if name not in names:
-        raise UsageError(f"{name} holds no member of etcd; there are {', '.join(names)}")
+        raise UsageError(f"{name} is not an etcd member (members: {', '.join(names)})")
     # That all others answer is seen to later.
     if why := voter_change.refusal(names, names, name):
         raise UsageError(why, next_step=f"labtool etcd snapshot {there.name}")
     node = there.node(name)
     if (state := retire.state(work.provider, there, node)) != "running":
         raise UsageError(
-            f"machine {node.machine} is {state}",
-            next_step=f"labtool start {there.name}   or, where it is lost: "
-            f"labtool node replace {there.name} {name}",
+            f"node {node.machine} is {state}",
+            next_step=f"labtool start {there.name}, or if the node is lost: labtool node replace "
+            f"{there.name} {name}",
         )
     return node
 

@@ -83,8 +83,8 @@ def of_lab(topology: Topology, provider: Provider) -> Target:
     found = next((f for f in files if all(path.exists() for path in f)), None)
     if found is None:
         raise LabtoolError(
-            f"lab {topology.name} has no client certificate for etcd yet",
-            next_step=f"labtool create {topology.name}, as it was made",
+            f"lab {topology.name} has no etcd client certificate yet",
+            next_step=f"rerun labtool create {topology.name} with its original options",
         )
     urls = tuple(client_url(node) for node in topology.etcd_members)
     return Target(f"lab {topology.name}", urls, ClientTLS(*found), topology, provider)
@@ -116,7 +116,7 @@ def _url(endpoint: str, *, secure: bool) -> str:
         good = False
     if not good:
         raise UsageError(
-            f"{endpoint!r} is no endpoint of etcd",
+            f"invalid etcd endpoint {endpoint!r}",
             next_step="--endpoints https://10.0.0.1:2379,https://10.0.0.2:2379",
         )
     return whole.rstrip("/")

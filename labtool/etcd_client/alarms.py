@@ -14,19 +14,18 @@ from labtool.plan.topology import Topology
 from labtool.state import lab
 
 MEANINGS = {
-    "NOSPACE": "etcd has no space left and refuses writes: in the API nothing can be created or "
-    "changed, and what ends by a write can't be deleted, such as pods and namespaces",
-    "CORRUPT": "a member holds other data than the rest, and etcd refuses writes",
+    "NOSPACE": "etcd has exceeded its space quota and rejects writes: API objects cannot be "
+    "created or updated, and pods and namespaces cannot be deleted",
+    "CORRUPT": "a member's data differs from the other members', and etcd rejects writes",
 }
 
 # Deletions are accepted where they are no more than that: an API server deletes a pod, a namespace
 # and whatever has a finalizer by writing when it is to go.
 CURES = {
-    "NOSPACE": "{defrag} forgets old revisions and gives their space back; then {disarm}; then "
-    "delete what fills it. If there is still no space: ConfigMaps, Secrets and Events can be "
-    "deleted now, pods and namespaces can't; or raise --quota-backend-bytes",
-    "CORRUPT": "find out whose data are wrong: {check}; replace that member; then "
-    "{disarm} --corrupt",
+    "NOSPACE": "run {defrag} to reclaim space, then {disarm}, then delete unneeded objects. If "
+    "there is still no space, raise --quota-backend-bytes or delete ConfigMaps, "
+    "Secrets and Events, which works during the alarm",
+    "CORRUPT": "find the corrupt member with {check}, replace it, then run {disarm} --corrupt",
 }
 
 
@@ -64,7 +63,7 @@ def require_writes(topology: Topology, what: str) -> None:
     """
     if found := raised(topology):
         raise LabtoolError(
-            f"{what} changes objects in the API of lab {topology.name}, and etcd refuses writes",
+            f"{what} changes objects in the API of lab {topology.name}, but etcd rejects writes",
             cause="\n".join(f"alarm {kind}: {MEANINGS[kind]}" for kind in found),
-            next_step=f"labtool etcd alarm {topology.name}, which says the cure",
+            next_step=f"labtool etcd alarm {topology.name}",
         )

@@ -180,7 +180,9 @@ class Client:
                 digest.update(last)
                 last = blob
         if len(last) != _SHA256 or last != digest.digest():
-            raise EtcdError(f"the snapshot from {self.url} broke off, or was damaged on its way")
+            raise EtcdError(
+                f"the snapshot from {self.url} is incomplete or has an invalid checksum"
+            )
         return digest.hexdigest()
 
     # -- how ---------------------------------------------------------------------------
@@ -247,7 +249,9 @@ class Client:
         """One message of a stream."""
         part: Json = json.loads(line or '{"result": {}}')
         if "error" in part:
-            raise EtcdError(f"{self.url} broke off: {part['error'].get('message', part['error'])}")
+            raise EtcdError(
+                f"the stream from {self.url} failed: {part['error'].get('message', part['error'])}"
+            )
         result: Json = part["result"]
         return result
 

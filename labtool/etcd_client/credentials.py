@@ -35,7 +35,7 @@ class ClientTLS:
         except (OSError, ssl.SSLError) as error:
             files = ", ".join(str(f) for f in (self.ca, self.cert, self.key) if f)
             raise UsageError(
-                f"no TLS with {files}: {error}",
-                next_step="give PEM files with --cacert, --cert and --key",
+                f"failed to load TLS files {files}: {error}",
+                next_step="pass PEM files to --cacert, --cert and --key",
             ) from error
         return made

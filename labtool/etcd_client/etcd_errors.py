@@ -73,7 +73,7 @@ def of_failure(url: str, error: httpx2.HTTPError) -> EtcdError:
     if any(words in said.upper() for words in _DISTRUST):
         return DistrustError(f"{url} is there, and TLS with it fails: {said}")
     if isinstance(error, (httpx2.ConnectError, httpx2.ConnectTimeout)):
-        return NotReachedError(f"{url} can't be reached: {said}")
+        return NotReachedError(f"cannot connect to {url}: {said}")
     return SilentError(f"{url} did not answer: {said}")
 
 

@@ -75,7 +75,7 @@ def _wait(process: subprocess.Popen[bytes], client: Client, folder: Path) -> Non
         if process.poll() is not None:
             said = (folder / "log").read_text(encoding="utf-8", errors="replace")
             raise CommandError(["etcd"], process.returncode, said)
-    raise WaitTimeoutError(f"etcd did not serve within {START_SECONDS:.0f} s")
+    raise WaitTimeoutError(f"etcd did not become ready within {START_SECONDS:.0f} s")
 
 
 def _listens(path: Path) -> bool:

@@ -108,7 +108,7 @@ def test_writes_that_are_sent_twice_are_found_out(found: Programs, tmp_path: Pat
     """What somebody else wrote in between is lost."""
     done = drilled(Twice, found, tmp_path / "c", [], 0)
     assert done.verdict is Verdict.NO
-    assert any("nobody wrote" in c.what for c in done.judgement.contradictions)
+    assert any("no client wrote" in c.what for c in done.judgement.contradictions)
 
 
 def restored_by_itself(found: Programs, folder: Path) -> Fault:
@@ -235,5 +235,5 @@ def test_a_power_failure_shows_who_does_not_sync(
     assert done.verdict is verdict, wrong
     if verdict is Verdict.NO:
         # What was never written can be missed by clients, or keep the members from starting.
-        never_back = any("did not serve" in what for what, _ in wrong)
+        never_back = any("did not become ready" in what for what, _ in wrong)
         assert never_back or done.judgement.verdict is Verdict.NO, wrong

@@ -114,11 +114,11 @@ def test_members_that_were_emptied_and_agreed_are_seen(
         with_two_histories(made, found, tmp_path)
         until(lambda: look(made.target).behind, 60, "no election is under way")
         said = ask(cli, made, "status", code=1).out
-        assert "DATA DIFFER: n2, n3 lack what n1 had applied by revision 101" in said
+        assert "DATA MISMATCH on n2, n3: missing writes that n1 had applied by revision 101" in said
         assert "they started empty" in said
         assert [*failing(ask(cli, made, "check", "--json", code=1))] == ["S6"]
-        assert "DATA DIFFER" in ask(cli, made, "check", code=1).out
-        assert "DATA DIFFER" in ask(cli, made, "defrag", code=1).err
+        assert "DATA MISMATCH" in ask(cli, made, "check", code=1).out
+        assert "DATA MISMATCH" in ask(cli, made, "defrag", code=1).err
 
 
 def test_members_that_may_not_begin_anew_get_their_data_back(
@@ -185,7 +185,7 @@ def test_status_and_check_from_one_endpoint(cli: CommandLine, three: LocalCluste
     after = cli.run("etcd", "status", *options(three, 1), "--json").data
     assert max(m["revision"] for m in after["members"]) == revision
     screen = cli.run("etcd", "status", *options(three)).out
-    assert "3 of 3 voting members answer, 2 are needed; 1 more may be lost" in screen
+    assert "3 of 3 voting members available, 2 required; failure tolerance: 1" in screen
     assert "S18" in cli.run("etcd", "check", *options(three), "--all", code=None).out
 
 
@@ -195,18 +195,18 @@ def test_quorum_loss_is_said_in_words(
     """The survivor can still be saved, nothing else is tried."""
     with killed(three, 0, 1):
         said = ask(cli, three, "status", code=1)
-        assert "quorum is LOST: 1 of 3 voting members answer, 2 are needed" in said.out
-        assert "nothing can be written; n3 still answers serializable reads" in said.out
+        assert "quorum is LOST: 1 of 3 voting members available, 2 required" in said.out
+        assert "writes fail; serializable reads and snapshots still work on n3" in said.out
         checked = ask(cli, three, "check", "--json", code=1)
         assert {"S1", "S3", "S4", "S9"} <= {*failing(checked)}
         assert "quorum is LOST" in ask(cli, three, "defrag", code=1).err
         assert "quorum is LOST" in ask(cli, three, "alarm", code=1).err
         saved = ask(cli, three, "snapshot", str(tmp_path / "s.db"), "--json")
-        assert "no quorum is there" in saved.err
+        assert "no quorum: n3" in saved.err
         assert saved.data["member"] == "n3"
     assert ask(cli, three, "status", "--json").data["healthy"]
     with killed(three, 0):
-        assert "n1 of etcd of" in ask(cli, three, "defrag", code=1).err
+        assert "n1 unavailable; taking another" in ask(cli, three, "defrag", code=1).err
 
 
 def test_a_member_that_is_cut_off_is_none_to_spare(cli: CommandLine, three: LocalCluster) -> None:
@@ -214,8 +214,8 @@ def test_a_member_that_is_cut_off_is_none_to_spare(cli: CommandLine, three: Loca
     three.links.cut(three.links.around("n3"))
     try:
         said = until(lambda: cut_off(cli, three), 60, "the other two agree")
-        assert "n3: it answers for itself, and has no quorum's word" in said
-        refused = "n3 of etcd of"  # once no election is under way
+        assert "n3: responds but cannot reach a quorum" in said
+        refused = "n3 unavailable; taking another"  # once no election is under way
         until(lambda: refused in ask(cli, three, "defrag", code=1).err, 60, "it names who is away")
     finally:
         three.links.cut(frozenset())
@@ -225,17 +225,17 @@ def test_a_member_that_is_cut_off_is_none_to_spare(cli: CommandLine, three: Loca
 def cut_off(cli: CommandLine, of: LocalCluster) -> str:
     """What `status` says once it has seen that one is cut off."""
     said = ask(cli, of, "status", code=None)
-    spare = "2 of 3 voting members answer, 2 are needed; none more may be lost"
+    spare = "2 of 3 voting members available, 2 required; failure tolerance: 0"
     return said.out if said.code == 1 and spare in said.out else ""
 
 
 def test_a_peer_certificate_without_the_address(cli: CommandLine, three: LocalCluster) -> None:
-    """Which member, which file, which SAN; its peers refuse it from then on."""
+    """Which member, which file, which SAN; its peers reject it from then on."""
     member = three.members[2]
     local.lay_leaf(member.folder / "peer", three.authority, local.leaf_of("peer", ("n3",)))
     try:
         wrong = failing(ask(cli, three, "check", "--json", code=1))["S1"]
-        assert f"lacks the SAN {local.HOST}; its peers refuse it (its --peer-cert-file)" in wrong[0]
+        assert f"lacks the SAN {local.HOST}; its peers reject it (its --peer-cert-file)" in wrong[0]
         assert "n3" in wrong[0]
     finally:
         local.lay_leaf(member.folder / "peer", three.authority, local.leaf_of("peer"))
@@ -253,7 +253,7 @@ def test_a_member_that_was_never_started(cli: CommandLine, three: LocalCluster) 
             report = ask(cli, three, "check", "--json", code=1)
             assert any("was added and never started" in w for w in failing(report)["S3"])
             warned = [r["what"] for r in report.data["findings"] if r["level"] == "warning"]
-            assert any("4 members vote, 1 of them may be lost" in w for w in warned)
+            assert any("4 voting members, failure tolerance 1" in w for w in warned)
         finally:
             client.call("cluster/member/remove", {"ID": added["member"]["ID"]})
 
@@ -346,7 +346,9 @@ def test_a_snapshot_is_kept_where_this_machine_is_too_slow_to_try_it(
     """It may be all that is left."""
     monkeypatch.setattr(standalone, "START_SECONDS", 0)
     saved = snapshot.save(three.target, tmp_path / "s.db", Console(quiet=True))
-    assert saved.unproven.startswith("it could not be tried out: etcd did not serve within")
+    assert saved.unproven.startswith(
+        "the test restore could not run: etcd did not become ready within"
+    )
     assert (tmp_path / "s.db").exists()
 
 
@@ -356,7 +358,7 @@ def test_a_snapshot_that_differs_from_its_source_is_refused(
 ) -> None:
     """Where both sides tell their hash, and are of one release."""
     answering_as(monkeypatch, lambda a: {**a, "hash": 1})
-    with pytest.raises(LabtoolError, match="differs from it"):
+    with pytest.raises(LabtoolError, match="differs from its source"):
         snapshot.save(three.target, tmp_path / "s.db", Console(quiet=True))
     assert not [*tmp_path.iterdir()]
 
@@ -376,12 +378,12 @@ def test_a_damaged_snapshot_is_refused(
     content[len(content) // 2] ^= 255
     file.write_bytes(content)
     with (
-        pytest.raises(LabtoolError, match="can't be restored"),
+        pytest.raises(LabtoolError, match="cannot be restored"),
         snapshot_check.restored(found, file),
     ):
         pass
     file.write_bytes(b"no database")
-    with pytest.raises(LabtoolError, match="is no snapshot of etcd"):
+    with pytest.raises(LabtoolError, match="is not a valid etcd snapshot"):
         snapshot_check.status_of(found, file)
 
 
@@ -408,8 +410,8 @@ def test_no_space_is_seen_and_mended(cli: CommandLine, three: LocalCluster) -> N
         with pytest.raises(EtcdError, match="space exceeded"):
             fill(client)
         listed = ask(cli, three, "alarm", code=1)
-        assert "NOSPACE: etcd has no space left and refuses writes" in listed.out
-        assert "ConfigMaps, Secrets and Events can be deleted now" in " ".join(listed.out.split())
+        assert "NOSPACE: etcd has exceeded its space quota and rejects writes" in listed.out
+        assert "delete ConfigMaps, Secrets and Events" in " ".join(listed.out.split())
         assert "S7" in failing(ask(cli, three, "check", "--json", code=1))
         assert "alarm NOSPACE" in ask(cli, three, "status", code=1).out
         refused = ask(cli, three, "alarm", "disarm", code=2).err
@@ -477,13 +479,13 @@ def test_wrong_words(cli: CommandLine, three: LocalCluster, tmp_path: Path) -> N
     half = ("--endpoints", url, "--cert", str(three.proof.cert))
     assert "belong together" in cli.run("etcd", "status", *half, code=2).err
     nobody = cli.run("etcd", "status", "--endpoints", url, "--cacert", str(three.proof.ca), code=1)
-    assert "whether a quorum is there can't be told" in nobody.out
+    assert "quorum is unknown: the cluster cannot be observed from here" in nobody.out
     assert "LOST" not in nobody.out
-    assert "neither a lab nor `disarm`" in ask(cli, three, "alarm", "arm", code=2).err
+    assert "expected a lab name or `disarm`" in ask(cli, three, "alarm", "arm", code=2).err
     bad = tmp_path / "bad.pem"
     bad.write_text("no certificate")
     assert (
-        "no TLS with"
+        "failed to load TLS files"
         in cli.run("etcd", "check", "--endpoints", url, "--cacert", str(bad), code=2).err
     )
 
@@ -661,8 +663,8 @@ def test_who_lost_its_data_begins_no_second_cluster(found: Programs, tmp_path: P
         sight = recover.look(made.target)
         assert [s.name for s in sight.inside] == ["n1"]
         said = quorum.words(sight)
-        assert "1 of 3 voting members answer, 2 are needed" in said[0]
-        assert "n2: it is of another cluster" in said[1]
+        assert "1 of 3 voting members available, 2 required" in said[0]
+        assert "n2: belongs to another cluster" in said[1]
 
 
 def wipe(members: Sequence[local.LocalMember]) -> None:
@@ -707,7 +709,7 @@ def test_two_clusters_are_seen(found: Programs, tmp_path: Path) -> None:
             until(lambda: len(load.acknowledged) > sofar + 100, 60, "writes to both")
         assert judge(load.operations, 60).verdict is Verdict.NO
         said = one_cluster(Evidence(recover.look(made.target)))
-        assert any(f.what.startswith("not one cluster: n1: ") for f in said), said
+        assert any(f.what.startswith("cluster mismatch: n1: ") for f in said), said
 
 
 def restore_alone(of: LocalCluster, member: local.LocalMember, found: Programs, file: Path) -> None:

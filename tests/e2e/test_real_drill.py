@@ -113,7 +113,7 @@ def test_a_drill_that_ends_in_the_middle_heals(ha_lab: Lab, log: Path) -> None:
             job.kill()
             job.wait()
         said = ha_lab.cli.run("etcd", "status", ha_lab.name, code=None)
-        assert "Undo the faults of an interrupted drill" in said.err
+        assert "Revert the faults of an interrupted drill" in said.err
         assert not any(cut(ha_lab, n) for n in MASTERS)
         until(lambda: healthy(ha_lab), 120, "all serve")
     assert_nothing_left(ha_lab, MASTERS)

@@ -71,7 +71,7 @@ def test_a_lab_in_order_passes_every_check(ha_lab: Lab) -> None:
     assert not [r for r in rows if r["level"] in {"failed", "skipped"}], rows
     assert len({r["check"] for r in rows}) == 17
     said = etcd(ha_lab, "status")
-    assert "3 of 3 voting members answer" in said.out
+    assert "3 of 3 voting members available" in said.out
     assert {m["member"] for m in status(ha_lab)["members"]} == {*MASTERS}
 
 
@@ -110,7 +110,7 @@ def test_a_member_begins_anew(ha_lab: Lab) -> None:
         ha_lab.script("m2", "systemctl stop kubelet; pidof etcd | xargs kill -9")
         ha_lab.script("m2", "echo >/var/lib/etcd/member/snap/db; systemctl start kubelet")
         assert "Cannot prompt without a terminal" in etcd(ha_lab, "replace", "m2", code=2).err
-        assert "the member of m2 votes again" in etcd(ha_lab, "replace", "m2", "--yes").err
+        assert "replaced etcd member m2" in etcd(ha_lab, "replace", "m2", "--yes").err
         new = {m["member"]: m["id"] for m in status(ha_lab)["members"]}
         assert {name for name, of in new.items() if old[name] != of} == {"m2"}
         assert has(ha_lab, "before-anew")
@@ -137,17 +137,17 @@ def test_recovered_from_a_survivor(ha_lab: Lab) -> None:
     """Two of three have lost their data; one has them, and all get them."""
     put(ha_lab, "kept")
     nothing = etcd(ha_lab, "recover", "--yes")
-    assert "nothing had to be replaced" in nothing.err
+    assert "no data was replaced" in nothing.err
     with ha_lab.at_risk():
         lose_data(ha_lab, *MASTERS[1:])
         lost = etcd(ha_lab, "status", code=1)
-        assert "quorum is LOST: 1 of 3 voting members answer, 2 are needed" in lost.out
+        assert "quorum is LOST: 1 of 3 voting members available, 2 required" in lost.out
         assert f"labtool etcd recover {ha_lab.name}" in lost.out
         for name in MASTERS[1:]:  # where labtool leaves one that it has stopped
             aside = "/etc/kubernetes/labtool-stopped"
             ha_lab.script(name, f"mkdir -p {aside} && mv /root/etcd.yaml {aside}/")
         done = etcd(ha_lab, "recover", "--yes")
-        assert "what m1 has" in done.err
+        assert "the data of m1" in done.err
         assert has(ha_lab, "kept")
         is_whole(ha_lab, "ETCD", "APISERVER")
 
@@ -169,7 +169,7 @@ def test_members_that_lost_their_data_never_begin_anew(ha_lab: Lab) -> None:
         finally:
             ha_lab.script("m1", "kill -CONT $(pidof etcd)")
         until(lambda: status(ha_lab, None)["healthy"], 120, "all members serve")
-        assert "nothing had to be replaced" in etcd(ha_lab, "recover", "--yes").err
+        assert "no data was replaced" in etcd(ha_lab, "recover", "--yes").err
         assert ids(ha_lab) == old
         until(lambda: has(ha_lab, "kept-too"), 60, "the API serves again")
 
@@ -194,7 +194,7 @@ def test_external_etcd_named_recovered_and_restored(etcd_lab: Lab, tmp_path: Pat
         )
         (wrong,) = failing(etcd_lab)["S1"]
         address = etcd_lab.addresses["e2"]
-        assert f"lacks the SAN {address}; its peers refuse it ({peer}.crt on e2)" in wrong
+        assert f"lacks the SAN {address}; its peers reject it ({peer}.crt on e2)" in wrong
         etcd_lab.cli.run("certs", "renew", etcd_lab.name, "etcd-peer", "--node", "e2")
     file = tmp_path / "s.db"
     etcd(etcd_lab, "snapshot", str(file))
@@ -204,20 +204,20 @@ def test_external_etcd_named_recovered_and_restored(etcd_lab: Lab, tmp_path: Pat
         lost = etcd(etcd_lab, "status", code=1)
         assert "quorum is LOST: 1 of 3" in lost.out
         # Their data are there, so that nothing is lost.
-        assert "nothing had to be replaced" in etcd(etcd_lab, "recover").err
+        assert "no data was replaced" in etcd(etcd_lab, "recover").err
         until(lambda: has(etcd_lab, "after"), 60, "the API serves again")
         etcd(etcd_lab, "restore", str(file), "--yes", "--keep")
         assert not has(etcd_lab, "after")
         assert "member-before-" in etcd_lab.script("e1", "ls /var/lib/etcd")
         etcd_lab.script("e1", "rm -rf /var/lib/etcd/member-before-*")
-        assert "the member of e3 votes again" in etcd(etcd_lab, "replace", "e3", "--yes").err
+        assert "replaced etcd member e3" in etcd(etcd_lab, "replace", "e3", "--yes").err
         is_whole(etcd_lab, "ETCD", "APISERVER")
 
 
 def test_five_masters(labs: Labs, tmp_path: Path) -> None:
     """Every command with a quorum of three, of which one member and then three lose all."""
     lab, file = labs.create("5-master", "five"), tmp_path / "five.db"
-    assert "5 of 5 voting members answer" in etcd(lab, "status").out
+    assert "5 of 5 voting members available" in etcd(lab, "status").out
     assert not failing(lab)
     put(lab, "before")
     etcd(lab, "snapshot", str(file))
@@ -233,7 +233,7 @@ def test_five_masters(labs: Labs, tmp_path: Path) -> None:
     lost = ("m2", "m3", "m5")
     lose_data(lab, *lost)
     assert (
-        "quorum is LOST: 2 of 5 voting members answer, 3 are needed"
+        "quorum is LOST: 2 of 5 voting members available, 3 required"
         in etcd(lab, "status", code=1).out
     )
     for name in lost:

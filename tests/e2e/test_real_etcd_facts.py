@@ -31,13 +31,13 @@ def test_a_lab_without_space_restarts_and_says_so(small_lab: Lab) -> None:
     small_lab.kubectl("create", "configmap", "goes")
     raise_alarm(small_lab, "NOSPACE")
     said = " ".join(small_lab.run("restart").err.split())
-    assert "alarm NOSPACE: etcd has no space left and refuses writes" in said
+    assert "alarm NOSPACE: etcd has exceeded its space quota and rejects writes" in said
     assert f"labtool etcd alarm {small_lab.name}" in said
     refused = small_lab.kubectl("delete", "namespace", "stays", "--wait=false", code=None)
     assert "database space exceeded" in refused.err
     small_lab.kubectl("delete", "configmap", "goes")
     added = small_lab.cli.run("node", "add", small_lab.name, "worker", code=1).err
-    assert "etcd refuses writes" in " ".join(added.split())
+    assert "etcd rejects writes" in " ".join(added.split())
     small_lab.cli.run("etcd", "defrag", small_lab.name, "--compact")
     small_lab.cli.run("etcd", "alarm", small_lab.name, "disarm")
     small_lab.kubectl("delete", "namespace", "stays")

@@ -61,52 +61,53 @@ def one(at: int = 2, **changed: Any) -> dict[str, Any]:
 
 
 CASES = (
-    Case("S1", FAILED, "m3 doesn't answer: timed out",
+    Case("S1", FAILED, "m3 does not respond: timed out",
          {"sight": sight(seen(1), seen(2), made_up.absent(3))}, "labtool logs lab m3 etcd"),
-    Case("S1", FAILED, f"peer port of m2, {M2}:2380, lacks the SAN {M2}; its peers refuse it "
+    Case("S1", FAILED, f"peer port of m2, {M2}:2380, lacks the SAN {M2}; its peers reject it "
          "(/etc/kubernetes/pki/etcd/peer.crt on m2)",
          {"peers": peer(certificate=made_up.certificate(("10.9.9.9",)))},
          "labtool certs renew lab etcd-peer --node m2"),
-    Case("S1", FAILED, "is not signed by the CA that is trusted, but by CN=other",
+    Case("S1", FAILED, "is signed by the untrusted CA CN=other",
          {"peers": peer(certificate=made_up.certificate((M2,), by=OTHER_CA))}, "certs renew"),
-    Case("S1", FAILED, "may not be used for clientAuth",
+    Case("S1", FAILED, "is not valid for clientAuth",
          {"peers": peer(certificate=made_up.certificate((M2,), usages=(SERVER,)))}, "certs renew"),
-    Case("S1", FAILED, "ended 2 days ago",
+    Case("S1", FAILED, "expired 2 days ago",
          {"peers": peer(certificate=made_up.certificate((M2,), days=-2))}, "certs renew"),
-    Case("S1", WARNING, "ends in 10 days",
+    Case("S1", WARNING, "expires in 10 days",
          {"peers": peer(certificate=made_up.certificate((M2,), days=10.5))}, "certs renew"),
     Case("S1", FAILED, "the peer port of m2", {"peers": peer(error="refused")}, "logs lab m2"),
-    Case("S1", FAILED, "the client certificate used here",
+    Case("S1", FAILED, "the client certificate CN=x",
          {"own": (made_up.certificate((), usages=(CLIENT,), days=-1),)}, "renew it"),
-    Case("S2", FAILED, "m2 has another member list", one(members=MEMBERS[:2]), "replace"),
-    Case("S3", WARNING, "2 members vote", members(*MEMBERS[:2]), "even number"),
-    Case("S3", FAILED, "1 of 3 answer, 2 are needed",
+    Case("S2", FAILED, "m2 has a different member list", one(members=MEMBERS[:2]), "replace"),
+    Case("S3", WARNING, "2 voting members", members(*MEMBERS[:2]), "even number"),
+    Case("S3", FAILED, "1 of 3 available, 2 required",
          {"sight": sight(seen(1, linear=Read(4, "timeout")), made_up.absent(2), made_up.absent(3))},
          "status"),
     Case("S3", WARNING, "m3 is a learner", members(*MEMBERS[:2], LEARNER), "promote"),
     Case("S3", FAILED, "was added and never started", members(*MEMBERS, NAMELESS), "remove 9"),
-    Case("S3", FAILED, "m3 at https://10.0.0.9:2380", members(*MEMBERS[:2], FOREIGN), "verify"),
-    Case("S4", FAILED, "not one cluster: m1: c1, m2: c2", one(cluster="c2"), "restored"),
-    Case("S4", WARNING, "not one version", one(version="3.6.0"), "upgrade"),
-    Case("S4", FAILED, "not one leader: m1: m1, m2: m3, m3: m1", one(leader="3"), "status"),
+    Case("S3", FAILED, "m3 has peer URL https://10.0.0.9:2380",
+         members(*MEMBERS[:2], FOREIGN), "verify"),
+    Case("S4", FAILED, "cluster mismatch: m1: c1, m2: c2", one(cluster="c2"), "restored"),
+    Case("S4", WARNING, "version mismatch", one(version="3.6.0"), "upgrade"),
+    Case("S4", FAILED, "leader mismatch: m1: m1, m2: m3, m3: m1", one(leader="3"), "status"),
     Case("S4", FAILED, "no member has a leader",
          {"sight": sight(*(seen(i, leader="0") for i in (1, 2, 3)))}, "status"),
     Case("S5", FAILED, "terms: m1: 2, m2: 3", one(term=3), "election"),
     Case("S5", WARNING, "m2 is still 7 entries behind",
          {"behind": {"m1": 0, "m2": 7, "m3": 0}}, "slow"),
     Case("S6", FAILED, "different data",
-         {"hashes": {"m1": Hash(7, 9, 1), "m2": Hash(8, 9, 1), "m3": Hash(7, 9, 1)}}, "odd one"),
+         {"hashes": {"m1": Hash(7, 9, 1), "m2": Hash(8, 9, 1), "m3": Hash(7, 9, 1)}}, "replace"),
     Case("S6", WARNING, "m2 reports no hash", {"hashes": {"m1": Hash(7, 9, 1), "m2": "gone"}}),
     Case("S6", SKIPPED, "compacting", {"hashes": {"m1": Hash(7, 9, 1), "m2": Hash(8, 9, 2)}}),
-    Case("S7", FAILED, "NOSPACE, reported by m2: etcd has no space left and refuses writes",
+    Case("S7", FAILED, "NOSPACE, reported by m2: etcd has exceeded its space quota",
          one(errors=("memberID:2 alarm:NOSPACE ",)), "labtool etcd alarm lab"),
     Case("S7", FAILED, "CORRUPT", one(errors=("memberID:2 alarm:CORRUPT ",)), "alarm"),
-    Case("S8", WARNING, "m2 has 1.7 GiB of 2 GiB, 85%", one(size=int(1.7 * GIB)), "defrag lab"),
-    Case("S8", FAILED, "m2 has 1.9 GiB of 2 GiB, 96%", one(size=int(1.92 * GIB)), "defrag lab"),
-    Case("S8", WARNING, "m2 uses 120 MiB of its 300 MiB",
+    Case("S8", WARNING, "m2 uses 1.7 GiB of 2 GiB, 85%", one(size=int(1.7 * GIB)), "defrag lab"),
+    Case("S8", FAILED, "m2 uses 1.9 GiB of 2 GiB, 96%", one(size=int(1.92 * GIB)), "defrag lab"),
+    Case("S8", WARNING, "m2 is fragmented: 120 MiB of 300 MiB",
          one(size=300 * 1024**2, in_use=120 * 1024**2), "defrag lab"),
-    Case("S9", FAILED, "m2 answers no linearizable read", one(linear=Read(4, "timeout")), "status"),
-    Case("S9", FAILED, "m2 answers no serializable read", one(serial=Read(4, "broken")), "status"),
+    Case("S9", FAILED, "m2: linearizable read failed", one(linear=Read(4, "timeout")), "status"),
+    Case("S9", FAILED, "m2: serializable read failed", one(serial=Read(4, "broken")), "status"),
     Case("S9", WARNING, "a linearizable read in 900.0 ms", one(linear=Read(0.9, "")), "S10"),
     Case("S10", WARNING, "m2: fsync p99 19.9 ms", one(metrics=made_up.metrics(fsync=0.02)), "disk"),
     Case("S10", FAILED, "m2: fsync p99 995.0 ms", one(metrics=made_up.metrics(fsync=1)), "disk"),
@@ -134,9 +135,9 @@ CASES = (
          "apiserver-etcd-client"),
     Case("S13", FAILED, "kube-apiserver doesn't run there",
          {"machines": (made_up.machine(2, apiserver={}),)}, "labtool logs lab m2 kube-apiserver"),
-    Case("S14", FAILED, "m2 answers a client without a certificate on its peer port",
+    Case("S14", FAILED, "m2 accepts a client without a certificate on its peer port",
          {"peers": peer(stranger=True)}, "labtool create lab"),
-    Case("S14", FAILED, "m2 answers plain HTTP on its peer port", {"peers": peer(plain=True)},
+    Case("S14", FAILED, "m2 accepts unencrypted requests on its peer", {"peers": peer(plain=True)},
          "labtool create lab"),
     Case("S14", FAILED, "m2 serves metrics at http://10.0.0.2:2381",
          {"machines": (made_up.machine(2, etcd={"listen-metrics-urls": "http://10.0.0.2:2381"}),)},
@@ -212,10 +213,10 @@ def test_a_quota_is_known_by_its_metric_and_may_be_none() -> None:
     found = findings(
         evidence(**one(metrics=told, status=made_up.status(2, size=GIB, quota=0))), "S8"
     )
-    assert "m2 has 1 GiB of 8 GiB, 12%" in found[1].what
+    assert "m2 uses 1 GiB of 8 GiB, 12%" in found[1].what
     found = findings(evidence(**one(size=9 * GIB, in_use=9 * GIB, quota=-1)), "S8")
     assert {f.level for f in found} == {Level.OK}
-    assert "m2 has 9 GiB, and no quota" in found[1].what
+    assert "m2 uses 9 GiB; no quota" in found[1].what
 
 
 def test_another_ca_of_peers_is_no_fault_outside_a_lab() -> None:
@@ -288,4 +289,4 @@ def test_a_certificate_without_usages_is_for_everything() -> None:
     assert BOTH
     shown = peer(certificate=CA.certificate)
     found = findings(evidence(peers=shown), "S1")
-    assert not [f for f in found if "may not be used" in f.what]
+    assert not [f for f in found if "is not valid" in f.what]

@@ -121,16 +121,16 @@ def test_members_with_different_data_are_bad_by_themselves() -> None:
 
 def test_a_fault_that_went_wrong_is_bad_by_itself() -> None:
     """However good the history is; the page, the case and the line say why."""
-    wrong = replace(WINDOW, error="m2 did not serve within 120 s")
+    wrong = replace(WINDOW, error="m2 did not become ready within 120 s")
     bad = replace(drilled(), windows=(wrong,))
     assert bad.verdict is Verdict.NO
     assert bad.word == "failed"
-    assert bad.as_dict()["faults"][0]["error"] == "m2 did not serve within 120 s"
-    assert "X2: m2 did not serve" in report.html(bad)
+    assert bad.as_dict()["faults"][0]["error"] == "m2 did not become ready within 120 s"
+    assert "X2: m2 did not become ready" in report.html(bad)
     cases = ET.fromstring(report.junit(bad))  # noqa: S314 - our own
     failed = [c.get("name") for c in cases if c.find("failure") is not None]
     assert failed == ["X2: the leader killed"]
-    assert summary(wrong).startswith("WRONG: m2 did not serve")
+    assert summary(wrong).startswith("WRONG: m2 did not become ready")
 
 
 def test_clients_get_on_while_a_quorum_is_there() -> None:

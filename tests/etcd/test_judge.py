@@ -47,7 +47,7 @@ WRONG = {
     "lost update": (W1, op("cas", 2, 2, 3, expected=1), op("read", 1, 4, 5)),
     "lost acknowledged write": (W1, op("read", None, 2, 3)),
     "read from the future": (op("read", 2, 0, 1), op("write", 2, 2, 3)),
-    "a value that nobody wrote": (W1, op("read", 9, 2, 3)),
+    "a value that no client wrote": (W1, op("read", 9, 2, 3)),
     "two reads that go back": (W1, op("write", 2, 2, 9), op("read", 2, 3, 4), op("read", 1, 5, 6)),
     "two swaps of one value": (
         W1,
@@ -137,21 +137,21 @@ R3 = op("write", 2, 2, 3, revision=3, header=3)
 @pytest.mark.parametrize(
     ("operations", "what"),
     [
-        ((R2, op("write", 2, 2, 3, revision=2)), "two writes of k have one revision"),
+        ((R2, op("write", 2, 2, 3, revision=2)), "two writes of k have the same revision"),
         ((op("write", 1, 0, 1, revision=3), op("write", 2, 2, 3, revision=2)),
-         "a later revision was over before an earlier one began"),
+         "a later revision completed before an earlier one started"),
         ((R2, R3, op("read", 2, 4, 5, revision=3, header=2)),
          "the store went back from revision 3 to 2"),
         ((R2, op("read", 7, 2, 3, revision=2, header=2)),
-         "k holds another value than its revision wrote"),
+         "k differs from the value written at its revision"),
         ((op("read", 1, -3, -2, revision=2, header=2), R2), "k was read before it was written"),
-        ((R2, op("read", 7, 2, 3, revision=9, header=9)), "k holds a value that nobody wrote"),
+        ((R2, op("read", 7, 2, 3, revision=9, header=9)), "k has a value that no client wrote"),
         ((R2, R3, op("read", 1, 4, 5, revision=2, header=3)),
          "k was read at store revision 3 without the last write"),
         ((R2, op("read", None, 4, 5, revision=0, header=3)),
          "k was read at store revision 3 without the last write"),
         ((R2, R3, op("read", 1, 4, 5, revision=2, header=2, client=2)),
-         "a linearizable read answered from revision 2, older than an acknowledged write"),
+         "a linearizable read returned revision 2, older than an acknowledged write"),
     ],
 )  # fmt: skip
 def test_revisions_that_cannot_be(operations: Sequence[Operation], what: str) -> None:
@@ -349,8 +349,8 @@ def lines(*operations: Operation) -> str:
     ("operations", "code", "words"),
     [
         ((W1, op("read", 1, 2, 3)), 0, "linearizable: 2 operations on 1 keys"),
-        (WRONG["stale read"], 1, "can't be next: client 1 read k 1 [4, 5]"),
-        ((R2, op("read", 7, 2, 3, revision=9)), 1, "k holds a value that nobody wrote:"),
+        (WRONG["stale read"], 1, "cannot be next: client 1 read k 1 [4, 5]"),
+        ((R2, op("read", 7, 2, 3, revision=9)), 1, "k has a value that no client wrote:"),
     ],
 )
 def test_command(operations: Sequence[Operation], code: int, words: str, tmp_path: Path) -> None:
@@ -367,10 +367,10 @@ def test_command(operations: Sequence[Operation], code: int, words: str, tmp_pat
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("{", "line 1: no JSON"),
+        ("{", "line 1: invalid JSON"),
         ('{"client": 1}', "line 1: op: Field required"),
         ('{"client":1,"op":"put","key":"k","start":0}', "line 1: op: Input should be"),
-        ('{"client":1,"op":"read","key":"k","start":2,"end":1}', "it ends at 1, before it starts"),
+        ('{"client":1,"op":"read","key":"k","start":2,"end":1}', "is before start"),
         ('{"client":1,"op":"read","key":"k","start":2,"colour":1}', "line 1: colour: Extra"),
     ],
 )
@@ -380,7 +380,7 @@ def test_what_is_no_history_is_told_with_its_line(text: str, message: str, tmp_p
     file.write_text(text)
     with pytest.raises(UsageError, match=message.replace("(", r"\(")):
         history.read(file)
-    with pytest.raises(UsageError, match="can't be read"):
+    with pytest.raises(UsageError, match="cannot read"):
         history.read(tmp_path / "none")
 
 

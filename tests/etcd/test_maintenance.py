@@ -77,7 +77,7 @@ def test_a_learner_is_left_out_and_named(
     members.rows = (seen(1), seen(2), seen(3, **full))
     done = maintenance.defrag(made_up.target(), Console())
     assert [d.member for d in done] == ["m2", "m1"]
-    assert "m3 is left out" in capsys.readouterr().err
+    assert "Skipping m3" in capsys.readouterr().err
     members.raised = (Alarm("3", "NOSPACE"),)
     maintenance.disarm(made_up.target(), Console(quiet=True))
     assert members.did[-1] == "disarm NOSPACE"
@@ -99,10 +99,8 @@ def test_an_alarm_that_is_of_nobody_blames_nobody(members: Members) -> None:
     """etcd raises CORRUPT for a member 0 where it can't tell whose data are wrong."""
     members.raised = (Alarm("0", "CORRUPT"),)
     ((name, alarm),) = maintenance.alarms(made_up.target())
-    assert maintenance.raised_by(name, alarm) == "some member (etcd can't tell which)"
-    with pytest.raises(
-        UsageError, match=r"some member \(etcd can't tell which\): data that differ"
-    ):
+    assert maintenance.raised_by(name, alarm) == "unidentified member"
+    with pytest.raises(UsageError, match=r"unidentified member: the CORRUPT alarm"):
         maintenance.disarm(made_up.target(), Console(quiet=True))
     members.raised = (Alarm("2", "CORRUPT"),)
     ((name, alarm),) = maintenance.alarms(made_up.target())

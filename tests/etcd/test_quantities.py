@@ -38,17 +38,17 @@ HANGS = Read(3.0, "timed out")
 def test_a_quorum_with_one_to_spare() -> None:
     """One line."""
     assert quorum.words(sight()) == [
-        "quorum: 3 of 3 voting members answer, 2 are needed; 1 more may be lost"
+        "quorum: 3 of 3 voting members available, 2 required; failure tolerance: 1"
     ]
-    assert "none more may be lost" in quorum.words(sight(seen(1), seen(2), absent(3)))[0]
+    assert "failure tolerance: 0" in quorum.words(sight(seen(1), seen(2), absent(3)))[0]
 
 
 def test_a_lost_quorum_says_what_is_left_and_what_to_do() -> None:
     """T37: who is missing and why, what still works, and the command."""
     said = quorum.words(sight(seen(1, linear=HANGS), absent(2), absent(3)))
-    assert said[0] == "quorum is LOST: 1 of 3 voting members answer, 2 are needed"
+    assert said[0] == "quorum is LOST: 1 of 3 voting members available, 2 required"
     assert said[1:3] == ["  m2: timed out", "  m3: timed out"]
-    assert "m1 still answers serializable reads" in said[3]
+    assert "serializable reads and snapshots still work on m1" in said[3]
     assert "labtool start lab" in said[4]
     assert "labtool etcd recover lab" in said[5]
 
@@ -71,10 +71,10 @@ def test_it_is_said_within_ten_seconds() -> None:
 def test_nobody_answers() -> None:
     """The lab knows who there should be; for any etcd the endpoints are all there is."""
     gone = (absent(1), absent(2), absent(3))
-    assert "0 of 3 voting members answer, 2 are needed" in quorum.words(sight(*gone))[0]
+    assert "0 of 3 voting members available, 2 required" in quorum.words(sight(*gone))[0]
     outside = quorum.words(sight(*gone, of=None))
     assert "0 of 3" in outside[0]
-    assert "docs/etcd.md" in outside[-1]
+    assert "docs/etcd-recovery.md" in outside[-1]
 
 
 @pytest.mark.parametrize(
@@ -85,7 +85,7 @@ def test_nobody_answers() -> None:
             seen(1, linear=Read(0, "user name is empty"), serial=Read(0, "user name is empty")),
             "user name is empty",
         ),
-        (seen(1, learner=True, members=(), linear=Read()), "it is a learner"),
+        (seen(1, learner=True, members=(), linear=Read()), "a learner cannot"),
     ],
     ids=["no certificate", "etcd has users", "a learner"],
 )
@@ -93,12 +93,12 @@ def test_who_could_not_ask_says_nothing_of_the_quorum(one: MemberStatus, why: st
     """Others may be served well meanwhile; healthy it isn't called either."""
     asked = sight(one, of=None)
     said = quorum.words(asked)
-    assert said[0] == "whether a quorum is there can't be told"
+    assert said[0] == "quorum is unknown: the cluster cannot be observed from here"
     assert why in said[1]
     shown = overview.as_dict(asked)
     assert not shown["quorum"]["lost"]
     assert not shown["healthy"]
-    with pytest.raises(LabtoolError, match="can't be told"):
+    with pytest.raises(LabtoolError, match="quorum is unknown"):
         quorum.require(asked)
 
 
@@ -141,7 +141,7 @@ def test_all_answer_and_none_leads() -> None:
     """They don't reach each other."""
     cut = (seen(i, linear=HANGS, leader="0") for i in (1, 2, 3))
     said = quorum.words(sight(*cut))
-    assert "don't reach each other" in said[1]
+    assert "cannot reach each other" in said[1]
     assert said[-1] == "next: labtool etcd check lab"
 
 
@@ -149,10 +149,10 @@ def test_one_that_is_cut_off_from_the_others_is_none_to_spare() -> None:
     """It tells its status, which it knows by itself, and no linearizable read."""
     cut = sight(seen(1), seen(2), seen(3, linear=HANGS))
     said = quorum.words(cut)
-    assert said[0].endswith("2 of 3 voting members answer, 2 are needed; none more may be lost")
-    assert said[1].startswith("m3: it answers for itself, and has no quorum's word (timed out)")
+    assert said[0].endswith("2 of 3 voting members available, 2 required; failure tolerance: 0")
+    assert said[1].startswith("m3: responds but cannot reach a quorum (timed out)")
     assert not overview.healthy(cut)
-    with pytest.raises(LabtoolError, match="m3 of etcd of lab lab doesn't answer") as refused:
+    with pytest.raises(LabtoolError, match="etcd of lab lab: m3 unavailable") as refused:
         quorum.require(cut, everybody=True)
     assert "peer port" in refused.value.cause
 
@@ -162,8 +162,8 @@ def test_one_that_was_added_and_never_started_is_missing() -> None:
     rows = (*MEMBERS, Member("9", "", ("https://10.0.0.9:2380",), ()))
     four = sight(*(seen(i, members=rows) for i in (1, 2, 3)))
     said = quorum.words(four)
-    assert said[0].endswith("3 of 4 voting members answer, 3 are needed; none more may be lost")
-    assert said[1].startswith("9 (never started): it was added")
+    assert said[0].endswith("3 of 4 voting members available, 3 required; failure tolerance: 0")
+    assert said[1].startswith("9 (never started): was added")
     assert said[1].endswith("etcdctl member remove 9")
     assert not overview.healthy(four)
 
@@ -175,7 +175,7 @@ def test_what_needs_a_quorum_stops_without_one() -> None:
     assert "m2: timed out" in lost.value.cause
     assert "labtool start lab" in lost.value.next_step
     quorum.require(sight(seen(1), seen(2), absent(3)))
-    with pytest.raises(LabtoolError, match="m3 of etcd of lab lab doesn't answer"):
+    with pytest.raises(LabtoolError, match="etcd of lab lab: m3 unavailable"):
         quorum.require(sight(seen(1), seen(2), absent(3)), everybody=True)
 
 
@@ -203,7 +203,7 @@ def test_an_overview_for_people_and_programs() -> None:
     assert not overview.healthy(missing)
     assert overview.rows(missing)[2].cells() == ("m3", "no answer")
     assert overview.remarks(missing) == ["m3: timed out"]
-    assert "no member answers" in overview.title(sight(absent(1)))
+    assert "no member responds" in overview.title(sight(absent(1)))
 
 
 def test_sizes_and_times() -> None:
@@ -222,7 +222,7 @@ def test_sizes_and_times() -> None:
 @pytest.mark.parametrize("word", ["", "host", "host:", "https://", "ftp://a:1", "https://[::1"])
 def test_what_is_no_endpoint(word: str) -> None:
     """With an example of one."""
-    with pytest.raises(UsageError, match="no endpoint of etcd"):
+    with pytest.raises(UsageError, match="invalid etcd endpoint"):
         target.of_endpoints([word], ClientTLS())
 
 
@@ -231,7 +231,7 @@ def test_endpoints_have_a_scheme(tmp_path: Path) -> None:
     assert target.of_endpoints(["a:1", "http://a:1/"], ClientTLS()).urls == ("http://a:1",)
     bad = tmp_path / "ca.crt"
     bad.write_text("nothing")
-    with pytest.raises(UsageError, match="no TLS with"):
+    with pytest.raises(UsageError, match="failed to load TLS files"):
         target.of_endpoints(["a:1"], ClientTLS(bad))
 
 
@@ -257,7 +257,7 @@ def test_an_endpoint_that_nobody_serves() -> None:
     """In words, with its URL."""
     with (
         Client("http://127.0.0.1:1") as nobody,
-        pytest.raises(EtcdError, match=r"127\.0\.0\.1:1 can't be reached"),
+        pytest.raises(EtcdError, match=r"cannot connect to http://127\.0\.0\.1:1"),
     ):
         nobody.status()
 
@@ -302,7 +302,7 @@ def test_a_plan_is_kept_until_it_is_done(tmp_path: Path) -> None:
     assert restore._same(made_up.LAB, kept, file) == kept
     assert restore._same(made_up.LAB, kept, None) == kept
     file.write_bytes(b"other")
-    with pytest.raises(UsageError, match=r"a restore of s\.db, .*, is to be finished first"):
+    with pytest.raises(UsageError, match=r"the restore of s\.db, .*, must be finished first"):
         restore._same(made_up.LAB, kept, file)
     restore_state.forget(made_up.LAB)
     assert restore_state.read(made_up.LAB) is None
@@ -314,10 +314,12 @@ def test_what_runs_must_be_new() -> None:
     new = (seen(i, cluster="c2", member=f"9{i}") for i in (1, 2, 3))
     assert restore_proof.complaints(PLAN, sight(*new), names) == []
     old = restore_proof.complaints(PLAN, sight(), names)
-    assert "m1 still has the old cluster's id c1" in old
-    assert "m1 still has its old id 1" in old
+    assert "m1 still has the old cluster ID c1" in old
+    assert "m1 still has its old member ID 1" in old
     alone = seen(1, cluster="c2", member="9", members=MEMBERS[:1])
-    assert restore_proof.complaints(PLAN, sight(alone), names) == ["m1 lists as voting m1"]
+    assert restore_proof.complaints(PLAN, sight(alone), names) == [
+        "m1 reports the voting members m1"
+    ]
 
 
 # -- two histories -------------------------------------------------------------------------------
@@ -327,16 +329,18 @@ def test_a_quorum_that_began_anew_is_not_what_was() -> None:
     """Emptied members that were left running agree, and a third one is ahead of them for ever."""
     forgot = replace(sight(seen(1), seen(2, revision=7), seen(3, revision=7)), behind=("m2", "m3"))
     said = quorum.words(forgot)
-    assert said[0].startswith("DATA DIFFER: m2, m3 lack what m1 had applied by revision 100")
+    assert said[0].startswith(
+        "DATA MISMATCH on m2, m3: missing writes that m1 had applied by revision 100"
+    )
     assert "they started empty" in said[0]
-    assert said[-1].startswith("next: labtool etcd recover lab; what was written since is lost")
+    assert said[-1].startswith("next: labtool etcd recover lab (discards later writes)")
     assert quorum.quorum(forgot).forgot
     assert not overview.healthy(forgot)
     assert overview.as_dict(forgot)["quorum"]["behind"] == ("m2", "m3")
-    with pytest.raises(LabtoolError, match="DATA DIFFER"):
+    with pytest.raises(LabtoolError, match="DATA MISMATCH"):
         quorum.require(forgot)
     outside = quorum.words(replace(forgot, target=made_up.target(None)))
-    assert "docs/etcd.md" in outside[-1]
+    assert "docs/etcd-recovery.md" in outside[-1]
 
 
 def test_one_with_other_data_than_a_quorum_is_to_be_replaced() -> None:
@@ -347,7 +351,7 @@ def test_one_with_other_data_than_a_quorum_is_to_be_replaced() -> None:
     remote = replace(made_up.LAB, spec={**made_up.LAB.spec, "provider": "ssh"})
     over_ssh = quorum.words(replace(one, target=made_up.target(remote)))[-1]
     assert over_ssh.endswith("labtool etcd snapshot lab FILE; labtool etcd restore lab FILE")
-    with pytest.raises(LabtoolError, match="m1 lack what m2 had applied"):
+    with pytest.raises(LabtoolError, match="m1: missing writes that m2 had applied"):
         recover._whole(one)
 
 
@@ -367,8 +371,8 @@ def test_members_that_began_anew_are_no_part_of_a_quorum() -> None:
     assert split.members == MEMBERS
     assert split.leader is None
     said = quorum.words(split)
-    assert said[0] == "quorum is LOST: 1 of 3 voting members answer, 2 are needed"
-    assert "m2: it is of another cluster, c9, at revision 1: it started with new data" in said[1]
+    assert said[0] == "quorum is LOST: 1 of 3 voting members available, 2 required"
+    assert "m2: belongs to another cluster, c9, at revision 1: it started with empty" in said[1]
     assert split.furthest
     assert split.furthest.name == "m1"
     assert not overview.healthy(split)
@@ -396,8 +400,8 @@ def test_masters_that_were_restored_one_by_one_are_no_cluster(
     assert [s.name for s in apart.outside] == ["m2", "m3"]
     assert not overview.healthy(apart)
     said = quorum.words(apart)
-    assert said[0] == "quorum is LOST: 1 of 3 voting members answer, 2 are needed"
-    assert "m2: it is of a" in said[1]
+    assert said[0] == "quorum is LOST: 1 of 3 voting members available, 2 required"
+    assert "m2: belongs to a" in said[1]
     assert said[-1] == "next: labtool etcd recover lab"
     assert not recover._whole(apart)
 
@@ -405,7 +409,7 @@ def test_masters_that_were_restored_one_by_one_are_no_cluster(
 def test_a_snapshot_is_of_the_cluster_that_is_meant() -> None:
     """Of two the one with the higher revision may be the wrong one: then it is asked for."""
     rows = (seen(1), seen(2), seen(3, member="9", cluster="c9", revision=10**9))
-    with pytest.raises(LabtoolError, match="is several clusters") as error:
+    with pytest.raises(LabtoolError, match="belong to different etcd clusters") as error:
         snapshot._source(sight(*rows), Console(quiet=True))
     assert f"m3, {made_up.URLS[2]}: cluster c9, revision 1000000000" in error.value.cause
     assert error.value.next_step.startswith("labtool etcd recover lab; or ")
@@ -420,15 +424,15 @@ def test_one_that_is_astray_is_no_reason_to_save_nothing(
     """A quorum serves beside it: a backup of every night, and an upgrade's, is of that."""
     one = sight(seen(1, member="9", cluster="c9", revision=7), seen(2), seen(3))
     assert snapshot._source(one, Console()).name == "m2"
-    assert "m1 is left out: it is of another cluster" in capsys.readouterr().err
+    assert "skipping m1: belongs to another cluster" in capsys.readouterr().err
 
 
 def test_one_that_began_anew_beside_a_quorum_is_named() -> None:
     """Nothing is lost, and something is wrong."""
     one = sight(seen(1), seen(2), seen(3, member="9", cluster="c9", revision=1))
     said = quorum.words(one)
-    assert "2 of 3 voting members answer" in said[0]
-    assert "m3: it is of another cluster" in said[1]
+    assert "2 of 3 voting members available" in said[0]
+    assert "m3: belongs to another cluster" in said[1]
     assert not overview.healthy(one)
 
 

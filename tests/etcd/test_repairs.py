@@ -68,7 +68,7 @@ def test_a_learner_that_is_behind_is_not_promoted(monkeypatch: pytest.MonkeyPatc
     """Its refusal begins with the same words."""
     behind = "etcdserver: can only promote a learner member which is in sync with leader"
     monkeypatch.setattr(repairs, "_leader", lambda _: Leader(behind))
-    with pytest.raises(WaitTimeoutError, match="refused cluster/member/promote"):
+    with pytest.raises(WaitTimeoutError, match="rejected cluster/member/promote"):
         repairs._promote(made_up.target(), "2")
 
 

@@ -290,7 +290,7 @@ def test_data_of_another_lab_get_its_keys_before_an_api_server_reads_them(
 @pytest.mark.parametrize(
     ("changed", "words"),
     [
-        ({"hash": Hash(8, 1, 1)}, "m1 holds other data"),
+        ({"hash": Hash(8, 1, 1)}, "m1 has different data"),
         ({"marker": b"1"}, "a key that was written after the snapshot"),
     ],
 )
@@ -300,7 +300,7 @@ def test_what_is_not_the_snapshot_is_not_used(
     """The control plane stays down, and the old data are named."""
     for name, value in changed.items():
         setattr(world, name, value)
-    with pytest.raises(LabtoolError, match="not what was to be restored") as error:
+    with pytest.raises(LabtoolError, match="does not match the snapshot") as error:
         run(world, file)
     assert words in error.value.cause
     assert "/var/lib/etcd/member-before-T" in error.value.next_step
@@ -335,7 +335,7 @@ def test_a_lab_that_was_stopped_in_the_middle_is_started(world: World, file: Pat
 
 def test_without_a_file_there_must_be_something_to_go_on_with(world: World) -> None:
     """Says how one is named."""
-    with pytest.raises(UsageError, match="no restore is under way"):
+    with pytest.raises(UsageError, match="no restore is in progress"):
         run(world, None)
 
 
@@ -377,7 +377,9 @@ def test_members_that_only_refuse_labtool_are_not_replaced(world: World) -> None
     """They may serve everybody else."""
     refused = (replace(absent(i), error="certificate has expired", there=True) for i in (1, 2, 3))
     world.before = tuple(refused)
-    with pytest.raises(LabtoolError, match="whether a quorum is there can't be told") as error:
+    with pytest.raises(
+        LabtoolError, match="quorum is unknown: the cluster cannot be observed from here"
+    ) as error:
         recover_it(world)
     assert "m1: certificate has expired" in error.value.cause
     assert error.value.next_step == "labtool certs show lab"
@@ -397,7 +399,7 @@ def test_one_that_was_restored_by_itself_is_no_reason_to_replace_the_others(
     assert recover.recover(world.topology, provider, Console(), wanted) is None
     assert world.did == []
     said = capsys.readouterr().err
-    assert "m3: it is of another cluster" in said
+    assert "m3: belongs to another cluster" in said
     assert "labtool etcd replace lab m3" in said
 
 
@@ -406,7 +408,7 @@ def test_which_of_two_clusters_counts_is_asked_where_the_smaller_one_is_ahead(
 ) -> None:
     """A restore by hand raises the revision; that doesn't make it the right one."""
     world.before = (seen(1), seen(2), seen(3, revision=10**9, **ALONE))
-    with pytest.raises(LabtoolError, match=r"two clusters that serve: m3, .*, and m1, m2") as error:
+    with pytest.raises(LabtoolError, match=r"two clusters: m3 .* and m1, m2") as error:
         recover_it(world)
     assert "labtool etcd replace lab m3" in error.value.next_step
     assert world.did == []
@@ -418,7 +420,7 @@ def test_masters_that_were_restored_one_by_one_become_one_cluster(world: World) 
         seen(i, cluster=f"c{i}", revision=100 - i, members=(made_up.MEMBERS[i - 1],))
         for i in (1, 2, 3)
     )
-    world.fails = "ask: what m1 has (lost is what m2, m3 have, which serve now as another cluster)"
+    world.fails = "ask: the data of m1 (discards the data of the separate cluster on m2, m3)"
     with pytest.raises(LabtoolError, match="ask: "):
         recover_it(world)
 
@@ -430,18 +432,18 @@ def test_no_command_is_named_that_the_lab_refuses() -> None:
     astray = seen(3, revision=7, **ALONE)
     left = (seen(1, members=rows), seen(2, members=rows), astray)
     said = recover._left_over(sight(*left))
-    assert "  if it stays so: labtool etcd replace lab m3" in said
+    assert "  if this persists: labtool etcd replace lab m3" in said
     assert not [line for line in said if "replace lab 9" in line]
     remote = replace(made_up.LAB, spec={**made_up.LAB.spec, "provider": "ssh"})
     cure = "labtool etcd snapshot lab FILE; labtool etcd restore lab FILE"
-    assert f"  if it stays so: {cure}" in recover._left_over(sight(*left, of=remote))
+    assert f"  if this persists: {cure}" in recover._left_over(sight(*left, of=remote))
 
 
 def test_data_of_another_cluster_that_serves_are_given_up_with_a_warning(world: World) -> None:
     """Two that lost their data and found each other: the third has what was written before."""
     anew = {"cluster": "c9", "revision": 1, "members": made_up.MEMBERS[1:]}
     world.before = (LOST[0], seen(2, member="92", **anew), seen(3, member="93", **anew))
-    world.fails = "ask: what m1 has (lost is what m2, m3 have, which serve now as another cluster)"
+    world.fails = "ask: the data of m1 (discards the data of the separate cluster on m2, m3)"
     with pytest.raises(LabtoolError, match="ask: "):
         recover_it(world)
 
@@ -457,7 +459,7 @@ def test_a_survivor_is_what_all_are_made_of(world: World, monkeypatch: pytest.Mo
     monkeypatch.setattr(recover.snapshot, "take", take)
     done = recover_it(world)
     assert done
-    source = "what m1 has"
+    source = "the data of m1"
     assert world.did == [f"ask: {source}", "snapshot of m1", f"try out {source}", *STEPS]
     assert (done.plan.old_clusters, done.plan.old_members) == (("c1",), ("1", "2", "3"))
 

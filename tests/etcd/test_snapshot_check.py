@@ -32,7 +32,7 @@ def test_a_snapshot_on_which_etcd_ends_is_wrong(tmp_path: Path, ends: str, *, wr
     etcdutl = _program(tmp_path / "etcdutl", "echo 'API version: 3.7'")
     found = Programs(_program(tmp_path / "etcd", ends), etcdutl)
     trial = snapshot_check.restored(found, tmp_path / "s.db")
-    with pytest.raises(LabtoolError, match="can't be restored") as failed, trial:
+    with pytest.raises(LabtoolError, match="cannot be restored") as failed, trial:
         pass
     said = snapshot_check.no_proof(failed.value, seen(1), found)
-    assert said == ("" if wrong else "it could not be tried out")
+    assert said == ("" if wrong else "the test restore could not run")

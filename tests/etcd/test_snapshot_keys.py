@@ -59,7 +59,7 @@ def test_a_snapshot_of_the_lab_itself_needs_no_file(store: Store, tmp_path: Path
 def test_a_snapshot_of_another_lab_is_refused_without_its_key(store: Store, tmp_path: Path) -> None:
     """Before anything is stopped, with the file that is missing."""
     del store
-    with pytest.raises(LabtoolError, match="a key that lab lab doesn't have") as error:
+    with pytest.raises(LabtoolError, match="a key that lab lab does not have") as error:
         require(Served(OTHER), tmp_path / "s.db")
     assert "nothing was changed" in error.value.what
     assert "s.db.keys" in error.value.next_step
@@ -101,7 +101,7 @@ def test_what_a_users_own_provider_has_encrypted_is_the_users_matter(
 def test_a_file_that_holds_no_keys_is_refused(tmp_path: Path) -> None:
     """By its name."""
     (tmp_path / "s.db.keys").write_text("{}")
-    with pytest.raises(UsageError, match=r"s\.db\.keys doesn't hold the keys"):
+    with pytest.raises(UsageError, match=r"s\.db\.keys is not a valid snapshot key file"):
         snapshot_keys.read(tmp_path / "s.db")
 
 

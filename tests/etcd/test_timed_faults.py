@@ -62,7 +62,7 @@ def test_a_fault_is_undone_when_its_block_ends(machines: Machines) -> None:
     assert "systemctl stop labtool-drill" in ended[0][1]
     machines.ran, machines.broken = [], "m2"
     with (
-        pytest.raises(LabtoolError, match="m2 can't have this fault") as told,
+        pytest.raises(LabtoolError, match="revert a fault on m2") as told,
         timed_faults.held(made_up.LAB, provider(machines), made_up.NODES[:2], fault, 5),
     ):
         pass

@@ -35,8 +35,8 @@ WRITES = (write(1, 5), write(2, 7), write(3, None))
         (WatchLog(told((7, "2")), 5), "did not report revision 5"),
         (WatchLog(told((7, "2"), (5, "1")), 5), "reported revision 5 after 7"),
         (WatchLog(told((5, "1"), (5, "1"), (7, "2")), 5), "reported revision 5 of k twice"),
-        (WatchLog(told((5, "9"), (7, "2")), 5), "reported another value of revision 5"),
-        (WatchLog(told((5, "1"), (6, "9"), (7, "2")), 5), "that nobody wrote: 9"),
+        (WatchLog(told((5, "9"), (7, "2")), 5), "reported the wrong value for revision 5"),
+        (WatchLog(told((5, "1"), (6, "9"), (7, "2")), 5), "that no client wrote: 9"),
     ],
 )
 def test_complaints(seen: WatchLog, complaint: str) -> None:

@@ -1,4 +1,4 @@
-"""labtool etcd: look at, check, save, restore, recover, judge an etcd."""
+"""labtool etcd: Inspect, back up, restore and test etcd."""
 
 from __future__ import annotations
 
@@ -35,8 +35,8 @@ class _Commands(click.Group):
 
 @click.group(cls=_Commands)
 def command() -> None:
-    """What can be seen, proven and done with an etcd: a lab's, or any.
+    """Inspect, back up, restore and test an etcd cluster.
 
-    For any etcd: --endpoints with --cacert, --cert and --key; neither a lab nor Kubernetes is
-    needed then.
+    Commands use a lab by default. To use another cluster, pass --endpoints with --cacert, --cert
+    and --key.
     """

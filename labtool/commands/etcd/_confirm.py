@@ -16,16 +16,16 @@ def ask(console: Console, lab: str, source: str, *, yes: bool) -> None:
     Raises:
         UsageError: there is nobody to ask.
     """
-    console.confirm(f"Replace the data of etcd in lab {lab} by {source}?", yes=yes)
+    console.confirm(f"Replace the etcd data of lab {lab} with {source}?", yes=yes)
 
 
 def say_what_was_done(console: Console, lab: str, done: Restored) -> None:
     """The end of a restore."""
     plan = done.plan
     console.say(
-        f"Lab {lab} has what is in {plan.source}: {plan.keys} keys, from revision {plan.revision} "
-        f"on; away for {done.away:.0f} s."
+        f"Restored lab {lab} from {plan.source}: {plan.keys} keys, revision {plan.revision}. "
+        f"The API was unavailable for {done.away:.0f} s."
     )
     if done.old_data:
-        console.say(f"The old data are in {done.old_data} on each member.")
+        console.say(f"The old data is in {done.old_data} on each member.")
     console.say(f"next: labtool verify {lab}")

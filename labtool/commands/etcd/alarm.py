@@ -1,4 +1,4 @@
-"""labtool etcd alarm: what is raised, and taken back."""
+"""labtool etcd alarm: List or disarm alarms."""
 
 from __future__ import annotations
 
@@ -17,25 +17,25 @@ from labtool.errors import UsageError
 )
 @click.argument("words", metavar="[LAB] [disarm]", nargs=-1)
 @any_etcd
-@click.option("--corrupt", is_flag=True, help="Take back CORRUPT too.")
-@click.option("--json", "as_json", is_flag=True, help="JSON on stdout.")
+@click.option("--corrupt", is_flag=True, help="Also disarm a CORRUPT alarm.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def command(
     console: Console, /, words: tuple[str, ...], *, corrupt: bool, as_json: bool, **options: Any
 ) -> int:
-    """List alarms, or take them back where their cause is gone and see that a write works.
+    """List alarms, or disarm them and verify that writes succeed.
 
-    Exit code 1 where there are alarms.
+    Listing exits with code 1 if an alarm is active.
     """
     from labtool.etcd import maintenance  # noqa: PLC0415 - httpx, only here
     from labtool.etcd_client import alarms  # noqa: PLC0415 - httpx, only here
 
     wanted, rest = target_and_words(words, options, "labtool etcd alarm LAB disarm")
     if rest not in {(), ("disarm",)}:
-        raise UsageError(f"{' '.join(rest)!r} is neither a lab nor `disarm`")
+        raise UsageError(f"unexpected argument {' '.join(rest)!r}: expected a lab name or `disarm`")
     if rest:
         found = maintenance.disarm(wanted, console, corrupt=corrupt)
-        console.say(f"{len(found)} alarms taken back." if found else "There was no alarm.")
+        console.say(f"Alarms disarmed: {len(found)}." if found else "No alarms to disarm.")
         return 0
     found = maintenance.alarms(wanted)
     if as_json:
@@ -51,5 +51,5 @@ def command(
         who = maintenance.raised_by(name, alarm)
         console.show(f"{who}: {alarm.kind}: {meaning}.\n  next: {cure}")
     if not found and not as_json:
-        console.show("no alarm")
+        console.show("no alarms")
     return 1 if found else 0

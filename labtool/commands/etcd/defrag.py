@@ -1,4 +1,4 @@
-"""labtool etcd defrag: give unused space back."""
+"""labtool etcd defrag: Reclaim unused database space."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ from labtool.console import Console
 )
 @click.argument("name", metavar="[LAB]", required=False)
 @any_etcd
-@click.option("--compact", is_flag=True, help="Forget all earlier revisions first.")
-@click.option("--json", "as_json", is_flag=True, help="JSON on stdout.")
+@click.option("--compact", is_flag=True, help="Compact old revisions first.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def command(
     console: Console, /, name: str | None, *, compact: bool, as_json: bool, **options: Any
 ) -> int:
-    """Defragment member after member, the leader last, each when the last one is back.
+    """Defragment the members one at a time, the leader last.
 
-    A member serves nothing meanwhile; the others do.
+    Each member is unavailable while it is being defragmented.
     """
     from labtool.etcd import maintenance  # noqa: PLC0415 - httpx, only here
 

@@ -1,4 +1,4 @@
-"""labtool etcd judge: what can be proven of an etcd."""
+"""labtool etcd judge: Check a client history for linearizability."""
 
 from __future__ import annotations
 
@@ -26,19 +26,19 @@ Examples:
   labtool etcd judge history.jsonl --seconds 300 --json
 
 \b
-Exit code: 0 linearizable, 1 not, 4 not decided in that time.""",
+Exit code: 0 linearizable, 1 not linearizable, 4 the search timed out.""",
 )
 @click.argument("file", type=click.Path(path_type=Path))
-@click.option("--seconds", default=60.0, show_default=True, help="How long to search at most.")
+@click.option("--seconds", default=60.0, show_default=True, help="Limit the search time.")
 @click.option("--json", "as_json", is_flag=True, help="Print the verdict as JSON.")
 @click.pass_obj
 def command(console: Console, file: Path, seconds: float, as_json: bool) -> None:  # noqa: FBT001
-    """Say whether one etcd can explain what clients saw.
+    """Check a client history for linearizability.
 
-    FILE has one operation a line; docs/etcd-judge.md describes the form.
+    FILE contains one JSON operation per line. See docs/etcd-judge.md for the format.
     """
     operations = history.read(file)
-    with console.step(f"Judge {len(operations)} operations"):
+    with console.step(f"Check {len(operations)} operations"):
         judgement = judge(operations, seconds)
     sys.stdout.write(json.dumps(as_data(judgement), indent=1) if as_json else text(judgement))
     sys.stdout.write("\n")
@@ -71,15 +71,15 @@ def text(judgement: Judgement) -> str:
     lines = []
     for key, explained in judgement.keys.items():
         if explained.verdict is Verdict.NO:
-            lines.append(f"{key}: no order explains it; after {len(explained.order)} operations:")
+            lines.append(f"{key}: no valid ordering after {len(explained.order)} operations:")
             lines += [f"  before: {o}" for o in explained.order[-2:]]
-            lines += [f"  can't be next: {o}" for o in explained.stuck]
+            lines += [f"  cannot be next: {o}" for o in explained.stuck]
         elif explained.verdict is Verdict.UNKNOWN:
-            lines.append(f"{key}: not decided in time; give it more with --seconds")
+            lines.append(f"{key}: the search timed out; increase --seconds")
     for contradiction in judgement.contradictions[:_SHOWN]:
         lines.append(f"{contradiction.what}:")
         lines += [f"  {o}" for o in contradiction.operations]
     if len(judgement.contradictions) > _SHOWN:
-        lines.append(f"and {len(judgement.contradictions) - _SHOWN} more of that kind (--json)")
+        lines.append(f"and {len(judgement.contradictions) - _SHOWN} more (see --json)")
     count = f"{judgement.operations} operations on {len(judgement.keys)} keys"
     return "\n".join([*lines, f"{judgement.verdict.value}: {count}"])

@@ -1,4 +1,4 @@
-"""labtool etcd recover: a quorum again, after it was lost."""
+"""labtool etcd recover: Recover from quorum loss."""
 
 from __future__ import annotations
 
@@ -24,18 +24,18 @@ Examples:
     "file",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
     metavar="FILE",
-    help="A snapshot, instead of what a survivor has.",
+    help="Recover from a snapshot instead of a surviving member.",
 )
-@click.option("--keep", is_flag=True, help="Leave the old data on the machines at the end.")
-@click.option("-y", "--yes", is_flag=True, help="Don't ask.")
+@click.option("--keep", is_flag=True, help="Keep the old data on the nodes.")
+@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.pass_obj
 def command(
     console: Console, /, name: str | None, *, file: Path | None, keep: bool, yes: bool
 ) -> int:
-    """Bring a lab's etcd back when less than a quorum is left.
+    """Recover a lab's etcd from quorum loss.
 
-    Machines that are switched off are started; where that brings a quorum back nothing is lost.
-    Else all members are recreated from the most recent data that is left, or from FILE.
+    Stopped nodes are started first. If that restores quorum, no data is lost. Otherwise, all
+    members are recreated from the most recent surviving data, or from FILE.
     """
     from labtool.etcd.backup import recover  # noqa: PLC0415 - httpx, only here
 
@@ -43,7 +43,7 @@ def command(
     wanted = recover.Wanted(file, keep, lambda source: ask(console, topology.name, source, yes=yes))
     done = recover.recover(topology, provider, console, wanted)
     if done is None:
-        console.say("A quorum is there; nothing had to be replaced.")
+        console.say("The cluster has quorum; no data was replaced.")
     else:
         say_what_was_done(console, topology.name, done)
     return 0

@@ -1,4 +1,4 @@
-"""labtool etcd replace: one member of a lab, replaced by a new one."""
+"""labtool etcd replace: Replace an etcd member."""
 
 from __future__ import annotations
 
@@ -17,28 +17,27 @@ from labtool.errors import UsageError
     "replace",
     epilog="""\b
 Examples:
-  labtool etcd replace m2                 its data are damaged, or of another history
+  labtool etcd replace m2
   labtool etcd replace 3-master m2 --yes
 
 \b
-Where its machine is lost too: labtool node replace""",
+If the node is lost too, use: labtool node replace""",
 )
 @click.argument("words", metavar="[LAB] MEMBER", nargs=-1)
-@click.option("-y", "--yes", is_flag=True, help="Don't ask.")
+@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option(
     "--timeout",
     default=SYNC_SECONDS,
     show_default=True,
     type=click.FloatRange(min=0, min_open=True),
-    help="Seconds in which it must be in sync.",
+    help="Wait this many seconds for the new member to catch up.",
 )
 @click.pass_obj
 def command(console: Console, /, words: tuple[str, ...], *, yes: bool, timeout: float) -> None:
-    """Replace one member on its machine; it gets its data from the others.
+    """Replace an etcd member with a new one on the same node.
 
-    It is struck out and its data are removed; then it is entered without a vote, which it gets
-    once it is in sync. The others serve meanwhile, and must all be there. The same command
-    resumes after an interruption.
+    Removes the member and its data, adds a learner, and promotes it once it has caught up. All
+    other members must be healthy. If interrupted, rerun the command to resume.
     """
     from labtool.etcd.replace import replace  # noqa: PLC0415 - the API's client, only here
     from labtool.nodes.change import Work  # noqa: PLC0415 - as above
@@ -46,13 +45,13 @@ def command(console: Console, /, words: tuple[str, ...], *, yes: bool, timeout: 
     usage = "labtool etcd replace LAB MEMBER"
     topology, rest = choose(words, usage)
     if len(rest) != 1:
-        raise UsageError("which member?", next_step=usage)
+        raise UsageError("expected exactly one MEMBER", next_step=usage)
     name = rest[0].removeprefix(f"{topology.name}-")
-    question = f"Replace the member {name} of etcd in lab {topology.name}? Its data are removed."
+    question = f"Replace etcd member {name} in lab {topology.name}? Its data will be deleted."
     console.confirm(question, yes=yes)
     began = time.monotonic()
     replace(topology, Work(_labs.of(topology), console, timeout), name)
     console.say(
-        f"Lab {topology.name}: the member of {name} votes again ({time.monotonic() - began:.1f} s)."
+        f"Lab {topology.name}: replaced etcd member {name} ({time.monotonic() - began:.1f} s)."
     )
     console.say(f"next: labtool etcd check {topology.name}")

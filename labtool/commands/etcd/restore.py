@@ -1,4 +1,4 @@
-"""labtool etcd restore: bring a lab back to a snapshot."""
+"""labtool etcd restore: Restore a lab from a snapshot."""
 
 from __future__ import annotations
 
@@ -19,23 +19,23 @@ from labtool.errors import UsageError
 Examples:
   labtool etcd restore before.db
   labtool etcd restore 3-master before.db --yes --keep
-  labtool etcd restore 3-master               resume one that was interrupted""",
+  labtool etcd restore 3-master               resume an interrupted restore""",
 )
 @click.argument("words", metavar="[LAB] [FILE]", nargs=-1)
-@click.option("--keep", is_flag=True, help="Leave the old data on the machines at the end.")
-@click.option("-y", "--yes", is_flag=True, help="Don't ask.")
+@click.option("--keep", is_flag=True, help="Keep the old data on the nodes.")
+@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.pass_obj
 def command(console: Console, /, words: tuple[str, ...], *, keep: bool, yes: bool) -> int:
-    """Bring a lab's etcd to what a snapshot holds: on every member, and proven.
+    """Restore all etcd members of a lab from a snapshot.
 
-    All that was written since is lost. The API is away meanwhile. The same command resumes
-    after an interruption; the old data wait beside the new ones until those are proven.
+    Changes made after the snapshot are lost, and the API is unavailable during the restore. The
+    old data is kept until the result is verified. If interrupted, rerun the command to resume.
     """
     from labtool.etcd.backup import restore, restore_state  # noqa: PLC0415 - httpx, only here
 
     topology, rest = choose(words, "labtool etcd restore LAB FILE")
     if len(rest) > 1:
-        raise UsageError(f"one FILE, not {len(rest)}: {' '.join(rest)}")
+        raise UsageError(f"expected one FILE, got {len(rest)}: {' '.join(rest)}")
     file = Path(rest[0]) if rest else None
     if file and not restore_state.read(topology):
         ask(console, topology.name, str(file), yes=yes)

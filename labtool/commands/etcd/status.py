@@ -1,4 +1,4 @@
-"""labtool etcd status: all members on one screen."""
+"""labtool etcd status: Show the status of all members."""
 
 from __future__ import annotations
 
@@ -44,16 +44,16 @@ Examples:
 )
 @click.argument("name", metavar="[LAB]", required=False)
 @any_etcd
-@click.option("--watch", is_flag=True, help="Again every two seconds, until Ctrl-C.")
-@click.option("--json", "as_json", is_flag=True, help="JSON on stdout.")
+@click.option("--watch", is_flag=True, help="Refresh every two seconds until interrupted.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def command(
     console: Console, /, name: str | None, *, watch: bool, as_json: bool, **options: Any
 ) -> int:
-    """All members: leader, term, indexes, sizes, alarms, and how quick disk and network are.
+    """Show each member's role, database size, raft indexes and latencies.
 
-    Times are those that all but the slowest hundredth stayed below, since the member began.
-    Exit code 1 where a member doesn't answer, has raised an alarm or a quorum is lost.
+    Disk and network latencies are p99 since the member started. Exits with code 1 if a member is
+    unhealthy, an alarm is active, or quorum is lost or unknown.
     """
     wanted = target(name, options)
     if watch:

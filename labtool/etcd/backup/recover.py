@@ -73,7 +73,7 @@ def recover(
         under_way = plans.read(topology)
         started = start_machines(topology, provider, console)
         if under_way:
-            console.say(f"Resuming the recovery from {under_way.source}, of {under_way.id}")
+            console.say(f"Resuming the recovery from {under_way.source}, started at {under_way.id}")
             return carry_out(etcd, under_way, console)
         seconds = RETURN_SECONDS if started else PERSIST_SECONDS
         sight = _wait(etcd, console, seconds * topology.patience)
@@ -95,11 +95,11 @@ def recover(
 
 def _wait(etcd: Target, console: Console, seconds: float) -> ClusterStatus:
     """Look, again for some time where a quorum may come back by itself."""
-    with console.step("Look for a quorum") as step:
+    with console.step("Wait for quorum") as step:
         for _ in poll(seconds, every=_POLL_SECONDS):
             sight = look(etcd)
             found = quorum.quorum(sight)
-            step.update(f"{len(found.answering)} of {len(found.voters)} members answer")
+            step.update(f"{len(found.answering)} of {len(found.voters)} members available")
             if _whole(sight):
                 break
     return sight
@@ -118,8 +118,8 @@ def _whole(sight: ClusterStatus) -> bool:
     if rivals := _rivals(sight):
         few, most = (", ".join(s.name for s in of) for of in (sight.inside, rivals))
         raise LabtoolError(
-            f"etcd of {sight.target.name} is two clusters that serve: {few}, with the higher "
-            f"revision, and {most}",
+            f"etcd of {sight.target.name} has split into two clusters: {few} (higher "
+            f"revision) and {most}",
             cause="\n".join(f"{s.name}: {sight.word_for(s.name)}" for s in sight.outside),
             next_step=_choice(sight.target, few, most),
         )
@@ -144,12 +144,12 @@ def _choice(etcd: Target, few: str, most: str) -> str:
         replaced = etcd.command(f"replace {few}")
         restored = etcd.command("restore FILE")
         return (
-            f"to keep what {most} have: {replaced}; to keep what {few} has: {restored}, with a "
-            "snapshot of it"
+            f"to keep the data of {most}: {replaced}; to keep the data of {few}, take a "
+            f"snapshot of it and run: {restored}"
         )
     return (
-        f"{etcd.one('URL').command('snapshot FILE')}, of one that is right; "
-        f"then {etcd.command('restore FILE')}"
+        f"{etcd.one('URL').command('snapshot FILE')} on a member with the correct data, then "
+        f"{etcd.command('restore FILE')}"
     )
 
 
@@ -160,7 +160,7 @@ def _left_over(sight: ClusterStatus) -> list[str]:
         away = any(s.name == name and s.error for s in sight.seen)
         lines.append(f"{name}: {sight.word_for(name)}")
         if sight.target.node(name):
-            stays = "if it stays away" if away else "if it stays so"
+            stays = "if it does not return" if away else "if this persists"
             lines.append(f"  {stays}: {sight.target.anew(name, machine=away)}")
     return lines
 
@@ -170,7 +170,7 @@ def _given_up(sight: ClusterStatus) -> str:
     names = [s.name for s in sight.outside if s.linear.done]
     if not names:
         return ""
-    return f" (lost is what {', '.join(names)} have, which serve now as another cluster)"
+    return f" (discards the data of the separate cluster on {', '.join(names)})"
 
 
 def _survivor(sight: ClusterStatus) -> MemberStatus | None:
@@ -180,7 +180,7 @@ def _survivor(sight: ClusterStatus) -> MemberStatus | None:
 
 def _survivors(sight: ClusterStatus) -> str:
     found = _survivor(sight)
-    return f"what {found.name} has" if found else "what the machines have in their folders"
+    return f"the data of {found.name}" if found else "the newest data directory on the nodes"
 
 
 def _from_survivor(etcd: Target, sight: ClusterStatus, console: Console) -> Path:
@@ -197,11 +197,11 @@ def _from_survivor(etcd: Target, sight: ClusterStatus, console: Console) -> Path
             snapshot.take(etcd, furthest, file)
         return file
     hands = Hands(etcd.topology, etcd.provider)
-    with console.step("Stop what is left of the control plane and etcd"):
+    with console.step("Stop the control plane and etcd"):
         hands.stop_control_plane()
         hands.stop_etcd()
-    with console.step("Members by themselves, on copies of their data") as step:
-        step.update(f"{_replay(hands, file)} has most")
+    with console.step("Replay a copy of each member's data") as step:
+        step.update(f"{_replay(hands, file)} has the newest data")
     return file
 
 
@@ -230,7 +230,7 @@ def _replay(hands: Hands, file: Path) -> str:
                         client.snapshot(into)
     if best is None:
         raise LabtoolError(
-            f"no machine of lab {hands.topology.name} has any of etcd's data",
-            next_step=f"labtool etcd recover {hands.topology.name} --from FILE, with a snapshot",
+            f"no node of lab {hands.topology.name} has etcd data",
+            next_step=f"labtool etcd recover {hands.topology.name} --from SNAPSHOT",
         )
     return best[1].name

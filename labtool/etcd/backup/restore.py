@@ -97,7 +97,7 @@ def within(
     if plan is None:
         if file is None:
             raise UsageError(
-                f"no restore is under way in lab {topology.name}",
+                f"no restore is in progress in lab {topology.name}",
                 next_step=f"labtool etcd restore {topology.name} FILE",
             )
         sight = look(etcd)
@@ -105,7 +105,7 @@ def within(
         plan = _mark(etcd, plan, sight)
         plan.write(topology)
     else:
-        console.say(f"Resuming the restore of {plan.source} that began at {plan.id}")
+        console.say(f"Resuming the restore of {plan.source}, started at {plan.id}")
     return carry_out(etcd, plan, console)
 
 
@@ -134,9 +134,9 @@ def require_machines(topology: Topology, provider: Provider) -> None:
         # One that was removed would be made again by `start`, which an unfinished restore refuses.
         lost = plans.read(topology) and any(states[name] == "missing" for name in down)
         raise UsageError(
-            f"{', '.join(down)} of lab {topology.name}: not running; every member is restored, "
-            "since one with the old data could begin a second cluster",
-            next_step=f"labtool saves list {topology.name}, and load one; or labtool delete"
+            f"{', '.join(down)} of lab {topology.name}: not running. All members must be "
+            "restored together, or the old data could form a second cluster",
+            next_step=f"load a save (labtool saves list {topology.name}), or run labtool delete"
             if lost
             else switch_on(topology, down),
         )
@@ -157,13 +157,15 @@ def prepare(  # noqa: PLR0913 - all that a plan is made of
         LabtoolError: it can't be read or restored.
     """
     if not file.is_file():
-        raise UsageError(f"there is no file {file}", next_step="labtool etcd snapshot makes one")
+        raise UsageError(
+            f"file not found: {file}", next_step="create one with labtool etcd snapshot"
+        )
     kept = plans.snapshot(topology)
     found = programs.find(topology)
     if file != kept:
         shutil.copyfile(file, kept)
         kept.chmod(0o600)
-    with console.step("Trial: restored and served on loopback") as step:
+    with console.step("Test the snapshot locally") as step:
         status = snapshot_check.status_of(found, kept)
         newest = max((s.status.revision for s in sight.answering if s.status), default=0)
         bump = plans.bump_over(topology, status.revision, newest)
@@ -193,7 +195,7 @@ def _same(topology: Topology, under_way: RestoreState, file: Path | None) -> Res
     """
     if file is not None and plans.sha256(file) != under_way.sha256:
         raise UsageError(
-            f"a restore of {under_way.source}, begun at {under_way.id}, is to be finished first",
+            f"the restore of {under_way.source}, started at {under_way.id}, must be finished first",
             next_step=f"labtool etcd restore {topology.name}",
         )
     return under_way
@@ -231,7 +233,7 @@ def carry_out(etcd: Target, plan: RestoreState, console: Console) -> Restored:
         with console.step("Start etcd") as step:
             hands.start_etcd()
             sight = restore_proof.wait_for_quorum(etcd, step.update)
-        with console.step("Proof") as step:
+        with console.step("Verify the restored data") as step:
             step.update(restore_proof.prove(etcd, plan, sight, hands))
         plan = replace(plan, proven=True)
         plan.write(topology)
@@ -239,7 +241,7 @@ def carry_out(etcd: Target, plan: RestoreState, console: Console) -> Restored:
     with console.step("Start the control plane") as step:
         _start_control_plane(topology, hands, step.update)
         away = time.monotonic() - began
-        step.update(f"away for {seconds_text(away)}")
+        step.update(f"unavailable for {seconds_text(away)}")
     if writable:  # else they list again by themselves, later
         with console.step("Restart kube-proxy, the pod network and CoreDNS") as step:
             _restart_caches(topology, step.update)
@@ -254,11 +256,11 @@ def _replace_data(hands: Hands, plan: RestoreState, console: Console) -> None:
         hands.stop_control_plane()
     with console.step("Stop etcd on every member"):
         hands.stop_etcd()
-    with console.step("New data on every member") as step:
+    with console.step("Restore the data on every member") as step:
         hands.send(plan, plans.snapshot(hands.topology))
         hands.install(plan)
         hands.note_token(plan)
-        step.update(f"the old ones wait in {DATA}/{plan.old}")
+        step.update(f"old data moved to {DATA}/{plan.old}")
 
 
 def _restart_caches(topology: Topology, say: Callable[[str], None]) -> None:
@@ -280,13 +282,13 @@ def _start_control_plane(topology: Topology, hands: Hands, say: Callable[[str], 
     since = Restarted.now([n.name for n in topology.cluster_nodes])
     adopted = snapshot_keys.adopt(topology, plans.snapshot(topology))
     if adopted:
-        say("the keys that came with the snapshot")
+        say("installing the snapshot's keys")
         inventory.write(topology, lab.state(topology))
         masters = [n.machine for n in topology.masters]
         Playbook("rotation", lab.state(topology), limit=masters).start().follow(lambda _: None)
     hands.start_control_plane()
     if adopted:
-        say("this lab's own objects in the place of the other's")
+        say("reapplying this lab's objects")
         Playbook("trust", lab.state(topology)).start().follow(lambda _: None)
         node_objects.forget_strangers(topology)
     readiness.wait_ready(topology, say, replace(since, pods=False))

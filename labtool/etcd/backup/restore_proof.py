@@ -33,9 +33,9 @@ def wait_for_quorum(etcd: Target, say: Callable[[str], None]) -> ClusterStatus:
         say(f"waiting for {', '.join(late)}")
     name = etcd.topology.name if etcd.topology else ""
     raise WaitTimeoutError(
-        f"{', '.join(late)} did not serve within {SERVE_SECONDS * patience} s",
+        f"{', '.join(late)} did not become ready within {SERVE_SECONDS * patience} s",
         cause="\n".join(s.error or s.linear.error for s in sight.seen if s.name in late),
-        next_step=f"labtool logs {name} {late[0]} etcd; then the same command resumes",
+        next_step=f"check labtool logs {name} {late[0]} etcd, then rerun the command to resume",
     )
 
 
@@ -50,17 +50,17 @@ def prove(etcd: Target, plan: RestoreState, sight: ClusterStatus, hands: Hands) 
         with etcd.client(seen.url) as client:
             found = client.hash_kv(plan.revision)
             if found != plan.expected:
-                wrong.append(f"{seen.name} holds other data: {found}, not {plan.expected}")
+                wrong.append(f"{seen.name} has different data: {found}, expected {plan.expected}")
             if plan.marker and client.get(plan.marker) is not None:
                 wrong.append(f"{seen.name} has a key that was written after the snapshot")
     if wrong:
         raise LabtoolError(
-            "what runs is not what was to be restored",
+            "the restored cluster does not match the snapshot",
             cause="\n".join(wrong),
-            next_step=f"the old data are in {DATA}/{plan.old} on each member",
+            next_step=f"the old data is in {DATA}/{plan.old} on each member",
         )
     hands.prove_running()
-    return f"{len(sight.answering)} members vote, {plan.keys} keys, hash {plan.hash:08x}"
+    return f"{len(sight.answering)} voting members, {plan.keys} keys, hash {plan.hash:08x}"
 
 
 def take_back_alarms(etcd: Target, console: Console) -> bool:
@@ -74,7 +74,7 @@ def take_back_alarms(etcd: Target, console: Console) -> bool:
     raised = {kind for s in sight.answering if s.status for kind in s.status.alarms}
     if not raised:
         return True
-    console.say(f"The snapshot was taken under an alarm: {', '.join(sorted(raised))}")
+    console.say(f"The snapshot contains active alarms: {', '.join(sorted(raised))}")
     if "CORRUPT" in raised:
         # All members hold the same data now, which has just been seen. Under this one no compaction
         # is accepted (etcd, server/etcdserver/apply/corrupt.go).
@@ -98,9 +98,9 @@ def complaints(plan: RestoreState, sight: ClusterStatus, names: list[str]) -> li
     for seen in sight.answering:
         listed = sorted(m.name for m in seen.members if not m.learner)
         if listed != sorted(names):
-            found.append(f"{seen.name} lists as voting {', '.join(listed)}")
+            found.append(f"{seen.name} reports the voting members {', '.join(listed)}")
         if seen.status and seen.status.cluster in plan.old_clusters:
-            found.append(f"{seen.name} still has the old cluster's id {seen.status.cluster}")
+            found.append(f"{seen.name} still has the old cluster ID {seen.status.cluster}")
         if seen.status and seen.status.member in plan.old_members:
-            found.append(f"{seen.name} still has its old id {seen.status.member}")
+            found.append(f"{seen.name} still has its old member ID {seen.status.member}")
     return found

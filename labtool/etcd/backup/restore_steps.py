@@ -39,7 +39,7 @@ for name in {names}; do
     of="--name ^$name\\$ --label io.kubernetes.pod.namespace=kube-system"
     while ids=$(crictl ps -q $of) && [ -n "$ids" ]; do
         crictl stop -t 3 $ids >/dev/null 2>&1 || true
-        [ $(date +%s) -lt $end ] || {{ echo "$name on this machine doesn't end"; exit 1; }}
+        [ $(date +%s) -lt $end ] || {{ echo "$name did not stop"; exit 1; }}
         sleep 0.2
     done
     # Else the kubelet would wait before it restarts one that failed often.
@@ -60,7 +60,7 @@ systemctl start kubelet
 _GONE = """
 end=$(($(date +%s) + {seconds}))
 while pidof etcd >/dev/null; do
-    [ $(date +%s) -lt $end ] || {{ echo "etcd doesn't end: $(pidof etcd)"; exit 1; }}
+    [ $(date +%s) -lt $end ] || {{ echo "etcd did not exit: $(pidof etcd)"; exit 1; }}
     sleep 0.1
 done
 """
@@ -93,7 +93,7 @@ current=$(stat -c %d:%i {data}/member/snap/db)
 for fd in /proc/$(pidof etcd)/fd/*; do
     [ "$(stat -L -c %d:%i $fd 2>/dev/null)" != "$current" ] || exit 0
 done
-echo "etcd doesn't run on {data}/member/snap/db"
+echo "etcd is not using {data}/member/snap/db"
 exit 1
 """
 
@@ -190,7 +190,7 @@ class Hands:
         done = files.get_output(self.provider, self.topology, node, argv, archive)
         if done.code:
             raise LabtoolError(
-                f"the data of {node.name} can't be read",
+                f"failed to read the etcd data on {node.name}",
                 cause=done.error,
                 next_step=f"labtool status {self.topology.name}",
             )
@@ -211,7 +211,8 @@ class Hands:
             raise LabtoolError(
                 f"a step failed on {node.name}",
                 cause="\n".join((done.output + done.error).strip().splitlines()[-5:]),
-                next_step=f"labtool shell {self.topology.name} {node.name}; then the same again",
+                next_step=f"labtool shell {self.topology.name} {node.name}, then rerun "
+                "the command",
             )
         return done.output
 
@@ -236,9 +237,9 @@ class Hands:
             done = self.provider.execute(self.topology, node, ["sh", "-c", check])
         if done.code:
             raise LabtoolError(
-                f"{node.name} did not get the snapshot",
+                f"failed to copy the snapshot to {node.name}",
                 cause=done.error or done.output,
-                next_step=f"labtool status {self.topology.name}; then the same again",
+                next_step=f"check labtool status {self.topology.name}, then rerun the command",
             )
 
     def _install_script(self, plan: RestoreState, node: Node) -> str:

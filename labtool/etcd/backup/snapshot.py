@@ -47,14 +47,14 @@ class Saved:
 
     def lines(self) -> list[str]:
         """The snapshot's properties in lines for people."""
-        said = [f"{self.file}: {size_text(self.size)} of {self.member}"]
+        said = [f"{self.file}: {size_text(self.size)} from {self.member}"]
         if self.hash:
             said.append(f"hash {self.hash}, revision {self.revision}, {self.keys} keys")
         said.append(f"sha256 {self.sha256}")
         if self.keys_file:
             said.append(
-                f"{self.keys_file}: the key of its Secrets, which another lab needs to restore it; "
-                "whoever has both files reads them"
+                f"{self.keys_file}: encryption key, required to restore into another lab. "
+                "Anyone with both files can read the Secrets"
             )
         return said
 
@@ -73,9 +73,11 @@ def save(target: Target, file: Path, console: Console) -> Saved:
     """
     for path in (file, snapshot_keys.beside(file)):
         if path.exists():
-            raise UsageError(f"{path} exists", next_step="choose another name, or remove it")
+            raise UsageError(
+                f"{path} already exists", next_step="choose another name, or remove it"
+            )
     if not file.parent.is_dir():
-        raise UsageError(f"there is no folder {file.parent}")
+        raise UsageError(f"directory not found: {file.parent}")
     sight = look(target)
     seen = _source(sight, console)
     partial = file.with_name(f".{file.name}.partial")
@@ -114,26 +116,24 @@ def _source(sight: ClusterStatus, console: Console) -> MemberStatus:
     if strange and (seen is None or len(sight.outside) >= len(sight.inside)):
         healed = f"{sight.target.command('recover')}; or " if sight.target.topology else ""
         raise LabtoolError(
-            f"etcd of {sight.target.name} is several clusters, and a snapshot is of one",
+            f"the endpoints of {sight.target.name} belong to different etcd clusters",
             cause="\n".join(
                 f"{s.name}, {s.url}: cluster {s.status.cluster}, revision {s.status.revision}"
                 for s in sight.asked
                 if s.status
             ),
-            next_step=f"{healed}{sight.target.one('URL').command('snapshot FILE')}, "
-            "with the URL of the one that you mean",
+            next_step=f"{healed}{sight.target.one('URL').command('snapshot FILE')}, with a URL of "
+            "the cluster to back up",
         )
     for other in strange:
-        console.warn(f"{other.name} is left out: {sight.word_for(other.name)}")
+        console.warn(f"skipping {other.name}: {sight.word_for(other.name)}")
     if seen:
         return seen
     furthest = sight.furthest
     if furthest is None:
         quorum.require(sight)
-        raise LabtoolError(f"no member of etcd of {sight.target.name} answers")
-    console.warn(
-        f"no quorum is there: {furthest.name} may lack what was acknowledged in the last moment"
-    )
+        raise LabtoolError(f"no etcd member of {sight.target.name} responds")
+    console.warn(f"no quorum: {furthest.name} may be missing the most recent acknowledged writes")
     return furthest
 
 
@@ -153,7 +153,7 @@ def _prove(target: Target, seen: MemberStatus, file: Path, sha256: str, console:
     except LabtoolError as error:
         return _unproven(saved, "", error, console)
     try:
-        with console.step("Trial: restored, served on loopback and compared") as step:
+        with console.step("Test-restore the snapshot and compare hashes") as step:
             done = snapshot_check.compare(found, target, seen, file)
             step.update(f"{done.status.keys} keys, {seconds_text(done.seconds)}")
         _require_same(target, seen, done)
@@ -171,11 +171,11 @@ def _prove(target: Target, seen: MemberStatus, file: Path, sha256: str, console:
 def _require_same(target: Target, seen: MemberStatus, done: Compared) -> None:
     if done.comparable and not done.same:
         raise WrongSnapshotError(
-            f"what was restored of {seen.name}'s snapshot differs from it: {done.hashes}",
+            f"the restored snapshot differs from its source {seen.name}: {done.hashes}",
             next_step=target.command("check"),
         )
 
 
 def _unproven(saved: Saved, why: str, error: LabtoolError, console: Console) -> Saved:
-    console.warn(f"saved, and not proven: {why}{error}")
+    console.warn(f"snapshot saved but not verified: {why}{error}")
     return replace(saved, unproven=f"{why}{error.what}")

@@ -25,9 +25,7 @@ from labtool.etcd_client.etcd_errors import EtcdError
 
 # A larger one would take longer than a look may; `labtool etcd snapshot` tries out any.
 LARGEST = 128 * 1024**2
-MOVED_ON = (
-    "its source was compacted and written to meanwhile, so that their hashes can't be compared"
-)
+MOVED_ON = "the hashes cannot be compared because the source was compacted after the snapshot"
 
 
 # What this machine may lack for a trial; it says nothing of the snapshot.
@@ -109,10 +107,10 @@ def try_out(sight: ClusterStatus) -> Trial:
     """Take a snapshot, restore it on loopback and compare; changes nothing."""
     seen = source_of(sight)
     if seen is None or seen.status is None:
-        return Trial("no member answers with a quorum behind it")
+        return Trial("no reachable member has quorum")
     if seen.status.size > LARGEST:
         size, command = size_text(seen.status.size), sight.target.command("snapshot")
-        return Trial(f"{size} are too much for a look; to try it out: {command}")
+        return Trial(f"the database is too large for this check ({size}); run: {command}")
     try:
         found = programs.find(sight.target.topology)
     except LabtoolError as error:
@@ -183,10 +181,10 @@ def no_proof(error: LabtoolError, seen: MemberStatus, found: Programs) -> str:
     """Why a trial that failed says nothing of the snapshot; empty where it proves it wrong."""
     release, minor = seen.status.version if seen.status else "", programs.minor(found)
     if isinstance(error, EtcdError):
-        return "it could not be compared"
+        return "the hashes could not be compared"
     if not release.startswith(f"{minor}."):
-        return f"it is of etcd {release}, and was tried with the programs of {minor}"
-    return "" if isinstance(error, WrongSnapshotError) else "it could not be tried out"
+        return f"a snapshot from etcd {release} was tested with etcd {minor} binaries"
+    return "" if isinstance(error, WrongSnapshotError) else "the test restore could not run"
 
 
 def _refused(what: str, error: CommandError) -> LabtoolError:
@@ -209,7 +207,7 @@ def status_of(found: Programs, file: Path) -> FileStatus:
     try:
         said = json.loads(process.run(argv, timeout=600).stdout)
     except CommandError as error:
-        raise _refused(f"{file} is no snapshot of etcd", error) from error
+        raise _refused(f"{file} is not a valid etcd snapshot", error) from error
     return FileStatus(
         f"{said['hash']:08x}", int(said["revision"]), int(said["totalKey"]), int(said["totalSize"])
     )
@@ -244,5 +242,5 @@ def restored(found: Programs, file: Path, bump: int = 0) -> Iterator[Client]:
             process.run(argv, timeout=600)
             client = stack.enter_context(standalone.serving(found.etcd, folder, data))
         except CommandError as error:
-            raise _refused(f"{file} can't be restored", error) from error
+            raise _refused(f"{file} cannot be restored", error) from error
         yield client

@@ -70,7 +70,7 @@ def read(snapshot: Path) -> Keys | None:
     except FileNotFoundError:
         return None
     except (OSError, ValueError, KeyError, TypeError) as error:
-        raise UsageError(f"{file} doesn't hold the keys of a snapshot: {error!r}") from error
+        raise UsageError(f"{file} is not a valid snapshot key file: {error!r}") from error
 
 
 def require(topology: Topology, client: Client, source: Path, kept: Path) -> None:
@@ -91,11 +91,11 @@ def require(topology: Topology, client: Client, source: Path, kept: Path) -> Non
     found = next((key for key in known if _opens(key, sealed)), None)
     if found is None:
         raise LabtoolError(
-            f"the Secrets in {source} are encrypted with a key that lab {topology.name} doesn't "
-            "have, and no API server gets ready without it; nothing was changed",
-            next_step=f"put {beside(source).name} beside it, which `labtool etcd snapshot` wrote "
-            "too; an earlier labtool wrote none, and a copy of the file pki/secrets.json in the "
-            "state folder of the snapshot's lab does instead",
+            f"the Secrets in {source} are encrypted with a key that lab {topology.name} does "
+            "not have, so the API servers would not start; nothing was changed",
+            next_step=f"put {beside(source).name}, written by `labtool etcd snapshot`, in the "
+            "same directory. For a snapshot from an older labtool, copy "
+            "pki/secrets.json from the source lab's state directory to that name",
         )
     if found != own[0]:
         accounts = brought.service_account_keys if brought else ""

@@ -53,7 +53,7 @@ class Operation(BaseModel):
     @model_validator(mode="after")
     def _order(self) -> Operation:
         if self.end is not None and self.end < self.start:
-            raise ValueError(f"it ends at {self.end:g}, before it starts at {self.start:g}")
+            raise ValueError(f"end ({self.end:g}) is before start ({self.start:g})")
         return self
 
     @property
@@ -70,7 +70,7 @@ class Operation(BaseModel):
         what = {"read": "read", "write": "wrote", "cas": "swapped"}[self.op]
         change = f"{self.expected!r} for {self.value!r}" if self.op == "cas" else f"{self.value!r}"
         span = f"[{self.start:g}, {'?' if self.end is None else f'{self.end:g}'}]"
-        failed = "" if self.ok else ", which did not hold"
+        failed = "" if self.ok else " (failed)"
         at = f" at revision {self.revision}" if self.revision is not None else ""
         return f"client {self.client} {what} {self.key} {change}{failed}{at} {span}"
 
@@ -84,10 +84,10 @@ def read(path: Path) -> list[Operation]:
     try:
         return list(parse(path.read_text(encoding="utf-8").splitlines()))
     except (OSError, UnicodeDecodeError) as error:
-        raise UsageError(f"{path} can't be read: {error}") from error
+        raise UsageError(f"cannot read {path}: {error}") from error
     except ValueError as error:
         raise UsageError(
-            f"{path}, {error}", next_step="see docs/etcd-judge.md for the form"
+            f"{path}, {error}", next_step="see docs/etcd-judge.md for the format"
         ) from error
 
 
@@ -109,4 +109,4 @@ def parse(lines: Iterable[str]) -> Iterator[Operation]:
                 f"line {number}: {place}: {first['msg']}".replace(": :", ":")
             ) from None
         except json.JSONDecodeError as error:
-            raise ValueError(f"line {number}: no JSON: {error.msg}") from None
+            raise ValueError(f"line {number}: invalid JSON: {error.msg}") from None

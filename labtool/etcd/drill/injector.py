@@ -79,7 +79,7 @@ def settled(target: Target, seconds: float) -> ClusterStatus:
         if not late:
             return sight
     raise WaitTimeoutError(
-        f"{', '.join(s.name for s in late)} did not serve within {seconds:.0f} s",
+        f"{', '.join(s.name for s in late)} did not become ready within {seconds:.0f} s",
         cause="\n".join(s.error or s.linear.error for s in late),
         next_step=target.command("status"),
     )

@@ -256,7 +256,7 @@ class LabInjector:
             if seen.status and (seen.status.quota == quota) is reached:
                 return
         raise WaitTimeoutError(
-            f"{name} did not begin with another quota within {seconds:.0f} s",
+            f"{name} did not restart with the new quota within {seconds:.0f} s",
             next_step=f"labtool logs {self._topology.name} {name} etcd",
         )
 

@@ -138,8 +138,8 @@ class LocalCluster:
                 return
             if ended := next((member for member in late if not member.running), None):
                 said = ended.log.read_text(encoding="utf-8", errors="replace").splitlines()
-                raise LabtoolError(f"{ended.name} ended", cause="\n".join(said[-3:]))
-        raise WaitTimeoutError(f"{late[0].name} did not serve within {START_SECONDS:.0f} s")
+                raise LabtoolError(f"etcd member {ended.name} exited", cause="\n".join(said[-3:]))
+        raise WaitTimeoutError(f"{late[0].name} did not become ready within {START_SECONDS:.0f} s")
 
     def _serves(self, member: LocalMember) -> bool:
         try:

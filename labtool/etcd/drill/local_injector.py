@@ -94,7 +94,7 @@ class LocalInjector:
             UsageError: all of them share this machine's disk.
         """
         raise UsageError(
-            f"{name} has no disk of its own that could be slow",
+            f"cannot throttle the disk of the local member {name}",
             next_step="labtool etcd drill LAB X14",
         )
 

@@ -192,11 +192,11 @@ class ApiRegisters:
         except ApiError as error:
             if error.status.code in {HTTPStatus.CONFLICT, HTTPStatus.NOT_FOUND}:
                 return None
-            raise EtcdError(f"the API answered {error}") from error
+            raise EtcdError(f"the API returned {error}") from error
         except (httpx2.ConnectError, httpx2.ConnectTimeout) as error:
-            raise NotReachedError(f"the API can't be reached: {error}") from error
+            raise NotReachedError(f"cannot connect to the API: {error}") from error
         except httpx2.HTTPError as error:
-            raise EtcdError(f"the API did not answer: {error}") from error
+            raise EtcdError(f"the API did not respond: {error}") from error
 
     def _config_map(self, key: str, value: Value, version: str | None) -> ConfigMap:
         metadata = ObjectMeta(name=key, namespace=self._namespace, resourceVersion=version)

@@ -49,7 +49,7 @@ def out_of_space(injector: FaultInjector, seconds: float) -> Iterator[None]:
             alarmed = {alarm for s in look(injector.target).answering if s.status
                        for alarm in s.status.alarms}  # fmt: skip
             if alarmed != {"NOSPACE"}:
-                raise LabtoolError(f"no space is left, and the alarms are {alarmed or 'none'}")
+                raise LabtoolError(f"expected a NOSPACE alarm, got {alarmed or 'none'}")
             time.sleep(min(seconds, 1.0))
         finally:
             _make_space(injector.target)
@@ -65,7 +65,7 @@ def _fill(target: Target) -> None:
                 client.put(f"{_FILL}{number}", "x" * _FILL_BYTES)
             except NoSpaceError:
                 return
-    raise LabtoolError(f"{most} MiB were written beyond a quota of {ROOM_BYTES // MIB} MiB more")
+    raise LabtoolError(f"etcd accepted {most} MiB with only {ROOM_BYTES // MIB} MiB of quota left")
 
 
 def _make_space(target: Target) -> None:
@@ -120,7 +120,7 @@ def damaged(injector: FaultInjector, seconds: float) -> Iterator[None]:
         for _ in poll(seconds, every=_POLL_SECONDS):
             seen = next((s for s in look(injector.target).seen if s.name == name), None)
             if seen and seen.linear.done:
-                raise LabtoolError(f"{name} serves from a database that was damaged")
+                raise LabtoolError(f"{name} serves reads from a corrupt database")
         yield
 
 
@@ -137,7 +137,9 @@ def restored(injector: FaultInjector, seconds: float) -> Iterator[None]:
     sight = look(target)
     source = snapshot_check.source_of(sight)
     if source is None:
-        raise LabtoolError("no member can be snapshotted", next_step=target.command("status"))
+        raise LabtoolError(
+            "no member is available for a snapshot", next_step=target.command("status")
+        )
     try:
         with tempfile.TemporaryDirectory(prefix="labtool-") as folder:
             file = Path(folder) / "snapshot.db"
@@ -156,20 +158,20 @@ def restored(injector: FaultInjector, seconds: float) -> Iterator[None]:
 def _wrongly_restored(target: Target, old: set[str], last: int) -> Iterator[str]:
     sight = look(target)
     if kept := old & {m.id for m in sight.members}:
-        yield f"members still have their old ids {', '.join(sorted(kept))}"
+        yield f"members still have their old IDs {', '.join(sorted(kept))}"
     if sight.leader is None:
-        yield "no member leads"
+        yield "the cluster has no leader"
         return
     with target.client(sight.leader.url) as client:
         if client.get(_BEFORE) is None:
-            yield "a key that was written before the snapshot is gone"
+            yield "a key written before the snapshot is missing"
         if client.get(_AFTER) is not None:
-            yield "a key that was written after the snapshot is there"
+            yield "a key written after the snapshot still exists"
         if client.status().revision <= last:
-            yield f"the revision is not beyond {last}, which clients have seen"
+            yield f"the revision was not bumped above {last}, which clients have seen"
         with suppress(EtcdError):
             client.range(_BEFORE, revision=last)
-            yield f"revision {last} is answered, though it is another's now"
+            yield f"revision {last} was not marked as compacted"
 
 
 @contextmanager
@@ -193,7 +195,7 @@ def _serials(target: Target) -> dict[str, int]:
         for url in (*member.client_urls[:1], *member.peer_urls[:1]):
             shown = inspect_tls(url)
             if shown.certificate is None:
-                raise LabtoolError(f"{url} shows no certificate", cause=shown.error)
+                raise LabtoolError(f"{url} presented no certificate", cause=shown.error)
             found[url] = shown.certificate.serial_number
     return found
 
@@ -209,7 +211,7 @@ def _follower(injector: FaultInjector) -> str:
 def _member(target: Target, name: str) -> Member:
     found = next((m for m in look(target).members if m.name == name), None)
     if found is None:
-        raise LabtoolError(f"etcd knows no member {name}", next_step=target.command("status"))
+        raise LabtoolError(f"etcd member {name} not found", next_step=target.command("status"))
     return found
 
 
@@ -226,7 +228,7 @@ def _ask(target: Target, name: str, body: Json) -> Json:
 def _leader(target: Target) -> Client:
     leader = look(target).leader
     if leader is None:
-        raise EtcdError(f"no member of etcd of {target.name} leads")
+        raise EtcdError(f"etcd of {target.name} has no leader")
     return target.client(leader.url)
 
 
@@ -243,7 +245,7 @@ def _patiently(target: Target, name: str, body: Json) -> None:
         else:
             return
     raise WaitTimeoutError(
-        f"etcd refused {name} for {IN_SYNC_SECONDS:.0f} s",
+        f"etcd rejected {name} for {IN_SYNC_SECONDS:.0f} s",
         cause=last,
         next_step=target.command("status"),
     )

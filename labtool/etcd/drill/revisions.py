@@ -43,7 +43,7 @@ def contradictions(operations: Sequence[Operation]) -> Iterator[Contradiction]:
 def _shared(writes: list[Operation]) -> Iterator[Contradiction]:
     for one, other in pairwise(writes):
         if one.revision == other.revision and one.key == other.key:
-            yield Contradiction(f"two writes of {one.key} have one revision", (one, other))
+            yield Contradiction(f"two writes of {one.key} have the same revision", (one, other))
 
 
 def _backwards(writes: list[Operation]) -> Iterator[Contradiction]:
@@ -52,7 +52,7 @@ def _backwards(writes: list[Operation]) -> Iterator[Contradiction]:
     for write in writes:
         if last_begun and write.returned < last_begun.start:
             yield Contradiction(
-                "a later revision was over before an earlier one began", (last_begun, write)
+                "a later revision completed before an earlier one started", (last_begun, write)
             )
         if last_begun is None or write.start > last_begun.start:
             last_begun = write
@@ -90,10 +90,10 @@ def _values(
         if found is None:
             possible = [w for w in maybe[read.key] if w.start <= read.returned]
             if not any(w.value == read.value for w in possible):
-                yield Contradiction(f"{read.key} holds a value that nobody wrote", (read,))
+                yield Contradiction(f"{read.key} has a value that no client wrote", (read,))
         elif found.value != read.value:
             yield Contradiction(
-                f"{read.key} holds another value than its revision wrote", (found, read)
+                f"{read.key} differs from the value written at its revision", (found, read)
             )
         elif found.start > read.returned:
             yield Contradiction(f"{read.key} was read before it was written", (found, read))
@@ -142,7 +142,7 @@ def _stale(reads: list[Operation], writes: list[Operation]) -> Iterator[Contradi
             index -= 1
         if read.header is not None and index >= 0 and read.header < (newest[index].revision or 0):
             yield Contradiction(
-                f"a linearizable read answered from revision {read.header}, older than an "
-                f"acknowledged write",
+                f"a linearizable read returned revision {read.header}, older than an "
+                "acknowledged write",
                 (newest[index], read),
             )

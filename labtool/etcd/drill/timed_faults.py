@@ -105,7 +105,7 @@ def heal_left(topology: Topology, provider: Provider, console: Console) -> None:
     states = provider.states(topology)
     running = [n for n in topology.etcd_members if states[n.name] == "running"]
     undo = partial(_run, topology, provider, script=_END)
-    with console.step("Undo the faults of an interrupted drill"):
+    with console.step("Revert the faults of an interrupted drill"):
         down = start.ended(topology, provider, running)
         parallel.each(undo, [n for n in running if n not in down])
         start.together(topology, provider, down, undo)
@@ -116,7 +116,7 @@ def _run(topology: Topology, provider: Provider, node: Node, script: str) -> Non
     done = provider.execute(topology, node, ["sh", "-euc", script])
     if done.code:
         raise LabtoolError(
-            f"{node.name} can't have this fault, or be healed of it",
+            f"failed to inject or revert a fault on {node.name}",
             cause="\n".join((done.output + done.error).strip().splitlines()[-5:]),
             next_step=f"labtool shell {topology.name} {node.name}",
         )

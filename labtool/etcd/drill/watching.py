@@ -110,11 +110,11 @@ def complaints(seen: WatchLog, operations: Sequence[Operation]) -> Iterator[str]
         if heard is None and revision >= seen.first and not _in_gap(seen, revision):
             yield f"a watch did not report revision {revision} of {write.key}"
         elif heard is not None and heard.value != text_of(write.value):
-            yield f"a watch reported another value of revision {revision} of {write.key}"
+            yield f"a watch reported the wrong value for revision {revision} of {write.key}"
     known = {(o.key, text_of(o.value)) for o in operations if o.op != "read"}
     for event in seen.events:
         if event.value is not None and (event.key, event.value) not in known:
-            yield f"a watch reported a value of {event.key} that nobody wrote: {event.value}"
+            yield f"a watch reported a value of {event.key} that no client wrote: {event.value}"
 
 
 def _in_gap(seen: WatchLog, revision: int) -> bool:

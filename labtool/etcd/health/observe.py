@@ -162,20 +162,19 @@ class ClusterStatus:
         if strange := next((s.status for s in self.outside if s.name == name), None):
             other = f"another cluster, {strange.cluster}"
             if strange.cluster == self.cluster:
-                other = "a cluster of its own, with the same ids"
+                other = "a separate cluster with the same IDs"
             return (
-                f"it is of {other}, at revision {strange.revision}: "
-                "it started with new data, or was restored by itself"
+                f"belongs to {other}, at revision {strange.revision}: it started with empty "
+                "data or was restored separately"
             )
         cut_off = next((s for s in self.inside if s.name == name and not s.linear.done), None)
         if cut_off:
             return (
-                f"it answers for itself, and has no quorum's word ({cut_off.linear.error}): the "
-                "others may not reach its peer port"
+                f"responds but cannot reach a quorum ({cut_off.linear.error}); check its peer port"
             )
         if new := next((m for m in self.members if str(m) == name and not m.name), None):
-            return f"it was added, and counts from then on; start it, or: {new.removal}"
-        return "it doesn't answer"
+            return f"was added and counts toward quorum; start it, or run: {new.removal}"
+        return "does not respond"
 
 
 def look(target: Target) -> ClusterStatus:

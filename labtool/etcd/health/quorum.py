@@ -82,33 +82,34 @@ def words(sight: ClusterStatus) -> list[str]:
         return _unknown(sight)
     count = f"{len(found.answering)} of {len(found.voters)} voting members"
     if found.agreed:
-        spare = f"{found.spare} more may be lost" if found.spare > 0 else "none more may be lost"
+        spare = f"failure tolerance: {found.spare}" if found.spare > 0 else "failure tolerance: 0"
         # Who doesn't answer at all is told apart, with the error.
         silent = {s.name for s in sight.seen if s.error}
         wrong = dict.fromkeys([*found.missing, *(s.name for s in sight.outside)])
         strange = [f"{name}: {sight.word_for(name)}" for name in wrong if name not in silent]
-        said = [f"quorum: {count} answer, {found.needed} are needed; {spare}", *strange]
+        said = [f"quorum: {count} available, {found.needed} required; {spare}", *strange]
         return _histories(sight, found, said) if found.behind else said
-    lines = [f"quorum is LOST: {count} answer, {found.needed} are needed"]
+    lines = [f"quorum is LOST: {count} available, {found.needed} required"]
     lines += [f"  {name}: {sight.word_for(name)}" for name in found.missing]
     if not found.missing:
-        lines.append("  all of them answer, and agree on no leader: they don't reach each other")
+        lines.append("  all members respond but have no leader: they cannot reach each other")
     if any(s.linear.done for s in sight.inside):
-        lines.append(f"  what is written to {', '.join(found.answering)} the others don't know")
+        lines.append(
+            f"  writes to {', '.join(found.answering)} are not replicated to the other members"
+        )
     elif found.answering:
         lines.append(
-            f"  nothing can be written; {', '.join(found.answering)} still "
-            f"answer{'s' if len(found.answering) == 1 else ''} serializable reads, "
-            "and can be snapshotted"
+            "  writes fail; serializable reads and snapshots still work on "
+            f"{', '.join(found.answering)}"
         )
     return [*lines, *_cure(sight, found)]
 
 
 def _unknown(sight: ClusterStatus) -> list[str]:
     """Why nobody could tell, and how to ask so that somebody can."""
-    lines = ["whether a quorum is there can't be told"]
+    lines = ["quorum is unknown: the cluster cannot be observed from here"]
     for seen in sight.seen:
-        why = "it is a learner, which doesn't know" if seen.learner else seen.linear.error
+        why = "a learner cannot report on quorum" if seen.learner else seen.linear.error
         lines.append(f"  {seen.name}: {seen.error or why}")
     if topology := sight.target.topology:
         return [*lines, f"next: labtool certs show {topology.name}"]
@@ -123,16 +124,19 @@ def _histories(sight: ClusterStatus, found: Quorum, said: list[str]) -> list[str
     """What is to be said where members answer whose data have different histories."""
     most, topology = sight.furthest, sight.target.topology
     revision = most.status.revision if most and most.status else 0
-    first = f"DATA DIFFER: {', '.join(found.behind)} lack what {most.name if most else 'another'} "
+    first = (
+        f"DATA MISMATCH on {', '.join(found.behind)}: missing writes that "
+        f"{most.name if most else 'another member'} "
+    )
     first += f"had applied by revision {revision}"
     name = topology.name if topology else ""
     if not found.forgot:
         cure = [sight.target.command("check")]
         cure += dict.fromkeys(sight.target.anew(n) for n in found.behind if topology)
         return [first, *said, "next: " + "; ".join(cure)]
-    cure = [f"labtool etcd recover {name}; what was written since is lost"]
+    cure = [f"labtool etcd recover {name} (discards later writes)"]
     if not name:
-        cure = ["stop those members; then docs/etcd.md, When a quorum is lost"]
+        cure = ["stop those members, then see docs/etcd-recovery.md"]
     return [f"{first}: they started empty", *said, *(f"next: {c}" for c in cure)]
 
 
@@ -140,8 +144,8 @@ def _cure(sight: ClusterStatus, found: Quorum) -> list[str]:
     topology = sight.target.topology
     if topology is None:
         return [
-            "next: bring back a member that doesn't answer, with its data;",
-            "      only if that can't be: docs/etcd.md, When a quorum is lost",
+            "next: restart the unavailable members with their existing data.",
+            "      If the data is lost, see docs/etcd-recovery.md",
         ]
     name = topology.name
     if not found.missing:
@@ -149,10 +153,10 @@ def _cure(sight: ClusterStatus, found: Quorum) -> list[str]:
     if all(s.status for s in sight.seen):
         return [f"next: labtool etcd recover {name}"]
     on = switch_on(topology, found.missing)
-    stopped = "" if topology.over_ssh else " where machines are stopped"
+    stopped = "" if topology.over_ssh else " if nodes are stopped"
     return [
-        f"next: {on}{stopped}; then nothing is lost.",
-        f"      Where their data is gone: labtool etcd recover {name}",
+        f"next: {on}{stopped} (no data is lost).",
+        f"      If their data is lost: labtool etcd recover {name}",
     ]
 
 
@@ -178,8 +182,8 @@ def require(sight: ClusterStatus, *, everybody: bool = False) -> None:
     if everybody and found.missing:
         name = found.missing[0]
         raise LabtoolError(
-            f"{', '.join(found.missing)} of etcd of {sight.target.name} doesn't answer: with "
-            "another member away for a moment, less than a quorum might be left",
+            f"etcd of {sight.target.name}: {', '.join(found.missing)} unavailable; taking "
+            "another member offline could lose quorum",
             cause=sight.word_for(name),
             next_step=sight.target.command("status"),
         )

@@ -26,7 +26,7 @@ def served(evidence: Evidence) -> Iterator[Finding]:
         if seen.error:
             yield Finding(
                 Level.FAILED,
-                f"{seen.name} doesn't answer: {seen.error}",
+                f"{seen.name} does not respond: {seen.error}",
                 seen.name,
                 cure=_why(evidence, seen.name),
             )
@@ -40,19 +40,19 @@ def served(evidence: Evidence) -> Iterator[Finding]:
 def _port(evidence: Evidence, name: str, port: str, shown: Shown) -> Finding:
     where = shown.url.partition("://")[2]
     if shown.error:
-        what = f"the {port} port of {name}, {where}, can't be reached: {shown.error}"
+        what = f"the {port} port of {name}, {where}, is unreachable: {shown.error}"
         if port == "peer" and _peers_reach(evidence, name):
             return Finding(Level.WARNING, f"{what}; from here, since its peers reach it", name)
         return Finding(Level.FAILED, what, name, cure=_why(evidence, name))
     if shown.certificate is None:
-        return Finding(Level.WARNING, f"{name} speaks no TLS on its {port} port {where}", name)
+        return Finding(Level.WARNING, f"{name} does not use TLS on its {port} port {where}", name)
     wrong = complaints(evidence, port, shown.url, shown.certificate)
     left = days_left(shown.certificate)
-    late = f"ends in {left:.0f} days" if left >= 0 else f"ended {-left:.0f} days ago"
+    late = f"expires in {left:.0f} days" if left >= 0 else f"expired {-left:.0f} days ago"
     file = _file(evidence, name, port)
     if wrong or left < 0:
         said = " and ".join([*wrong, *([late] if left < 0 else [])])
-        others = "its peers refuse it" if port == "peer" else "clients refuse it"
+        others = "its peers reject it" if port == "peer" else "clients reject it"
         what = f"the certificate on the {port} port of {name}, {where}, {said}; {others} ({file})"
         return Finding(Level.FAILED, what, name, late, cure=_renew(evidence, name, port))
     return judged(
@@ -88,10 +88,10 @@ def complaints(evidence: Evidence, port: str, url: str, certificate: x509.Certif
     trusted = evidence.trusted if of_lab else ()
     if trusted and not any(signed_by(certificate, ca) for ca in trusted):
         issuer = certificate.issuer.rfc4514_string()
-        found.append(f"is not signed by the CA that is trusted, but by {issuer}")
+        found.append(f"is signed by the untrusted CA {issuer}")
     uses = usages(certificate)
     if uses and (lacking := _USES[port] - uses):
-        found.append(f"may not be used for {' and '.join(sorted(lacking))}")
+        found.append(f"is not valid for {' and '.join(sorted(lacking))}")
     return found
 
 
@@ -101,7 +101,7 @@ def _own(certificate: x509.Certificate) -> Finding:
     return judged(
         left > 0,
         Level.FAILED,
-        f"the client certificate used here, {name}, ends in {left:.0f} days",
+        f"the client certificate {name} expires in {left:.0f} days",
         value=f"{left:.0f} days",
         limit="> 0",
         cure="renew it",
@@ -121,9 +121,9 @@ def strangers(evidence: Evidence) -> Iterator[Finding]:
             yield judged(
                 not open_ones,
                 Level.FAILED,
-                f"{machine.name} serves metrics at {urls or 'its client port alone'}",
+                f"{machine.name} serves metrics at {urls or 'its client port only'}",
                 member=machine.name,
-                limit="plain text on loopback alone",
+                limit="plain HTTP on loopback only",
                 cure="set --listen-metrics-urls to a loopback address",
             )
 
@@ -132,14 +132,14 @@ def _stranger(evidence: Evidence, name: str, port: str, shown: Shown) -> Finding
     flag = "--peer-client-cert-auth" if port == "peer" else "--client-cert-auth"
     where = shown.url.partition("://")[2]
     if shown.plain:
-        what = f"{name} answers plain HTTP on its {port} port {where}"
+        what = f"{name} accepts unencrypted requests on its {port} port {where}"
         level = Level.WARNING if _local(shown.url) else Level.FAILED
-        cure = f"give it certificates and https URLs, with {flag}"
+        cure = f"configure certificates, https URLs and {flag}"
         return Finding(level, what, name, cure=_or_create(evidence, cure))
     return judged(
         not shown.stranger,
         Level.FAILED,
-        f"{name} {'answers' if shown.stranger else 'refuses'} a client without a certificate "
+        f"{name} {'accepts' if shown.stranger else 'rejects'} a client without a certificate "
         f"on its {port} port",
         member=name,
         cure=_or_create(evidence, f"set {flag}"),
@@ -164,16 +164,18 @@ def _renew(evidence: Evidence, name: str, port: str) -> str:
     topology = evidence.target.topology
     if topology and evidence.target.node(name):
         return f"labtool certs renew {topology.name} etcd-{_NAMES[port]} --node {name}"
-    return "renew it with every address in the member's URLs; etcd reads it by itself"
+    return "reissue it with a SAN for each of the member's URLs; etcd reloads it automatically"
 
 
 def _why(evidence: Evidence, name: str) -> str:
     topology = evidence.target.topology
     if topology is None:
-        return "see etcd's log there"
+        return "check the member's etcd log"
     return f"labtool status {topology.name}; labtool logs {topology.name} {name} etcd"
 
 
 def _or_create(evidence: Evidence, otherwise: str) -> str:
     topology = evidence.target.topology
-    return f"labtool create {topology.name}, as it was made" if topology else otherwise
+    return (
+        f"rerun labtool create {topology.name} with its original options" if topology else otherwise
+    )

@@ -48,20 +48,21 @@ def space(evidence: Evidence) -> Iterator[Finding]:
         yield judged(
             share < FULL_WARNING,
             Level.FAILED if share >= FULL_FAILED else Level.WARNING,
-            f"{seen.name} has {size_text(status.size)} of {size_text(quota)}, {share:.0%}"
+            f"{seen.name} uses {size_text(status.size)} of {size_text(quota)}, {share:.0%}"
             if quota
-            else f"{seen.name} has {size_text(status.size)}, and no quota",
+            else f"{seen.name} uses {size_text(status.size)}; no quota reported",
             member=seen.name,
             value=f"{share:.1%}",
             limit=f"< {FULL_WARNING:.0%}",
-            cure=f"{evidence.target.command('defrag --compact')}, and delete what fills it before "
-            "there is no space: pods and namespaces can't be deleted then",
+            cure=f"{evidence.target.command('defrag --compact')}, and delete unneeded objects "
+            "now: pods and namespaces cannot be deleted once the quota is exceeded",
         )
         used = status.in_use / status.size if status.size else 1.0
         if used < FRAGMENTED and status.in_use > WORTH_IT:
             yield Finding(
                 Level.WARNING,
-                f"{seen.name} uses {size_text(status.in_use)} of its {size_text(status.size)}",
+                f"{seen.name} is fragmented: {size_text(status.in_use)} of "
+                f"{size_text(status.size)} in use",
                 seen.name,
                 f"{used:.0%}",
                 f">= {FRAGMENTED:.0%}",
@@ -79,7 +80,7 @@ def reads(evidence: Evidence) -> Iterator[Finding]:
             if not read.done:
                 yield Finding(
                     Level.FAILED,
-                    f"{seen.name} answers no {kind} read: {read.error}",
+                    f"{seen.name}: {kind} read failed: {read.error}",
                     seen.name,
                     took,
                     cure=evidence.target.command("status"),
@@ -88,11 +89,11 @@ def reads(evidence: Evidence) -> Iterator[Finding]:
             yield judged(
                 read.seconds < SLOW_READ,
                 Level.WARNING,
-                f"{seen.name} answered a {kind} read in {took}",
+                f"{seen.name} served a {kind} read in {took}",
                 member=seen.name,
                 value=took,
                 limit=f"< {seconds_text(SLOW_READ)}",
-                cure="see S10; the machine may be busy",
+                cure="see S10; the node may be overloaded",
             )
 
 
@@ -185,14 +186,14 @@ def clocks(evidence: Evidence) -> Iterator[Finding]:
     """S12: the members' clocks agree, as far as the seconds in their answers tell."""
     seen = evidence.sight.answering
     if len(seen) < 2:  # noqa: PLR2004 - a pair
-        yield skipped("one clock has nothing to differ from")
+        yield skipped("requires the time from at least two members")
         return
     apart = {(a.name, b.name): _apart(a, b) for a, b in combinations(seen, 2)}
     far = {pair: gap for pair, gap in apart.items() if gap > CLOCK_LIMIT}
     if not far:
         yield Finding(
             Level.OK,
-            f"no two clocks are seen to differ by more than {CLOCK_LIMIT:.0f} s",
+            f"no clock skew above {CLOCK_LIMIT:.0f} s detected",
             value=f">= {max(apart.values()):.1f} s",
             limit=f"<= {CLOCK_LIMIT:.0f} s",
         )
@@ -203,7 +204,7 @@ def clocks(evidence: Evidence) -> Iterator[Finding]:
             one,
             f"{gap:.1f} s",
             f"<= {CLOCK_LIMIT:.0f} s",
-            "set them by NTP; leases are unharmed, certificates may seem too young or too old",
+            "synchronize the clocks with NTP; skew can break certificate validation",
         )
 
 

@@ -19,7 +19,7 @@ def lists(evidence: Evidence) -> Iterator[Finding]:
     """S2: each member has the same list."""
     told = [s for s in evidence.sight.answering if s.members]
     if not told:
-        yield skipped("no member answers with its list")
+        yield skipped("no member returned a member list")
         return
     usual, _ = Counter(s.members for s in told).most_common(1)[0]
     others = [s for s in told if s.members != usual]
@@ -28,9 +28,10 @@ def lists(evidence: Evidence) -> Iterator[Finding]:
     for seen in others:
         yield Finding(
             Level.FAILED,
-            f"{seen.name} has another member list: {_names(seen.members)}, not {_names(usual)}",
+            f"{seen.name} has a different member list: {_names(seen.members)}, expected "
+            f"{_names(usual)}",
             seen.name,
-            cure="it is behind, or of another cluster (S4); if it stays so, replace it",
+            cure="it is lagging or belongs to another cluster (S4); replace it if this persists",
         )
 
 
@@ -46,29 +47,29 @@ def voters(evidence: Evidence) -> Iterator[Finding]:
     yield judged(
         count % 2 == 1,
         Level.WARNING,
-        f"{count} members vote, {bears} of them may be lost",
+        f"{count} voting members, failure tolerance {bears}",
         value=str(count),
         limit="odd",
-        cure=f"an even number tolerates no more loss than {count - 1}: remove one or add one",
+        cure=f"add or remove a member: an even number tolerates no more failures than {count - 1}",
     )
     yield judged(
         not found.lost,
         Level.FAILED,
-        f"{len(found.answering)} of {count} answer, {found.needed} are needed",
+        f"{len(found.answering)} of {count} available, {found.needed} required",
         value=str(len(found.answering)),
         limit=f">= {found.needed}",
         cure=evidence.target.command("status"),
     )
     for member in members:
         if member.learner:
-            what = f"{member} is a learner: it has no vote yet"
+            what = f"{member} is a learner and does not vote"
             cure = "promote it when it has caught up: etcdctl member promote"
             yield Finding(Level.WARNING, what, str(member), cure=cure)
         elif not member.name:
             what = (
                 f"member {member.id} at {', '.join(member.peer_urls)} was added and never started"
             )
-            cure = f"start it, or: {member.removal}"
+            cure = f"start it, or run: {member.removal}"
             yield Finding(Level.FAILED, what, member.id, cure=cure)
     yield from _of_lab(evidence, members)
 
@@ -83,8 +84,8 @@ def _of_lab(evidence: Evidence, members: Iterable[Member]) -> Iterator[Finding]:
         if wanted.get(name) != found.get(name):
             yield Finding(
                 Level.FAILED,
-                f"the list has {name or 'a nameless member'} at {found.get(name, 'no address')}, "
-                f"the lab at {wanted.get(name, 'no address')}",
+                f"{name or 'an unnamed member'} has peer URL {found.get(name, '(none)')}, but "
+                f"the lab expects {wanted.get(name, '(none)')}",
                 name,
                 cure=f"labtool verify {topology.name} ETCD",
             )
@@ -95,9 +96,9 @@ def one_cluster(evidence: Evidence) -> Iterator[Finding]:
     seen = evidence.sight.answering
     for label, values, cure in (
         ("cluster", {s.name: s.status.cluster for s in seen if s.status},
-         "members of two clusters: each with another id was restored or made by itself"),
+         "replace the members that were restored or bootstrapped separately"),
         ("version", {s.name: s.status.version for s in seen if s.status},
-         "finish the upgrade, one member after the other"),
+         "finish the rolling upgrade"),
         ("leader", {s.name: s.status.leader for s in seen if s.status},
          evidence.target.command("status")),
     ):  # fmt: skip
@@ -113,11 +114,11 @@ def _one(evidence: Evidence, label: str, values: dict[str, str], cure: str) -> F
     if len({*values.values()}) > 1:
         each = ", ".join(f"{name}: {value}" for name, value in shown.items())
         level = Level.WARNING if label == "version" else Level.FAILED
-        return Finding(level, f"not one {label}: {each}", value=each, limit="one", cure=cure)
+        return Finding(level, f"{label} mismatch: {each}", value=each, limit="one", cure=cure)
     value = next(iter(shown.values()))
     if label == "leader" and value == "0":
         return Finding(Level.FAILED, "no member has a leader", value="none", limit="one", cure=cure)
-    return Finding(Level.OK, f"one {label}: {value}", value=value, limit="one")
+    return Finding(Level.OK, f"all members report {label} {value}", value=value, limit="one")
 
 
 def progress(evidence: Evidence) -> Iterator[Finding]:
@@ -125,7 +126,7 @@ def progress(evidence: Evidence) -> Iterator[Finding]:
     seen = evidence.sight.answering
     terms = {s.name: s.status.term for s in seen if s.status}
     if not terms:
-        yield skipped("no member answers")
+        yield skipped("no member responds")
         return
     said = ", ".join(f"{name}: {term}" for name, term in terms.items())
     yield judged(
@@ -133,7 +134,7 @@ def progress(evidence: Evidence) -> Iterator[Finding]:
         Level.FAILED,
         f"one term: {max(terms.values())}" if len({*terms.values()}) == 1 else f"terms: {said}",
         limit="one",
-        cure="an election is under way, or a member is partitioned: "
+        cure="an election is in progress, or a member is partitioned: "
         + evidence.target.command("status"),
     )
     committed = max(s.status.index for s in seen if s.status)
@@ -141,13 +142,13 @@ def progress(evidence: Evidence) -> Iterator[Finding]:
         yield judged(
             lack == 0,
             Level.WARNING,
-            f"{name} has applied all that was committed, to index {committed}"
+            f"{name} has applied all committed entries, up to index {committed}"
             if lack == 0
-            else f"{name} is still {lack} entries behind after {TRIES} tries",
+            else f"{name} is still {lack} entries behind after {TRIES} attempts",
             member=name,
             value=str(lack),
             limit="0",
-            cure="it is slow, or partitioned: see S9 and S10",
+            cure="the member is slow or partitioned; see S9 and S10",
         )
 
 
@@ -157,7 +158,8 @@ def data(evidence: Evidence) -> Iterator[Finding]:
         # A hash of the oldest revision may be the same for all: that of an empty store.
         yield Finding(
             Level.FAILED,
-            f"two histories: {', '.join(behind)} answer without what another had applied",
+            f"diverged history on {', '.join(behind)}: writes applied by another member are "
+            "missing",
             value=", ".join(behind),
             limit="none",
             cure=evidence.target.command("status"),
@@ -173,7 +175,7 @@ def data(evidence: Evidence) -> Iterator[Finding]:
     same = len({h.value for h in told.values()}) == 1
     each = ", ".join(f"{name}: {h.value:08x}" for name, h in told.items())
     if len(compacted) > 1:
-        yield skipped("members were compacting at that moment; the same command again")
+        yield skipped("members were compacting; run the check again")
         return
     one = next(iter(told.values()))
     yield judged(
@@ -181,10 +183,10 @@ def data(evidence: Evidence) -> Iterator[Finding]:
         Level.FAILED,
         f"{len(told)} members have the hash {one.value:08x} at revision {one.revision}"
         if same
-        else f"the members hold different data at one revision: {each}",
+        else f"the members have different data at the same revision: {each}",
         value=each,
         limit="one hash",
-        cure="find the odd one out, and replace that member (remove it, wipe it, add it)",
+        cure="replace the member whose hash differs (remove it, delete its data, add it again)",
     )
 
 
@@ -192,7 +194,7 @@ def alarms(evidence: Evidence) -> Iterator[Finding]:
     """S7: no member has raised an alarm."""
     raised = [(s, name) for s in evidence.sight.answering for name in _alarms_of(s)]
     if not raised:
-        yield Finding(Level.OK, "no alarm")
+        yield Finding(Level.OK, "no alarms")
     for name in dict.fromkeys(name for _, name in raised):
         tellers = ", ".join(s.name for s, kind in raised if kind == name)
         yield Finding(
@@ -209,4 +211,4 @@ def _alarms_of(seen: MemberStatus) -> tuple[str, ...]:
 
 
 def _names(members: Iterable[Member]) -> str:
-    return ", ".join(f"{m} ({'learner' if m.learner else 'votes'})" for m in members)
+    return ", ".join(f"{m} ({'learner' if m.learner else 'voter'})" for m in members)
