@@ -15,7 +15,7 @@ from labtool.errors import CommandError, LabtoolError
 # What would change the behaviour of a child behind the user's back. Without bytecode kept,
 # each child that is a Python program compiles labtool and its checks again.
 _LEAKS = (
-    *("ANSIBLE_", "PYTEST_", "MOLECULE_", "KUBECONFIG"),
+    *("ANSIBLE_", "PYTEST_", "MOLECULE_", "KUBECONFIG", "ETCD_", "ETCDCTL_"),
     *("PYTHONPATH", "PYTHONHOME", "PYTHONDONTWRITEBYTECODE"),
 )
 
