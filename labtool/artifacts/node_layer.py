@@ -15,7 +15,7 @@ from typing import IO
 import jinja2
 
 from labtool import paths
-from labtool.artifacts import containerd_root
+from labtool.artifacts import archives, containerd_root
 from labtool.artifacts.debian import clean
 from labtool.artifacts.digests import TEMPLATE, tree
 from labtool.artifacts.oci import Layout
@@ -23,6 +23,11 @@ from labtool.artifacts.parts import node_files
 from labtool.spec.versions import Versions
 
 SHARED = "opt/labtool/containerd"
+# Installed as Debian packages. The node builds its apt repository from the originals
+# (templates/node/usr/local/sbin/labtool-packages.j2), which are hard links and take no space.
+PACKAGED = ("kubeadm", "kubectl", "kubelet")
+_ORIGINALS = "opt/labtool/kubernetes"
+_DPKG_STATUS = "var/lib/dpkg/status"
 # Files below this size aren't worth a look.
 _WORTH_LINKING = 4096
 # The mirror's own choice of services and timers; nodes run what is listed here alone.
@@ -39,6 +44,8 @@ _DROPPED_DATA = (
     "usr/lib/x86_64-linux-gnu/perl/",
     "usr/share/perl/",
     "usr/share/snmp/",
+    # Generated with the root file system, so all labs would share them.
+    "etc/ssh/ssh_host_",
     "var/cache/apt/",
     "var/lib/apt/lists/",
     "var/log/",
@@ -84,6 +91,7 @@ _MASKED = (
 _WANTED = {
     "multi-user.target": "labtool-images.service",
     "containerd.service": "labtool-earlier-images.service",
+    "sockets.target": "ssh.socket",
 }
 _ENABLED = {f"etc/systemd/system/{by}.wants/{unit}": f"../{unit}" for by, unit in _WANTED.items()}
 _FOLDERS = (
@@ -106,7 +114,10 @@ class NodeLayer:
         self._rootfs = layout.rootfs
         self._shared = shared
         self._files = {f.path: layout.program(f.part, f.binary) for f in node_files(versions)}
-        self._texts = texts
+        for name in PACKAGED:
+            binary = self._files.pop(f"usr/local/bin/{name}")
+            self._files |= {f"usr/bin/{name}": binary, f"{_ORIGINALS}/{name}": binary}
+        self._texts = texts | _dpkg_database(self._rootfs.read(_DPKG_STATUS), versions)
         self._stored: dict[tuple[str, int, int, int], str] = {}
 
     def write(self, target: IO[bytes]) -> None:
@@ -121,6 +132,8 @@ class NodeLayer:
             for path, (content, mode) in sorted(self._texts.items()):
                 self._add(tar, _info(path, tarfile.REGTYPE, mode), content)
             links = {f"etc/systemd/system/{name}": "/dev/null" for name in _MASKED} | _ENABLED
+            # Units use this path, which is the real one on SSH hosts and in older node images.
+            links |= {f"usr/local/bin/{name}": f"/usr/bin/{name}" for name in PACKAGED}
             for path, goal in links.items():
                 info = _info(path, tarfile.SYMTYPE, 0o777)
                 info.linkname = goal
@@ -162,6 +175,20 @@ class NodeLayer:
                 tar.addfile(info)
                 return
         tar.addfile(info, io.BytesIO(content))
+
+
+def _dpkg_database(status: bytes, versions: Versions) -> dict[str, tuple[bytes, int]]:
+    """The files that register kubeadm, kubectl and kubelet as installed packages."""
+    entries, files = [status.decode().strip()], {}
+    for name in PACKAGED:
+        entries.append(
+            f"Package: {name}\nStatus: install ok installed\nMaintainer: labtool\n"
+            f"Architecture: {archives.architecture()}\n"
+            f"Version: {versions.kubernetes.removeprefix('v')}-1.1\nDescription: Kubernetes {name}"
+        )
+        files[f"var/lib/dpkg/info/{name}.list"] = f"/usr/bin/{name}\n/usr/local/bin/{name}\n"
+    files[_DPKG_STATUS] = "\n\n".join(entries) + "\n"
+    return {path: (text.encode(), 0o644) for path, text in files.items()}
 
 
 def _info(path: str, kind: bytes, mode: int) -> tarfile.TarInfo:

@@ -67,8 +67,16 @@ def names(image: tarfile.TarFile) -> set[str]:
 
 def test_programs_are_at_their_places(image: tarfile.TarFile) -> None:
     """kubeadm's and CNI's."""
-    for path in ("usr/local/bin/kubelet", "usr/local/bin/runc", "opt/cni/bin/bridge"):
+    for path in ("usr/bin/kubelet", "usr/local/bin/runc", "opt/cni/bin/bridge"):
         assert image.getmember(path).mode == 0o755
+
+
+def test_kubernetes_binaries_are_installed_packages(image, versions):
+    status = image.extractfile("var/lib/dpkg/status").read().decode().split("\n\n")
+    (kubeadm,) = (entry for entry in status if entry.startswith("Package: kubeadm\n"))
+    assert f"Version: {versions.kubernetes[1:]}-1.1\n" in kubeadm
+    assert len(status) > len(node_layer.PACKAGED)
+    assert image.getmember("usr/local/bin/kubeadm").linkname == "/usr/bin/kubeadm"
 
 
 def test_scripts_are_executable(image: tarfile.TarFile) -> None:
