@@ -609,7 +609,7 @@ def test_machines_over_ssh_are_not_labtools_to_start(world: World) -> None:
     made = create().topology
     there = replace(made, spec={**made.spec, "provider": "ssh"})
     world.did.clear()
-    with pytest.raises(UsageError, match="not labtool's to switch"):
+    with pytest.raises(UsageError, match="cannot start or stop the SSH hosts"):
         lifecycle.start(there, SshProvider(), CONSOLE)
     assert world.did == []
 

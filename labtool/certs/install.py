@@ -77,7 +77,7 @@ def bring_up_to_date(step: InstallStep, node: Node, say: Callable[[str], None]) 
     play.follow(lambda _: None)
     seen = look(step.provider, step.store, step.topology, node)
     if seen.error:
-        raise LabtoolError(f"{node.name} could not be asked", cause=seen.error)
+        raise LabtoolError(f"failed to query {node.name}", cause=seen.error)
     restarted = _restart(step, node).components({*seen.stale, *seen.absent}, say)
     say("handshakes")
     _wait_served(step, node)
@@ -98,7 +98,7 @@ def reach_kubelet(step: InstallStep, node: Node) -> None:
     answer = ask(step.provider, step.topology, node, {"reach": job})["reach"]
     if answer.get("status") != 200:  # noqa: PLR2004 - HTTP's OK
         raise WaitTimeoutError(
-            f"the API server of {node.name} doesn't reach its kubelet",
+            f"the API server on {node.name} cannot reach its kubelet",
             cause=str(answer.get("error") or answer.get("body")),
             next_step=f"labtool verify {step.topology.name} {node.name}",
         )
@@ -114,7 +114,7 @@ def restart_stale(step: InstallStep, say: Callable[[str], None]) -> None:
 
 def use_new_keys(topology: Topology, provider: Provider, store: Store, console: Console) -> None:
     """Restart what doesn't notice a new certificate, such as that of one near its end."""
-    with console.step("Use new certificates") as shown:
+    with console.step("Load new certificates") as shown:
         restart_stale(
             InstallStep(provider, topology, store, "certs", patient=readiness.serves(topology)),
             shown.update,
@@ -134,7 +134,7 @@ def _wait_served(step: InstallStep, node: Node) -> None:
         if not step.patient and all(shown is None for _, shown in other.values()):
             return  # nothing answers there yet; the lab as a whole is waited for
     raise WaitTimeoutError(
-        f"{node.name} doesn't serve the certificates on its disk",
+        f"{node.name} does not serve the certificates on its disk",
         cause="\n".join(f"port {p}: {path}" for p, (path, _) in other.items()),
         next_step=f"labtool certs show {step.topology.name}",
     )

@@ -93,7 +93,7 @@ def within(
     """The same, for who keeps other labtools off the lab already."""
     store = open_store(topology)
     todo = _todo(topology, wanted)
-    require_running(topology, provider, todo, ", or --node for the others")
+    require_running(topology, provider, todo, ", or select the other nodes with --node")
     since = _begin(topology, wanted)
     # Expired ones stop a lab sooner or later, and a machine may need another one first.
     stays = wanted.days is None or wanted.days > 0
@@ -104,7 +104,7 @@ def within(
         # The API server beside that member can't serve before.
         console.warn(str(half))
         if _with_keys(topology):
-            console.warn("certificates in pods: the same command again, after that")
+            console.warn("run the same command again afterwards to reload the certificates in pods")
             return done
     elif stays:
         power.wait_ready(topology, console)
@@ -118,7 +118,7 @@ def within(
 def _renew_in_pods(topology: Topology, console: Console) -> None:
     """Restart the add-ons that have a master's files: a pod keeps those that it began with."""
     if holders := _with_keys(topology):
-        with console.step("Certificates in pods") as shown:
+        with console.step("Reload certificates in pods") as shown:
             restart_workloads.restart(topology, shown.update, only=holders)
 
 
@@ -165,8 +165,8 @@ def _todo(topology: Topology, wanted: Wanted) -> dict[str, dict[str, CertSpec]]:
     for asked, there in ((wanted.names, known), (wanted.nodes, every)):
         if unknown := [name for name in asked if name not in there]:
             raise UsageError(
-                f"lab {topology.name} has no certificate or machine {', '.join(unknown)}",
-                cause=f"there are: {', '.join(there)}",
+                f"lab {topology.name} has no certificate or node {', '.join(unknown)}",
+                cause=f"available: {', '.join(there)}",
                 next_step=f"labtool certs show {topology.name}",
             )
     todo = {
@@ -192,7 +192,7 @@ def _begin(topology: Topology, wanted: Wanted) -> dt.datetime:
 def _on_machine(task: _Task, name: str, leaves: dict[str, CertSpec], console: Console) -> Renewed:
     """Renew, write, restart, see served."""
     step = task.step
-    with console.step(f"Certificates of {name}") as shown:
+    with console.step(f"Issue certificates for {name}") as shown:
         issued = [n for n, leaf in leaves.items() if _issue(task, name, leaf)]
         if name == HOST:
             refresh_kubeconfigs(step)

@@ -32,9 +32,9 @@ from labtool.state.operations import Kind
 NAMES = {"kubernetes": "ca", "etcd": "etcd-ca", "front-proxy": "front-proxy-ca"}
 ALL = "all"
 _TITLES = {
-    Stage.TRUST: "trust the new CA beside the old one",
-    Stage.LEAVES: "certificates from the new CA",
-    Stage.DROP: "trust the new CA alone",
+    Stage.TRUST: "trust both CAs",
+    Stage.LEAVES: "issue certificates from the new CA",
+    Stage.DROP: "trust only the new CA",
 }
 
 
@@ -60,7 +60,7 @@ def rotate(topology: Topology, provider: Provider, console: Console, name: str) 
         rotation: Rotation | None = _under_way(topology, store, name)
         _require_whole(topology, provider)
         if name != "etcd":
-            alarms.require_writes(topology, "replacing this CA")
+            alarms.require_writes(topology, "rotating this CA")
         while rotation:
             step = InstallStep(provider, topology, store.turn(rotation), "rotation", patient=True)
             inventory.write(topology, step.state)
@@ -89,7 +89,7 @@ def _under_way(topology: Topology, store: Store, name: str) -> Rotation:
     under_way = operations.find(topology.name, Kind.ROTATION)
     if under_way and store.rotation and store.rotation.authorities != asked:
         raise UsageError(
-            f"a rotation of another CA is under way in lab {topology.name}",
+            f"a rotation of another CA is in progress in lab {topology.name}",
             next_step=under_way.resume_command,
         )
     # Workers have what their bootstrap gave them; from now on labtool writes it. Some may have come
@@ -104,7 +104,7 @@ def _require_whole(topology: Topology, provider: Provider) -> None:
     require_running(topology, provider, [n.name for n in topology.nodes])
     if not readiness.serves(topology):
         raise LabtoolError(
-            f"an API server of lab {topology.name} isn't ready; CAs are rotated where all are",
+            f"cannot rotate a CA: an API server in lab {topology.name} is not ready",
             next_step=f"labtool verify {topology.name}; labtool certs show {topology.name}",
         )
 
@@ -114,7 +114,7 @@ def _in_the_api(step: InstallStep, rotation: Rotation, console: Console) -> list
     behind: list[str] = []
     refresh_kubeconfigs(step)
     if rotation.stage is not Stage.LEAVES and "ca" in rotation.authorities:
-        with console.step("ConfigMaps and the lab's own pods") as shown:
+        with console.step("ConfigMaps and system pods") as shown:
             shown.update("cluster-info")
             Playbook("trust", step.state).start().follow(shown.update)
             restart_workloads.publish(step.topology, step.store, shown.update)
@@ -124,7 +124,8 @@ def _in_the_api(step: InstallStep, rotation: Rotation, console: Console) -> list
             behind = restart_workloads.started_before(step.topology, moment)
             for pod in behind:
                 console.warn(
-                    f"pod {pod} began with the old CA alone; restart it if it loses the API"
+                    f"pod {pod} started with only the old CA; restart it if it cannot reach the "
+                    "API server"
                 )
     if rotation.stage is Stage.DROP and {"ca", "front-proxy-ca"} & {*rotation.authorities}:
         restart_workloads.forget_old(step.topology, step.store)

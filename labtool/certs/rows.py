@@ -120,7 +120,7 @@ def _users(name: str, path: str) -> tuple[str, ...]:
 
 
 def _lost(seen: MachineCerts, name: str, path: str) -> CertRow:
-    remark = f"{path} is missing, or holds no certificate"
+    remark = f"{path} is missing or contains no certificate"
     return CertRow(seen.name, name, path, "", "", (), "", "", 0, _users(name, path), (), (remark,))
 
 
@@ -148,13 +148,13 @@ def _of_use(
         shown = seen.served.get(port)
         if file == path and shown and shown != certificate:
             end = shown.not_valid_after_utc
-            found.append(f"port {port} still serves another one, which ends {end:%Y-%m-%d %H:%M}")
+            found.append(
+                f"port {port} still serves another certificate, which expires {end:%Y-%m-%d %H:%M}"
+            )
         if file == path and port in seen.served and shown is None:
-            found.append(f"nothing answers on port {port}")
+            found.append(f"no response on port {port}")
     users = [name for name, files in seen.stale.items() if path in files]
-    found += [
-        f"{name} began before this was changed, and reads it when it starts" for name in users
-    ]
+    found += [f"{name} must be restarted to load the changed file" for name in users]
     if path in seen.trusted and cas and seen.trusted[path] != cas:
-        found.append("trusts another CA than the cluster's")
+        found.append("trusts a CA other than the cluster CA")
     return found

@@ -1,4 +1,4 @@
-"""labtool addon: install and remove add-ons, such as metrics."""
+"""labtool addon: Install or remove add-ons."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ from labtool.spec import addon_names
 
 @click.group()
 def command() -> None:
-    """Install and remove add-ons while the lab serves.
+    """Install or remove add-ons in a running lab.
 
-    The same command resumes after an interruption.
+    Run an interrupted command again to resume it.
     """
 
 
@@ -32,10 +32,10 @@ Examples:
   labtool addon list --json""",
 )
 @click.argument("lab", metavar="[LAB]", required=False)
-@click.option("--json", "as_json", is_flag=True, help="JSON on stdout.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def list_command(console: Console, lab: str | None, *, as_json: bool) -> None:
-    """Show the add-ons that there are, their memory, and which labs have them."""
+    """List the available add-ons, their memory use and the labs that have them."""
     labs = _labs.labs()
     chosen = [_labs.find(lab)[0]] if lab else list(labs.values())
     has = {name: [t.name for t in chosen if one in t.addons] for name, one in ADD_ONS.items()}
@@ -70,7 +70,7 @@ Examples:
 @click.argument("words", metavar="[LAB] NAME...", nargs=-1)
 @click.pass_obj
 def add_command(console: Console, words: tuple[str, ...]) -> None:
-    """Install add-ons, and wait until they serve."""
+    """Install add-ons and wait until they are ready."""
     topology, add_ons = _chosen(words, "labtool addon add LAB metrics")
     _change(console, topology, lambda had: had | {one.name for one in add_ons})
     console.say(f"next: {add_ons[0].gives}   or   labtool verify {topology.name}")
@@ -99,7 +99,7 @@ def _chosen(words: tuple[str, ...], usage: str) -> tuple[Topology, list[AddOn]]:
     """
     topology, rest = choose(words, usage)
     if not rest:
-        raise UsageError("which add-on?", next_step=usage)
+        raise UsageError("missing add-on name", next_step=usage)
     try:
         names = [name for word in rest for name in addon_names.meant(word)]
     except ValueError as error:
@@ -108,7 +108,8 @@ def _chosen(words: tuple[str, ...], usage: str) -> tuple[Topology, list[AddOn]]:
         there = ", ".join(ADD_ONS)
         sets = "; ".join(f"{name} is {', '.join(of)}" for name, of in addon_names.SETS.items())
         raise UsageError(
-            f"{unknown!r} is no add-on; there is {there}; {sets}", next_step="labtool addon list"
+            f"unknown add-on {unknown!r}; available: {there}; {sets}",
+            next_step="labtool addon list",
         )
     return topology, [ADD_ONS[name] for name in names]
 

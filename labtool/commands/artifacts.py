@@ -1,4 +1,4 @@
-"""labtool artifacts: the programs and images that labs are made of."""
+"""labtool artifacts: Manage cached binaries and images."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _KUBERNETES = click.option(
     default=DEFAULT,
     show_default=True,
     metavar="VERSION",
-    help="A release of Kubernetes, as v1.37.",
+    help="Kubernetes version, such as v1.37.",
 )
 
 
@@ -35,25 +35,25 @@ _KUBERNETES = click.option(
     name="artifacts",
     epilog="""\b
 Examples:
-  labtool artifacts list             what is built, and what would be
-  labtool artifacts build            everything for the newest release
-  labtool artifacts add calico.tar   keep released images that labtool doesn't build
-  labtool artifacts clean --yes      remove what is not used any more""",
+  labtool artifacts list             show cached and missing artifacts
+  labtool artifacts build            prepare the latest Kubernetes version
+  labtool artifacts add calico.tar   cache images that labtool does not build
+  labtool artifacts clean --yes      remove unused artifacts""",
 )
 def command() -> None:
-    """The programs and images that labs are made of.
+    """Manage cached binaries and images.
 
-    `labtool create` builds what is missing by itself; these commands look at it,
-    do it beforehand, keep images that it can't build, and give the disk space back.
+    `labtool create` downloads or builds missing artifacts automatically. Use these commands to
+    inspect the cache, fill it in advance or free disk space.
     """
 
 
 @command.command(name="list")
 @_KUBERNETES
-@click.option("--json", "as_json", is_flag=True, help="JSON on stdout.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def list_(console: Console, kubernetes: str, as_json: bool) -> None:  # noqa: FBT001 - click's way
-    """Every part: version, source, state, size and digest."""
+    """List artifacts with their version, source, state, size and digest."""
     rows = artifacts.list_parts(_versions(kubernetes, console))
     if as_json:
         console.data([asdict(row) for row in rows])
@@ -74,22 +74,22 @@ def list_(console: Console, kubernetes: str, as_json: bool) -> None:  # noqa: FB
 @command.command(
     epilog="""\b
 Examples:
-  labtool artifacts build                       from upstream's releases where they can be reached
-  labtool artifacts build --source build        all from pinned sources
-  labtool artifacts build --addons cka          what labs with these add-ons need, too
-  labtool artifacts build --cni cilium          nodes that have this pod network's images
+  labtool artifacts build                  download upstream releases if possible
+  labtool artifacts build --source build   build from pinned sources
+  labtool artifacts build --addons cka     include add-ons
+  labtool artifacts build --cni cilium     include a CNI plugin's images
   LABTOOL_MIRRORS=https://files.example labtool artifacts build"""
 )
 @_KUBERNETES
 @click.option(
     "--source",
     type=click.Choice(["auto", "release", "build"]),
-    help="Where programs come from; auto if left out.",
+    help="Source of the binaries (default: auto).",
 )
-@click.option("--cni", default=DEFAULT_CNI, show_default=True, help="For labs with this network.")
+@click.option("--cni", default=DEFAULT_CNI, show_default=True, help="Include this CNI plugin.")
 @click.option(
     "--addon", "--addons", "addons", multiple=True, metavar="NAME",
-    help="For labs with this add-on, too; cka for those of that exam.",
+    help="Include this add-on, or the cka set.",
 )  # fmt: skip
 @click.pass_obj
 def build(
@@ -99,9 +99,9 @@ def build(
     cni: str,
     addons: tuple[str, ...],
 ) -> None:
-    """Have whatever is missing, up to the node image.
+    """Download or build missing binaries and the node image.
 
-    Then `labtool create` takes seconds, as on a class's machines before the first lesson.
+    Run this before a class so that the first `labtool create` is fast.
     """
     asked = lab_yaml.build({"cni": cni, "addons": list(addons)})
     if source:
@@ -116,17 +116,17 @@ def build(
 
 
 @command.command(name="check-releases")
-@click.option("--whole", is_flag=True, help="Read every file, not upstream's lists: 3 GB.")
-@click.option("--json", "as_json", is_flag=True, help="JSON on stdout.")
+@click.option("--whole", is_flag=True, help="Download and hash every file (3 GB).")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def check_releases(console: Console, *, whole: bool, as_json: bool) -> int:
-    """Compare every recorded digest with upstream's; it takes the internet, or mirrors.
+    """Compare the recorded digests with upstream.
 
-    Ends with exit code 1 if one differs or its file is gone.
+    Requires internet access or a mirror. Exits with 1 if a digest differs or a file is missing.
     """
     from labtool.artifacts.releases import check  # noqa: PLC0415 - its HTTP client, only here
 
-    with console.step("ask upstream") as step:
+    with console.step("Query upstream") as step:
         rows = check.compare(check.addresses(RELEASES.values()), step.update, whole=whole)
         step.update(f"{len(rows)} files and images")
     wrong = [row for row in rows if row.state in {"DIFFERENT", "not there"}]
@@ -139,23 +139,25 @@ def check_releases(console: Console, *, whole: bool, as_json: bool) -> int:
         if row.state != "same"
     ]
     console.show(table(("state", "address", "recorded", "upstream"), cells))
-    console.say(f"{sum(row.state == 'same' for row in rows)} are the same, {len(wrong)} are wrong")
+    console.say(
+        f"{sum(row.state == 'same' for row in rows)} match, {len(wrong)} differ or are missing"
+    )
     return 1 if wrong else 0
 
 
 @command.command(
     epilog="""\b
 Examples:
-  labtool artifacts digests v1.37.4 --add     fetch this release from now on, on this machine
+  labtool artifacts digests v1.37.4 --add     allow this host to download the release
   labtool artifacts digests v1.37.4 >>labtool/artifacts/releases/digests.tsv"""
 )
 @click.argument("kubernetes", metavar="[VERSION]", default=DEFAULT)
-@click.option("--add", is_flag=True, help="Keep them on this machine.")
+@click.option("--add", is_flag=True, help="Record the digests on this host.")
 @click.pass_obj
 def digests(console: Console, kubernetes: str, *, add: bool) -> None:
-    """Print the digests of a release that aren't recorded yet, as rows of their table.
+    """Print a release's unrecorded digests as rows for digests.tsv.
 
-    They are those that upstream says now, over TLS: look at them before you trust them.
+    The digests are fetched from upstream over TLS. Review them before you trust them.
     """
     from labtool.artifacts.releases import check, sources  # noqa: PLC0415 - as above
 
@@ -164,14 +166,14 @@ def digests(console: Console, kubernetes: str, *, add: bool) -> None:
     release = replace(near, kubernetes=asked) if asked.count(".") > 1 else near
     known, today = sources.digests(), time.strftime("%Y-%m-%d", time.gmtime())
     new = [source for source in check.addresses([release]) if source.address not in known]
-    with console.step("ask upstream") as step:
+    with console.step("Query upstream") as step:
         found = [row for row in check.compare(new, step.update) if row.upstream]
     rows = [f"{row.address}\t{row.upstream}\tupstream, {today}" for row in found]
     for row in rows:
         console.raw(f"{row}\n")
     if add:
         sources.add(rows)
-        console.say(f"{len(rows)} digests are kept in {sources.own_table()}")
+        console.say(f"Recorded {len(rows)} digests in {sources.own_table()}")
 
 
 @command.command(
@@ -184,10 +186,10 @@ Examples:
 @click.argument("file", type=click.Path(path_type=Path, exists=True, dir_okay=False))
 @click.pass_obj
 def add(console: Console, file: Path) -> None:
-    """Keep the container images of FILE, a docker or OCI archive, for labs made from now on.
+    """Add the images in FILE, a Docker or OCI archive, to the node image.
 
-    They become a part of the node image, so that no registry is asked for them. Those of a pod
-    network go into labs with that network alone. An image of the same name is replaced.
+    New labs can then run them without a registry. A CNI plugin's images are only included in labs
+    that use the plugin. An image with the same name is replaced.
     """
     for one in imported_images.add(file, console):
         console.show(f"{' '.join(one.names)} {one.digest}")
@@ -197,19 +199,19 @@ def add(console: Console, file: Path) -> None:
 @click.argument("images", nargs=-1, required=True, metavar="IMAGE...")
 @click.pass_obj
 def remove(console: Console, images: tuple[str, ...]) -> None:
-    """Forget images that were added, by name or digest; labs that have them keep them."""
+    """Remove added images by name or digest. Existing labs keep them."""
     for one in imported_images.remove(images, console):
         console.say(f"removed {one.names[0]}")
 
 
 @command.command()
-@click.option("--all", "everything", is_flag=True, help="Also what this labtool can make again.")
-@click.option("--yes", is_flag=True, help="Don't ask.")
+@click.option("--all", "everything", is_flag=True, help="Also remove current artifacts.")
+@click.option("--yes", is_flag=True, help="Skip confirmation.")
 @click.pass_obj
 def clean(console: Console, everything: bool, yes: bool) -> None:  # noqa: FBT001 - click's way
-    """Remove parts and node images of other versions, or all that can be made again.
+    """Remove outdated binaries and node images.
 
-    The Go compiler's own cache stays; `go clean -cache -modcache` empties it.
+    The Go caches are kept. To empty them, run `go clean -cache -modcache`.
     """
     kept = catalog.images() | {*earlier.needed(t.versions for t in lab.known())}
     if not everything:
@@ -234,8 +236,8 @@ def _have_network(versions: Versions, cni: str, console: Console) -> None:
         raise
     if missing := network_images.missing(versions, cni):
         console.warn(
-            f"labtool doesn't build {', '.join(missing)}: nodes of labs with {cni} fetch them, "
-            f"unless you bring them. next: {network_images.by_hand(missing)}"
+            f"labtool does not build {', '.join(missing)}; nodes that use {cni} will pull these "
+            f"images unless you add them. next: {network_images.by_hand(missing)}"
         )
 
 
@@ -243,8 +245,8 @@ def _versions(asked: str, console: Console) -> Versions:
     release = resolve(asked)
     if release is None:
         raise UsageError(
-            f"no pinned release matches --kubernetes {asked}",
-            next_step=f"there are: {', '.join(RELEASES)}",
+            f"unsupported version: --kubernetes {asked}",
+            next_step=f"use one of: {', '.join(RELEASES)}",
         )
     if remark := replaced(asked):
         console.say(remark)

@@ -1,4 +1,4 @@
-"""labtool bundle: programs, images and saves in one file, for machines without a network."""
+"""labtool bundle: Pack binaries, images and saves for offline use."""
 
 from __future__ import annotations
 
@@ -15,10 +15,9 @@ from labtool.spec.versions import DEFAULT, RELEASES, resolve
 
 @click.group()
 def command() -> None:
-    """Everything for a class, or a room without a network, in one file.
+    """Pack binaries, images and saves into one file for offline use.
 
-    Programs, the node image and saves, each checked by its digest. The other machine needs
-    labtool and a container engine, and asks no host for anything.
+    The contents are verified by digest. The target host needs only labtool and Docker.
     """
 
 
@@ -29,23 +28,23 @@ Examples:
   labtool bundle create class.bundle --save 3-master/begin --save 3-master/broken"""
 )
 @click.argument("file", type=click.Path(path_type=Path))
-@click.option("--save", "saves", multiple=True, metavar="[LAB/]NAME", help="A save to take along.")
+@click.option("--save", "saves", multiple=True, metavar="[LAB/]NAME", help="Include a save.")
 @click.option(
-    "--kubernetes", default=DEFAULT, show_default=True, metavar="V", help="Which release."
+    "--kubernetes", default=DEFAULT, show_default=True, metavar="V", help="Kubernetes version."
 )
 @click.option("--replace", is_flag=True, help="Overwrite the file.")
 @click.pass_obj
 def create(
     console: Console, file: Path, saves: tuple[str, ...], kubernetes: str, *, replace: bool
 ) -> None:
-    """Write programs, node image and saves into FILE."""
+    """Write the binaries, node image and saves to FILE."""
     from labtool.saves import offline_bundle  # noqa: PLC0415 - the engine's SDK, only here
 
     release = resolve(kubernetes)
     if release is None:
         raise UsageError(
-            f"no pinned release matches --kubernetes {kubernetes}",
-            next_step=f"there are: {', '.join(RELEASES)}",
+            f"unsupported version: --kubernetes {kubernetes}",
+            next_step=f"use one of: {', '.join(RELEASES)}",
         )
     chosen = [wanted(name.split("/")) for name in saves]
     made = offline_bundle.create(file, RELEASES[release], chosen, console, replace=replace)
@@ -53,14 +52,14 @@ def create(
         f"{file}: {file.stat().st_size / 1e6:.0f} MB, unpacked {made.size / 1e6:.0f} MB; "
         f"Kubernetes {release} and {len(chosen)} saves"
     )
-    console.say(f"next, on the other machine: labtool bundle load {file.name}")
+    console.say(f"next, on the target host: labtool bundle load {file.name}")
 
 
 @command.command(epilog="\b\nExamples:\n  labtool bundle load class.bundle")
 @click.argument("file", type=click.Path(path_type=Path))
 @click.pass_obj
 def load(console: Console, file: Path) -> None:
-    """Take everything out of FILE; labs are then made without a network."""
+    """Import the bundle in FILE so that labs can be created offline."""
     from labtool.saves import offline_bundle  # noqa: PLC0415 - as above
 
     found = offline_bundle.load(file, console)
@@ -68,7 +67,7 @@ def load(console: Console, file: Path) -> None:
     whole = missing_parts.rootfs_entry().present
     if own is None or missing_parts.missing_parts(own) or not whole:
         console.warn(
-            f"labtool {found.labtool} wrote this bundle; this one wants other programs, for which "
-            "it needs a network. Use the same version on both machines"
+            f"this bundle was created by labtool {found.labtool} and lacks artifacts that this "
+            "version needs. To work offline, use the same version on both hosts"
         )
     console.say(f"next: labtool create --kubernetes {found.kubernetes}   or   labtool saves list")

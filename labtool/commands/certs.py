@@ -1,4 +1,4 @@
-"""labtool certs: show and renew certificates, replace CAs, make them expire."""
+"""labtool certs: Show, renew or expire certificates and rotate CAs."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _USAGE = "labtool certs renew LAB NAME"
 
 @click.group()
 def command() -> None:
-    """Show a lab's certificates, renew them while it serves, or make them expire."""
+    """Show, renew or expire the certificates of a running lab."""
 
 
 @command.command(
@@ -30,13 +30,13 @@ def command() -> None:
     epilog="\b\nExamples:\n  labtool certs show\n  labtool certs show 3-master --json",
 )
 @click.argument("name", metavar="[LAB]", required=False)
-@click.option("--json", "as_json", is_flag=True, help="JSON on stdout.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def show_command(console: Console, name: str | None, *, as_json: bool) -> int:
-    """Every certificate: on each machine, as served, and in each kubeconfig.
+    """List the certificates on disk, in kubeconfigs and served on ports.
 
-    What a port shows is seen by a handshake; where that isn't what lies there, or a
-    certificate doesn't say what it must, the row says so. Exit code 1 where any does.
+    Exits with 1 if a certificate is invalid or a port serves a different certificate from the one
+    on disk.
     """
     from labtool.certs.show import show  # noqa: PLC0415 - cryptography and the probe, only here
 
@@ -75,23 +75,23 @@ def _cells(row: dict[str, Any]) -> list[Text]:
     "renew",
     epilog="""\b
 Examples:
-  labtool certs renew                         all leaves, machine by machine
-  labtool certs renew 3-master apiserver      one, on every machine that has it
+  labtool certs renew                         all leaf certificates
+  labtool certs renew 3-master apiserver      one certificate on all nodes
   labtool certs renew etcd-peer --node m2
-  labtool certs renew --ca kubernetes         replace a CA and all it signed""",
+  labtool certs renew --ca kubernetes         rotate a CA""",
 )
 @click.argument("words", metavar="[LAB] [NAME...]", nargs=-1)
-@click.option("--node", "nodes", multiple=True, help="Only on this machine; may be repeated.")
-@click.option("--ca", "ca", type=click.Choice(_CA_NAMES), help="Replace a CA and all it signed.")
+@click.option("--node", "nodes", multiple=True, help="Limit to this node (repeatable).")
+@click.option("--ca", "ca", type=click.Choice(_CA_NAMES), help="Rotate this CA.")
 @click.pass_obj
 def renew_command(
     console: Console, words: tuple[str, ...], nodes: tuple[str, ...], ca: str | None
 ) -> None:
-    """Renew certificates, one machine at a time, while the lab serves.
+    """Renew certificates one node at a time.
 
-    NAME is kubeadm's name of a certificate or kubeconfig (labtool certs show); all if left
-    out. Components are restarted only where they don't reload by themselves, and each port is
-    asked afterwards what it shows. The same command resumes after an interruption.
+    NAME is kubeadm's name for a certificate or kubeconfig (default: all; see labtool certs show).
+    Only components that cannot reload certificates are restarted, and each port is checked
+    afterwards. Run an interrupted command again to resume it.
     """
     from labtool.certs.renew import Wanted  # noqa: PLC0415 - as above
     from labtool.certs.rotate import rotate  # noqa: PLC0415 - as above
@@ -102,13 +102,13 @@ def renew_command(
         return
     if names or nodes:
         raise UsageError(
-            "a CA is replaced on all machines, with all it signed",
+            "--ca rotates a CA on all nodes and cannot be combined with NAME or --node",
             next_step=f"labtool certs renew {topology.name} --ca {ca}",
         )
     behind = rotate(topology, _labs.of(topology), console, ca)
-    console.say(f"Lab {topology.name} trusts and uses the new CA alone.")
+    console.say(f"Lab {topology.name} now trusts only the new CA.")
     if behind:
-        console.say(f"next: restart what still has the old CA: {', '.join(behind)}")
+        console.say(f"next: restart the pods that still use the old CA: {', '.join(behind)}")
 
 
 @command.command(
@@ -116,22 +116,22 @@ def renew_command(
     context_settings={"ignore_unknown_options": True},
     epilog="""\b
 Examples:
-  labtool certs age 10                    all end in ten days
-  labtool certs age 0 3-master apiserver  that one has just expired
-  labtool certs age -1 --node m2          all of m2 since yesterday
-  labtool certs renew                     undoes it""",
+  labtool certs age 10                    all expire in ten days
+  labtool certs age 0 3-master apiserver  one expires now
+  labtool certs age -1 --node m2          all on m2 expired yesterday
+  labtool certs renew                     undo""",
 )
 @click.argument("days", type=float)
 @click.argument("words", metavar="[LAB] [NAME...]", nargs=-1)
-@click.option("--node", "nodes", multiple=True, help="Only on this machine; may be repeated.")
+@click.option("--node", "nodes", multiple=True, help="Limit to this node (repeatable).")
 @click.pass_obj
 def age_command(
     console: Console, days: float, words: tuple[str, ...], nodes: tuple[str, ...]
 ) -> None:
-    """Make certificates end in DAYS, to learn and to test what happens then.
+    """Reissue certificates so that they expire in DAYS.
 
-    They are issued as if they had been made a year before that. 0 or less: they have ended
-    already. `labtool create` leaves them so; `labtool certs renew` undoes it.
+    Use 0 or a negative number for expired certificates. `labtool create` keeps them, and `labtool
+    certs renew` replaces them.
     """
     from labtool.certs.renew import Wanted  # noqa: PLC0415 - as above
 
@@ -146,4 +146,4 @@ def _renew(console: Console, topology: Topology, wanted: Wanted) -> None:
 
     done = renew(topology, _labs.of(topology), console, wanted)
     issued = sum(len(one.issued) for one in done)
-    console.say(f"Lab {topology.name}: {issued} certificates issued on {len(done)} machines.")
+    console.say(f"Lab {topology.name}: {issued} certificates issued on {len(done)} nodes.")

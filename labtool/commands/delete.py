@@ -1,4 +1,4 @@
-"""labtool delete: remove a lab without a trace."""
+"""labtool delete: Delete a lab."""
 
 from __future__ import annotations
 
@@ -15,13 +15,11 @@ from labtool.state import lab
 
 @click.command(epilog="\b\nExamples:\n  labtool delete 3-master\n  labtool delete --all --yes")
 @click.argument("name", metavar="[LAB]", required=False)
-@click.option("-y", "--yes", is_flag=True, help="Don't ask.")
-@click.option("--all", "everything", is_flag=True, help="Every lab of yours.")
-@click.option("--others", is_flag=True, help="Also labs of other users of the engine.")
-@click.option("--keep-saves", is_flag=True, help="Leave what `labtool save` kept.")
-@click.option(
-    "--forget", is_flag=True, help="Forget a lab whose machines over SSH are gone for good."
-)
+@click.option("-y", "--yes", is_flag=True, help="Skip confirmation.")
+@click.option("--all", "everything", is_flag=True, help="Delete all your labs.")
+@click.option("--others", is_flag=True, help="Allow deleting other users' labs.")
+@click.option("--keep-saves", is_flag=True, help="Keep the lab's saves.")
+@click.option("--forget", is_flag=True, help="Forget a lab whose SSH hosts no longer exist.")
 @click.pass_obj
 def command(  # noqa: PLR0913 - one for each option
     console: Console,
@@ -34,10 +32,9 @@ def command(  # noqa: PLR0913 - one for each option
     forget: bool,
     keep_saves: bool,
 ) -> None:
-    """Remove a lab: its machines, volumes, network, kubeconfig entry, state and saves.
+    """Delete a lab's nodes, volumes, network, kubeconfig entry, state and saves.
 
-    Machines over SSH stay, without the lab. Deleting a lab that isn't there is fine. From a
-    half-made lab it removes what there is. Labs of other users stay.
+    SSH hosts are reset. The command also succeeds if the lab is incomplete or does not exist.
     """
     providers = _labs.everyone()
     mine = {*(n for p in providers for n in p.names()), *lab.folders()}
@@ -45,13 +42,13 @@ def command(  # noqa: PLR0913 - one for each option
     if not names:
         console.say(f"There is no lab{f' {name!r}' if name else ''}; nothing to delete.")
         if name and catalog.names(name):
-            console.say(f"It has saves. next: labtool saves list {name}")
+            console.say(f"Its saves still exist. next: labtool saves list {name}")
         return
     # Saves outlive their lab, whose name may be another user's by now.
     cleared = [] if keep_saves else [n for n in names if n in mine]
     saves = [f"{n}/{save}" for n in cleared for save in catalog.names(n)]
-    said = ", ".join(names) + (f" with what was saved ({', '.join(saves)})" if saves else "")
-    console.confirm(f"Delete {said} and all that is in it?", yes=yes)
+    said = ", ".join(names) + (f" (including saves {', '.join(saves)})" if saves else "")
+    console.confirm(f"Permanently delete {said}?", yes=yes)
     for each in names:
         # Another's lab may have the name of one of this user's over SSH.
         having = [p for p in providers if others or each not in p.others()]
@@ -82,6 +79,6 @@ def _names(
     if name in theirs and not others:
         raise UsageError(
             f"lab {name} is {theirs[name]}",
-            next_step=f"if nobody needs it: labtool delete {name} --others",
+            next_step=f"to delete it anyway: labtool delete {name} --others",
         )
     return [name] if name in there else []

@@ -1,4 +1,4 @@
-"""labtool doctor: check this machine, with cures."""
+"""labtool doctor: Check this host and suggest fixes."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ _STYLES = {Level.OK: "green", Level.WARN: "yellow", Level.FAIL: "bold red"}
 @click.option("--json", "as_json", is_flag=True, help="Print the findings as JSON.")
 @click.pass_obj
 def command(console: Console, topology_word: str, *, as_json: bool) -> int:
-    """Check whether this machine can hold a lab of TOPOLOGY (3-master if left out).
+    """Check whether this host can run TOPOLOGY (default: 3-master).
 
-    Changes nothing. Ends with exit code 1 if something must be cured first.
+    Makes no changes. Exits with 1 if a problem must be fixed first.
     """
     name = _own_name(topology_word)
     findings = examine(topology_word, name)
@@ -38,7 +38,7 @@ def command(console: Console, topology_word: str, *, as_json: bool) -> int:
     else:
         console.show(_table(findings))
         failed = sum(f.level is Level.FAIL for f in findings)
-        ready = f"{failed} to cure before" if failed else "ready for"
+        ready = f"{failed} to fix before" if failed else "ready for"
         console.say(f"{ready}: labtool create {topology_word}{name and f' --name {name}'}")
     return 1 if any(f.level is Level.FAIL for f in findings) else 0
 
@@ -87,7 +87,7 @@ def _table(findings: list[Finding]) -> Table:
     for finding in findings:
         text = Text(finding.what)
         if finding.cure:
-            text.append("\ncure: ", style="bold").append(finding.cure)
+            text.append("\nfix: ", style="bold").append(finding.cure)
         mark = Text(finding.level.value, style=_STYLES[finding.level])
         rows.append((mark, finding.name, text))
     return table((Column(no_wrap=True), Column(no_wrap=True), Column(overflow="fold")), rows)

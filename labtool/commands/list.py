@@ -1,4 +1,4 @@
-"""labtool list: the labs on this machine."""
+"""labtool list: List the labs on this host."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ def summary(topology: Topology, states: dict[str, str]) -> str:
 
 
 @click.command(epilog="\b\nExamples:\n  labtool list\n  labtool list --json")
-@click.option("--json", "as_json", is_flag=True, help="JSON on stdout.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def command(console: Console, as_json: bool) -> None:  # noqa: FBT001 - click passes flags so
-    """The labs on this machine.
+    """List the labs on this host.
 
-    A lab is partial where its creation hasn't gone through: create it again, or delete it.
+    A lab is partial if its creation did not finish. Run `labtool create` again, or delete it.
     """
     mine = _labs.labs()
     theirs = {
@@ -57,13 +57,13 @@ def command(console: Console, as_json: bool) -> None:  # noqa: FBT001 - click pa
         console.data(rows)
         return
     if not rows:
-        console.say("There is no lab. next: labtool create 3-master")
+        console.say("No labs found. next: labtool create 3-master")
         return
     cells = []
     for row in rows:
         *facts, _, _, owner = row.values()
         saves = ", ".join(catalog.names(str(row["name"]))) or "-"
-        cells.append((*map(str, facts), saves, str(owner) or "not known"))
+        cells.append((*map(str, facts), saves, str(owner) or "unknown"))
     titles = ("lab", "state", "nodes", "kubernetes", "subnet", "api", "saves", "owner")
     console.show(table(titles, cells))
     for row in rows:

@@ -1,4 +1,4 @@
-"""labtool load: bring a lab back as it was saved."""
+"""labtool load: Restore a lab from a save."""
 
 from __future__ import annotations
 
@@ -20,16 +20,14 @@ from labtool.state import lab
 @click.command(
     epilog="""\b
 Examples:
-  labtool load whole                      the only lab, as it was
-  labtool load 3-master whole --yes
-  labtool load --from 3-master.labtool    a save of another machine (labtool saves export)"""
+  labtool load healthy
+  labtool load 3-master healthy --yes
+  labtool load --from 3-master.labtool    a file from labtool saves export"""
 )
 @click.argument("words", nargs=-1, metavar="[LAB] NAME")
-@click.option(
-    "--from", "file", type=click.Path(path_type=Path), help="A file of `labtool saves export`."
-)
-@click.option("-y", "--yes", is_flag=True, help="Don't ask.")
-@click.option("--no-kubeconfig", is_flag=True, help="Leave your kubeconfig alone.")
+@click.option("--from", "file", type=click.Path(path_type=Path), help="Load an exported save.")
+@click.option("-y", "--yes", is_flag=True, help="Skip confirmation.")
+@click.option("--no-kubeconfig", is_flag=True, help="Do not modify your kubeconfig.")
 @click.pass_obj
 def command(
     console: Console,
@@ -39,10 +37,10 @@ def command(
     yes: bool,
     no_kubeconfig: bool,
 ) -> None:
-    """Bring a lab back as it was saved, whatever became of it; what came after is gone.
+    """Restore a lab from a save and discard all later changes.
 
-    Interrupted, the same command finishes it. It returns when the lab serves, if it did when it
-    was saved; machines that were off stay off.
+    Waits for the cluster if it was ready when saved. Nodes that were stopped stay stopped. Run an
+    interrupted command again to resume it.
     """
     from labtool.saves import archive, restore  # noqa: PLC0415 - the engine's SDK, only here
 
@@ -50,7 +48,7 @@ def command(
     if file:
         if words:
             raise UsageError(
-                "a name or --from FILE, not both", next_step=f"labtool load --from {file}"
+                "specify a name or --from FILE, not both", next_step=f"labtool load --from {file}"
             )
         save = archive.take_in(file, console)
     else:
@@ -64,18 +62,18 @@ def command(
             report(console, context, user_config.merge(own, context))
     when = f"as of {save.made[:19].replace('T', ' ')} UTC"
     took = f"{time.monotonic() - began:.1f} s"
-    console.say(f"Lab {save.lab} is back from its save {save.name}, {when} ({took}).")
+    console.say(f"Restored lab {save.lab} from save {save.name}, {when} ({took}).")
     if loaded.waited:
         console.say(f"next: labtool kubectl {save.lab} -- get nodes")
     else:
-        console.say(f"When it was saved it lacked {'; '.join(save.lacks)}; nobody waited for that.")
+        console.say(f"Not ready when the lab was saved: {'; '.join(save.lacks)}.")
         console.say(f"next: labtool status {save.lab}")
 
 
 def _ask(console: Console, save: Save, *, yes: bool) -> None:
     """What the lab has now is lost."""
     if not yes and lab.state(save.topology).exists():
-        console.confirm(f"Throw away what lab {save.lab} is now?")
+        console.confirm(f"Discard the current state of lab {save.lab}?")
 
 
 def wanted(words: Sequence[str]) -> Save:
@@ -86,7 +84,7 @@ def wanted(words: Sequence[str]) -> Save:
     """
     there = catalog.labs()
     if not there:
-        raise UsageError("there is no save", next_step="labtool save NAME")
+        raise UsageError("no saves found", next_step="labtool save NAME")
     match tuple(words):
         case (lab_name, name):
             return catalog.find(lab_name, name)
@@ -94,8 +92,8 @@ def wanted(words: Sequence[str]) -> Save:
             return catalog.find(there[0], name)
         case (_,):
             raise UsageError(
-                f"of which lab? There are saves of {', '.join(there)}",
+                f"specify a lab; these labs have saves: {', '.join(there)}",
                 next_step="labtool load LAB NAME; labtool saves list",
             )
         case _:
-            raise UsageError("which save?", next_step="labtool saves list")
+            raise UsageError("expected one save name", next_step="labtool saves list")

@@ -1,4 +1,4 @@
-"""labtool node: add, remove or replace a node while the lab serves."""
+"""labtool node: Add, remove or replace a node."""
 
 from __future__ import annotations
 
@@ -21,10 +21,9 @@ _TIMEOUT = click.FloatRange(min=0, min_open=True)
 
 @click.group()
 def command() -> None:
-    """Add, remove or replace a node while the lab serves.
+    """Add, remove or replace a node in a running lab.
 
-    One at a time: a second command waits for the first. The same command resumes after an
-    interruption.
+    Concurrent commands run one after another. Run an interrupted command again to resume it.
     """
 
 
@@ -32,27 +31,28 @@ def command() -> None:
     "add",
     epilog="""\b
 Examples:
-  labtool node add worker                 one more worker
-  labtool node add 3-master master        joins etcd as a learner, then votes
-  labtool node add master --count 2       from three masters to five
+  labtool node add worker
+  labtool node add 3-master master
+  labtool node add master --count 2       from three control-plane nodes to five
   labtool node add 3-master-3-etcd etcd""",
 )
 @click.argument("words", metavar="[LAB] master|worker|etcd", nargs=-1)
-@click.option("--count", default=1, show_default=True, type=click.IntRange(min=1), help="How many.")
+@click.option(
+    "--count", default=1, show_default=True, type=click.IntRange(min=1), help="Nodes to add."
+)
 @click.option(
     "--timeout",
     default=SYNC_SECONDS,
     show_default=True,
     type=_TIMEOUT,
-    help="Seconds in which a new member of etcd must be in sync.",
+    help="Seconds to wait for a new etcd member to catch up.",
 )
 @click.pass_obj
 def add_command(console: Console, words: tuple[str, ...], count: int, timeout: float) -> None:
-    """Make a machine, and a node of it; done once everything serves.
+    """Add a node and wait until it is ready.
 
-    A master that holds a member of etcd is entered as a learner, started, waited for until it
-    is in sync, and only then gets a vote; load balancers, certificates and every API server's
-    list of members follow.
+    A new etcd member joins as a learner and is promoted once it has caught up. Load balancers and
+    certificates are updated, as are the API servers' endpoints if etcd is external.
     """
     from labtool.nodes.add import add  # noqa: PLC0415 - the API's client, only here
     from labtool.nodes.change import Work  # noqa: PLC0415 - as above
@@ -60,7 +60,7 @@ def add_command(console: Console, words: tuple[str, ...], count: int, timeout: f
     topology, word = _chosen(words, "labtool node add LAB worker")
     if word not in _ROLES:
         there = ", ".join(r.value for r in _ROLES)
-        raise UsageError(f"{word!r} is no role of a node; there are {there}")
+        raise UsageError(f"unknown role {word!r}; available roles: {there}")
     began = time.monotonic()
     work = Work(_labs.of(topology), console, timeout)
     nodes = add(topology, work, Role(word), count)
@@ -73,32 +73,32 @@ def add_command(console: Console, words: tuple[str, ...], count: int, timeout: f
 Examples:
   labtool node remove w1
   labtool node remove 3-master m3 --yes
-  labtool node remove w1 --timeout 600    where disruption budgets take their time""",
+  labtool node remove w1 --timeout 600    wait longer for PodDisruptionBudgets""",
 )
 @click.argument("words", metavar="[LAB] NODE", nargs=-1)
-@click.option("-y", "--yes", is_flag=True, help="Don't ask.")
+@click.option("-y", "--yes", is_flag=True, help="Skip confirmation.")
 @click.option(
     "--timeout",
     default=DRAIN_SECONDS,
     show_default=True,
     type=_TIMEOUT,
-    help="Seconds in which its pods must be gone.",
+    help="Seconds to wait for the node to drain.",
 )
-@click.option("--force", is_flag=True, help="Also with pods that no controller recreates.")
+@click.option("--force", is_flag=True, help="Also evict pods that have no controller.")
 @click.pass_obj
 def remove_command(
     console: Console, /, *, words: tuple[str, ...], yes: bool, timeout: float, force: bool
 ) -> None:
-    """Drain a node, take its member out of etcd, and remove its machine and volumes.
+    """Drain a node, remove its etcd member, and delete its container and volumes.
 
-    Disruption budgets are heeded. Refused where etcd would lose its quorum by it, and for the
-    last master. Undoes an interrupted addition, too.
+    Respects PodDisruptionBudgets. Fails if etcd would lose quorum or no control-plane node would
+    remain. Also reverts an interrupted `node add`.
     """
     from labtool.nodes.change import Work  # noqa: PLC0415 - as above
     from labtool.nodes.remove import remove  # noqa: PLC0415 - as above
 
     topology, name = _chosen(words, "labtool node remove LAB NODE")
-    console.confirm(f"Remove {name} of lab {topology.name} and all that is on it?", yes=yes)
+    console.confirm(f"Remove {name} and all its data from lab {topology.name}?", yes=yes)
     began = time.monotonic()
     draining = DrainOptions(f"labtool node remove {topology.name} {name}", timeout, force)
     gone = remove(topology, Work(_labs.of(topology), console), name, draining)
@@ -109,33 +109,33 @@ def remove_command(
     "replace",
     epilog="""\b
 Examples:
-  labtool node replace m2                 lost for good, or just to be recreated
+  labtool node replace m2
   labtool node replace 3-master m2 --yes""",
 )
 @click.argument("words", metavar="[LAB] NODE", nargs=-1)
-@click.option("-y", "--yes", is_flag=True, help="Don't ask.")
+@click.option("-y", "--yes", is_flag=True, help="Skip confirmation.")
 @click.option(
     "--timeout",
     default=SYNC_SECONDS,
     show_default=True,
     type=_TIMEOUT,
-    help="Seconds in which its pods must be gone, and its member of etcd in sync.",
+    help="Seconds to wait for the drain and for the new etcd member to catch up.",
 )
-@click.option("--force", is_flag=True, help="Also with pods that no controller recreates.")
+@click.option("--force", is_flag=True, help="Also evict pods that have no controller.")
 @click.pass_obj
 def replace_command(
     console: Console, /, *, words: tuple[str, ...], yes: bool, timeout: float, force: bool
 ) -> None:
-    """Have a new machine take a node's place, under its name and address.
+    """Replace a node with a new one that has the same name and IP address.
 
-    The old one may be dead: its member leaves etcd first, the new one joins as a learner, with
-    new keys and no data of the old one.
+    The old node may be down. Its etcd member is removed first. The new member joins as a learner
+    with new keys and an empty data directory.
     """
     from labtool.nodes.change import Work  # noqa: PLC0415 - as above
     from labtool.nodes.remove import replace  # noqa: PLC0415 - as above
 
     topology, name = _chosen(words, "labtool node replace LAB NODE")
-    question = f"Replace {name} of lab {topology.name}? All that is on it is lost."
+    question = f"Replace {name} in lab {topology.name} and delete all its data?"
     console.confirm(question, yes=yes)
     began = time.monotonic()
     work = Work(_labs.of(topology), console, timeout)
@@ -148,7 +148,9 @@ def _chosen(words: tuple[str, ...], usage: str) -> tuple[Topology, str]:
     """The lab and the one other word; a machine's name means its node."""
     topology, rest = choose(words, usage)
     if len(rest) != 1:
-        raise UsageError("which role?" if "add" in usage else "which node?", next_step=usage)
+        raise UsageError(
+            "expected one role" if "add" in usage else "expected one node", next_step=usage
+        )
     return topology, rest[0].removeprefix(f"{topology.name}-")
 
 

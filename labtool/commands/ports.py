@@ -1,4 +1,4 @@
-"""labtool ports: every port of a lab: component, address, TLS."""
+"""labtool ports: List the ports of a lab."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from labtool.state import lab
 
 @click.command(epilog="\b\nExamples:\n  labtool ports\n  labtool ports 3-master --json")
 @click.argument("name", metavar="[LAB]", required=False)
-@click.option("--json", "as_json", is_flag=True, help="JSON on stdout.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def command(console: Console, name: str | None, as_json: bool) -> None:  # noqa: FBT001
-    """Every port of a lab: node, component, address, TLS, client certificate.
+    """List each port with its node, component, bind address and TLS settings.
 
-    These must listen; `labtool verify PORTS` proves that they do, and nothing else.
+    `labtool verify PORTS` checks that exactly these ports are open.
     """
     topology = lab.find(name)
     rows = [

@@ -1,4 +1,4 @@
-"""labtool restart: stop and start a lab."""
+"""labtool restart: Stop and start a lab."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from labtool.state import operations
 @click.argument("name", metavar="[LAB]", required=False)
 @click.pass_obj
 def command(console: Console, name: str | None) -> None:
-    """Stop a lab's machines, start them and wait until it serves again."""
+    """Restart all nodes and wait until the cluster is ready."""
     topology, provider = _labs.find(name)
     operations.require_finished(topology.name, lifecycle.START_BESIDE)
     lifecycle.stop(topology, provider, console)

@@ -1,4 +1,4 @@
-"""labtool save: keep a whole lab as it is now."""
+"""labtool save: Save the current state of a lab."""
 
 from __future__ import annotations
 
@@ -12,29 +12,29 @@ from labtool.errors import UsageError
 @click.command(
     epilog="""\b
 Examples:
-  labtool save whole                 the only lab, under this name
+  labtool save healthy
   labtool save 3-master before-drill
-  labtool save 3-master whole --replace"""
+  labtool save 3-master healthy --replace"""
 )
 @click.argument("words", nargs=-1, metavar="[LAB] NAME")
-@click.option("--replace", is_flag=True, help="Take the place of a save with this name.")
+@click.option("--replace", is_flag=True, help="Overwrite a save with the same name.")
 @click.pass_obj
 def command(console: Console, words: tuple[str, ...], *, replace: bool) -> None:
-    """Keep a whole lab as it is now: etcd, files, volumes, keys, running or stopped.
+    """Save the etcd data, files, volumes and keys of a running or stopped lab.
 
-    Its machines are paused for a second or two meanwhile, all at one moment, and then resume.
-    `labtool load` brings it back; docs/saves.md says what a save holds and what not.
+    All nodes are paused together for a second or two. Restore the save with `labtool load`. See
+    docs/saves.md for what a save contains.
     """
     from labtool.saves.create import take  # noqa: PLC0415 - the engine's SDK, only here
 
     if not words:
-        raise UsageError("under which name?", next_step="labtool save NAME")
+        raise UsageError("missing save name", next_step="labtool save NAME")
     topology, names = choose(words, "labtool save LAB NAME")
     if len(names) != 1:
-        raise UsageError("one name", next_step=f"labtool save {topology.name} NAME")
+        raise UsageError("expected one save name", next_step=f"labtool save {topology.name} NAME")
     made = take(topology, console, names[0], replace=replace)
     console.say(
-        f"Lab {made.lab} is saved as {made.name}: {made.size / 1e6:.0f} MB; "
-        f"its machines stood still for {made.frozen_seconds:.1f} s."
+        f"Lab {made.lab} is saved as {made.name}: {made.size / 1e6:.0f} MB; nodes were paused for "
+        f"{made.frozen_seconds:.1f} s."
     )
     console.say(f"next: labtool load {made.lab} {made.name}   or   labtool saves list")

@@ -1,4 +1,4 @@
-"""labtool saves: list, delete, export and import saves."""
+"""labtool saves: List, delete, export or import saves."""
 
 from __future__ import annotations
 
@@ -15,28 +15,28 @@ from labtool.state import operations
 
 @click.group()
 def command() -> None:
-    """The saves of labs: list, delete, export to a file, import from one."""
+    """List, delete, export or import saves."""
 
 
 @command.command("list", epilog="\b\nExamples:\n  labtool saves list\n  labtool saves list --json")
 @click.argument("lab", metavar="[LAB]", required=False)
-@click.option("--json", "as_json", is_flag=True, help="JSON on stdout.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def list_command(console: Console, lab: str | None, *, as_json: bool) -> None:
-    """The saves of one lab or all, also of labs that are deleted."""
+    """List the saves of one lab, or of all labs including deleted ones."""
     found = [save for name in ([lab] if lab else catalog.labs()) for save in catalog.saves(name)]
     if as_json:
         console.data([_row(save) for save in found])
         return
     if not found:
-        console.say("There is no save. next: labtool save NAME")
+        console.say("No saves found. next: labtool save NAME")
         return
     cells = []
     for save in found:
         made, size = save.made[:19].replace("T", " "), f"{save.size / 1e6:.0f}"
         about = (_kubernetes(save), _machines(save), "; ".join(save.lacks) or "-")
         cells.append((save.lab, save.name, made, size, *about))
-    titles = ("lab", "save", "made", "MB", "kubernetes", "machines", "lacked")
+    titles = ("lab", "save", "created", "MB", "kubernetes", "nodes", "not ready")
     console.show(table(titles, cells))
 
 
@@ -66,20 +66,20 @@ def _row(save: catalog.Save) -> dict[str, object]:
 
 @command.command("delete", epilog="\b\nExamples:\n  labtool saves delete 3-master whole --yes")
 @click.argument("words", nargs=-1, metavar="[LAB] NAME")
-@click.option("-y", "--yes", is_flag=True, help="Don't ask.")
+@click.option("-y", "--yes", is_flag=True, help="Skip confirmation.")
 @click.pass_obj
 def delete_command(console: Console, words: tuple[str, ...], *, yes: bool) -> None:
-    """Remove a save; the lab stays as it is."""
+    """Delete a save without changing the lab."""
     lab_name, name = _named(words)
     needed = operations.find(lab_name, operations.Kind.LOAD)
     if needed and needed.data == name:
         raise UsageError(
-            f"lab {lab_name} is half loaded from its save {name}, which it needs for the rest",
+            f"save {name} is needed to finish the interrupted load of lab {lab_name}",
             next_step=needed.resume_command,
         )
     console.confirm(f"Delete save {name} of lab {lab_name}?", yes=yes)
     catalog.remove(lab_name, name)
-    console.say(f"Save {name} of lab {lab_name} is deleted.")
+    console.say(f"Deleted save {name} of lab {lab_name}.")
 
 
 def _named(words: tuple[str, ...]) -> tuple[str, str]:
@@ -97,24 +97,26 @@ def _named(words: tuple[str, ...]) -> tuple[str, str]:
 @click.option("--replace", is_flag=True, help="Overwrite the file.")
 @click.pass_obj
 def export_command(console: Console, words: tuple[str, ...], *, replace: bool) -> None:
-    """Write a save into one file, for another machine. It holds every key of the lab."""
+    """Export a save to a file. The file contains all private keys of the lab."""
     from labtool.saves import archive  # noqa: PLC0415 - only here
 
     if len(words) < 2:  # noqa: PLR2004
-        raise UsageError("which save, into which file?", next_step="labtool saves export NAME FILE")
+        raise UsageError(
+            "expected a save name and a file", next_step="labtool saves export NAME FILE"
+        )
     save = wanted(words[:-1])
     file = Path(words[-1])
     archive.send_out(save, file, console, replace=replace)
     console.say(f"Save {save.name} of lab {save.lab}: {file}, {file.stat().st_size / 1e6:.0f} MB.")
-    console.say(f"next, on the other machine: labtool load --from {file.name}")
+    console.say(f"next, on the target host: labtool load --from {file.name}")
 
 
 @command.command("import", epilog="\b\nExamples:\n  labtool saves import whole.labtool")
 @click.argument("file", type=click.Path(path_type=Path))
-@click.option("--replace", is_flag=True, help="Take the place of a save with this name.")
+@click.option("--replace", is_flag=True, help="Overwrite a save with the same name.")
 @click.pass_obj
 def import_command(console: Console, file: Path, *, replace: bool) -> None:
-    """Take a save out of a file; `labtool load` then brings the lab."""
+    """Import a save from a file, for use with `labtool load`."""
     from labtool.saves import archive  # noqa: PLC0415 - only here
 
     save = archive.take_in(file, console, replace=replace)

@@ -1,4 +1,4 @@
-"""labtool start: start a stopped lab."""
+"""labtool start: Start a stopped lab."""
 
 from __future__ import annotations
 
@@ -13,6 +13,6 @@ from labtool.console import Console
 @click.argument("name", metavar="[LAB]", required=False)
 @click.pass_obj
 def command(console: Console, name: str | None) -> None:
-    """Start a stopped lab and wait until it serves again."""
+    """Start a stopped lab and wait until the cluster is ready."""
     topology, provider = _labs.find(name)
     lifecycle.start(topology, provider, console)

@@ -1,4 +1,4 @@
-"""labtool status: the nodes and components of a lab."""
+"""labtool status: Show the status of a lab's nodes and components."""
 
 from __future__ import annotations
 
@@ -34,18 +34,18 @@ _GOOD = frozenset({"running", "Ready", "ready", "leader", "follower", "UP", "-"}
 Examples:
   labtool status
   labtool status 3-master --json
-  labtool status --watch            one screen that follows the lab; Ctrl-C ends it"""
+  labtool status --watch            refresh until you press Ctrl-C"""
 )
 @click.argument("name", metavar="[LAB]", required=False)
 @click.option(
-    "--json", "as_json", is_flag=True, help="JSON on stdout; with --watch one line a look."
+    "--json", "as_json", is_flag=True, help="Print JSON (one line per update with --watch)."
 )
-@click.option("-w", "--watch", is_flag=True, help="Again and again, with every component.")
+@click.option("-w", "--watch", is_flag=True, help="Watch all components continuously.")
 @click.pass_obj
 def command(console: Console, name: str | None, as_json: bool, watch: bool) -> None:  # noqa: FBT001
-    """The machines of a lab, what its API says of the nodes, and first what is wrong.
+    """Show the status of each node and the likely cause of any failure.
 
-    Exit code 1 where a machine doesn't run or a node isn't Ready; with --watch 0.
+    Exits with 1 if a node is not running or not Ready. With --watch, exits with 0.
     """
     topology, provider = _labs.find(name)
     if watch:
@@ -157,7 +157,7 @@ def _follow(console: Console, name: str, *, as_json: bool) -> None:
             else:
                 show(_picture(topology, seen))
             time.sleep(_PAUSE_SECONDS)
-    console.say(f"Lab {name} is gone.")
+    console.say(f"Lab {name} was deleted.")
 
 
 def _seen(topology: Topology, provider: Provider) -> dict[str, Any]:
@@ -188,7 +188,7 @@ def _picture(topology: Topology, seen: dict[str, Any]) -> Group:
         f"labtool {' '.join(doing['command'])}, for {doing['seconds']:.0f} s" if doing else "none"
     )
     head = f"{seen['time'][11:19]}  {_headline(topology, seen['state'], seen['api'])}"
-    parts: list[Any] = [Text(head), Text(f"labtool at work: {at_work}")]
+    parts: list[Any] = [Text(head), Text(f"Running command: {at_work}")]
     parts += [
         Text(f"unfinished {one['kind']}. next: {one['resume_command']}", style="yellow")
         for one in seen["unfinished"]

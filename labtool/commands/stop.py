@@ -1,4 +1,4 @@
-"""labtool stop: stop a lab's machines; nothing is lost."""
+"""labtool stop: Stop a lab and keep its data."""
 
 from __future__ import annotations
 
@@ -13,6 +13,6 @@ from labtool.console import Console
 @click.argument("name", metavar="[LAB]", required=False)
 @click.pass_obj
 def command(console: Console, name: str | None) -> None:
-    """Stop a lab's machines; its state stays as it is."""
+    """Stop all nodes of a lab and keep their data."""
     topology, provider = _labs.find(name)
     lifecycle.stop(topology, provider, console)

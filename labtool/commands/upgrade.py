@@ -1,4 +1,4 @@
-"""labtool upgrade: another release of Kubernetes, machine by machine, while it serves."""
+"""labtool upgrade: Upgrade Kubernetes one node at a time."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ from labtool.upgrade.record import Record
 @click.command(
     epilog="""\b
 Examples:
-  labtool upgrade --to 1.37                the only lab, to the newest patch of that minor
+  labtool upgrade --to 1.37                to the latest supported patch release
   labtool upgrade 3-master --to v1.37.3
-  labtool upgrade --to 1.37 --plan         what would be done, in which order
-  labtool upgrade                          resume one that was interrupted"""
+  labtool upgrade --to 1.37 --plan         only show the steps
+  labtool upgrade                          resume an interrupted upgrade"""
 )
 @click.argument("name", metavar="[LAB]", required=False)
-@click.option("--to", "asked", metavar="V", help="A release, as v1.37 or v1.37.3.")
-@click.option("--plan", "only_plan", is_flag=True, help="Show the steps, and do none.")
-@click.option("--force", is_flag=True, help="Evict pods too that no controller would recreate.")
+@click.option("--to", "asked", metavar="V", help="Target version, such as v1.37 or v1.37.3.")
+@click.option("--plan", "only_plan", is_flag=True, help="Show the steps without running them.")
+@click.option("--force", is_flag=True, help="Also evict pods that have no controller.")
 @click.option(
-    "--timeout", default=120.0, show_default=True, help="Seconds for the pods of a node to go."
+    "--timeout", default=120.0, show_default=True, help="Seconds to wait for each node to drain."
 )
-@click.option("--json", "as_json", is_flag=True, help="With --plan: JSON on stdout.")
+@click.option("--json", "as_json", is_flag=True, help="Print the --plan output as JSON.")
 @click.pass_obj
 def command(  # noqa: PLR0913 - one for each option
     console: Console,
@@ -39,17 +39,16 @@ def command(  # noqa: PLR0913 - one for each option
     timeout: float,
     as_json: bool,
 ) -> None:
-    """Bring a lab to the next minor release of Kubernetes while it serves.
+    """Upgrade a running lab to the next Kubernetes minor version.
 
-    kubeadm's order: on each master etcd, the API server, then the other two; when all API
-    servers are new, each node is drained and gets its kubelet; add-ons come last. A snapshot of
-    etcd is taken first, each step is proved before the next, and the same command resumes after
-    an interruption. Skipping a minor and going back are refused.
+    Takes an etcd snapshot, then follows kubeadm's order: etcd, the control plane, the kubelets and
+    the add-ons. Each step is verified before the next one starts. Run an interrupted command again
+    to resume it. Downgrades and skipping a minor version are not supported.
     """
     topology, provider = _labs.find(name)
     versions = _wanted(topology, asked, console)
     if versions.kubernetes == topology.versions.kubernetes and not Record.of(topology):
-        console.say(f"Lab {topology.name} is {versions.kubernetes} already, 0 changed.")
+        console.say(f"Lab {topology.name} already runs {versions.kubernetes}, 0 changed.")
         return
     _show_plan(console, topology, versions, as_json=as_json)
     if only_plan:
@@ -59,8 +58,8 @@ def command(  # noqa: PLR0913 - one for each option
 
     draining = DrainOptions(f"labtool upgrade {topology.name}", timeout, force)
     done = upgrade(topology, provider, console, Asked(versions, draining))
-    console.say(f"Lab {topology.name} is {versions.kubernetes} ({done.seconds:.0f} s).")
-    console.say(f"etcd as it was before: {done.snapshot}")
+    console.say(f"Lab {topology.name} now runs {versions.kubernetes} ({done.seconds:.0f} s).")
+    console.say(f"Pre-upgrade etcd snapshot: {done.snapshot}")
 
 
 def _wanted(topology: Topology, asked: str | None, console: Console) -> Versions:
@@ -73,10 +72,10 @@ def _wanted(topology: Topology, asked: str | None, console: Console) -> Versions
     if asked is None:
         follows = plan.next_release(topology.versions.kubernetes)
         raise UsageError(
-            f"lab {topology.name} is {topology.versions.kubernetes}; to which release?",
+            f"missing --to; lab {topology.name} runs {topology.versions.kubernetes}",
             next_step=f"labtool upgrade {topology.name} --to {follows}"
             if follows
-            else "nothing to do: it is the newest that is offered",
+            else "nothing to do: this is the latest supported version",
         )
     versions = plan.target(topology, asked)
     if versions != topology.versions and (remark := replaced(asked)):

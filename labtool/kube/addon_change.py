@@ -143,9 +143,9 @@ def bring_images(
         if not add_on.images:
             continue
         archive = addon_images.ensure(add_on, console)
-        with console.step(f"Images of add-on {add_on.name}") as step:
+        with console.step(f"Load images for add-on {add_on.name}") as step:
             loaded = image_load.load(topology, provider, archive, step.update)
-            step.update(f"on {', '.join(loaded)}" if loaded else "all nodes have them")
+            step.update(f"on {', '.join(loaded)}" if loaded else "already present")
 
 
 def _given(topology: Topology, add_on: AddOn) -> Path:
@@ -170,12 +170,12 @@ def _bring_programs(
             done = programs.put(provider, topology, node, file)
             if done.code:
                 raise LabtoolError(
-                    f"{node.name} did not take the program {file.name}",
+                    f"failed to install {file.name} on {node.name}",
                     cause=done.error.strip()[-2000:],
                     next_step=f"labtool shell {topology.name} {node.name} -- df -h /usr/local",
                 )
 
-    with console.step(f"Programs of add-on {add_on.name}") as step:
+    with console.step(f"Install binaries for add-on {add_on.name}") as step:
         parallel.each(take, topology.cluster_nodes)
         step.update(", ".join(add_on.programs))
 
@@ -201,18 +201,18 @@ def _check_unused(
         return
     if code:
         raise LabtoolError(
-            f"the API doesn't say whether add-on {add_on.name} is in use",
+            f"failed to check whether add-on {add_on.name} is in use",
             cause=said[-2000:],
-            next_step=f"labtool verify {topology.name}; then the same command again",
+            next_step=f"labtool verify {topology.name}, then retry",
         )
     if said:
         more = " ".join(one.name for one in new)
-        keep = f"to keep it: labtool addon add {topology.name} {more}. Else " if more else ""
+        keep = f"to keep it: labtool addon add {topology.name} {more}. Otherwise, " if more else ""
         raise LabtoolError(
-            f"add-on {add_on.name} is in use; without it these would be lost, or never cleaned up",
+            f"add-on {add_on.name} is in use; removing it would delete or orphan these objects",
             cause=said[-2000:],
-            next_step=f"{keep}delete what is named here, then labtool addon remove {topology.name} "
-            f"{add_on.name}",
+            next_step=f"{keep}delete the listed objects, then labtool addon remove "
+            f"{topology.name} {add_on.name}",
         )
 
 
@@ -239,7 +239,7 @@ def _delete(topology: Topology, provider: Provider, add_on: AddOn) -> None:
         raise LabtoolError(
             f"the objects of add-on {add_on.name} could not be deleted",
             cause=said[-2000:],
-            next_step=f"labtool verify {topology.name}; then the same command again",
+            next_step=f"labtool verify {topology.name}, then retry",
         )
 
 

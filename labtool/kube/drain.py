@@ -82,7 +82,7 @@ def drained(
         return []
     if not draining.force and (lonely := _lonely(api, name)):
         raise UsageError(
-            f"{name} has pods that no controller would recreate: {', '.join(lonely)}",
+            f"{name} has pods with no controller: {', '.join(lonely)}",
             next_step=f"delete them, or: {draining.command} --force",
         )
     ours = not (node.spec and node.spec.unschedulable)
@@ -150,12 +150,12 @@ def _evict_all(
             held = {_name(pod): asked[_name(pod)] for pod in left if not workloads.has_ended(pod)}
         if not held:
             return list(gone)
-        say(f"{len(held)} pods to go; " + next((w for w in held.values() if w), "ending"))
+        say(f"{len(held)} pods remaining; " + next((w for w in held.values() if w), "ending"))
     raise WaitTimeoutError(
         f"{name} still has pods after {draining.seconds:.0f} s",
         cause="\n".join(f"{pod}: {why or 'is ending'}" for pod, why in held.items()),
-        next_step=f"let the budget allow it, or wait longer: {draining.command} "
-        f"--timeout {5 * draining.seconds:.0f}",
+        next_step=f"adjust the PodDisruptionBudget, or wait longer: {draining.command} --timeout "
+        f"{5 * draining.seconds:.0f}",
     )
 
 

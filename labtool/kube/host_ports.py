@@ -61,11 +61,11 @@ def _refuse(add_ons: Collection[AddOn], taken: Mapping[Node, Collection[int]]) -
         return
     names = ", ".join(one.name for one in add_ons if one.host_ports)
     raise UsageError(
-        f"add-on {names} takes ports of the nodes that something listens on already",
+        f"add-on {names} needs host ports that are already in use",
         cause="\n".join(
             f"{node.machine}: {', '.join(map(str, sorted(ports)))}"
             for node, ports in taken.items()
             if ports
         ),
-        next_step="stop what listens there, then the same command again; or do without the add-on",
+        next_step="free the ports and retry, or omit the add-on",
     )

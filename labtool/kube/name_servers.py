@@ -34,7 +34,7 @@ def follow(topology: Topology, console: Console) -> int:
     from labtool.kube import restart_workloads  # noqa: PLC0415 - the Kubernetes client, only here
 
     then = replace(topology, nameservers=servers)
-    with console.step(f"Name servers of this machine: {', '.join(servers)}") as step:
+    with console.step(f"Update DNS servers: {', '.join(servers)}") as step:
         state = lab.state(topology)
         inventory.write(then, state)
         # What people changed on their nodes is none of this.

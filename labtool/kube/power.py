@@ -27,7 +27,7 @@ def power_on(
     with console.step(f"Start {topology.name}") as step:
         states = provider.states(topology)
         restarted = provider.start(topology, machines)
-        step.update("members of etcd")
+        step.update("etcd members")
         off = [n for n in machines if n in topology.etcd_members and states[n.name] != "running"]
         parallel.each(lambda n: readiness.wait_for_member(topology, n), off)
         step.update("")

@@ -151,7 +151,7 @@ def _missing(
     if len(late) < len(topology.masters) and restarted.nodes:
         stale_state.release_leases(api, restarted)
     if late:
-        return [f"the API server of {', '.join(late)}"]
+        return [f"the API server on {', '.join(late)}"]
     try:
         missing = stale_state.stale(topology, api, restarted) or _missing_objects(topology, api)
         if missing and refusing():
@@ -196,7 +196,7 @@ def _missing_members(topology: Topology) -> list[str]:
     if not topology.reached_directly:
         return []
     late = [n.name for n in topology.etcd_members if not _is_healthy(topology, n)]
-    return [f"the member of etcd of {', '.join(late)}"] if late else []
+    return [f"the etcd member on {', '.join(late)}"] if late else []
 
 
 def _is_healthy(topology: Topology, node: Node) -> bool:

@@ -57,7 +57,7 @@ def publish(topology: Topology, store: Store, say: Callable[[str], None]) -> Non
         }
         return sorted(str(n) for n in there - fresh)
 
-    _wait(topology, late, PUBLISH_SECONDS, f"{ROOT_CA} of namespaces")
+    _wait(topology, late, PUBLISH_SECONDS, f"{ROOT_CA} in namespaces")
 
 
 def forget_old(topology: Topology, store: Store) -> None:
@@ -95,7 +95,7 @@ def restart(topology: Topology, say: Callable[[str], None], only: Collection[str
 
     def late(api: Client) -> list[str]:
         names = workloads.unfinished(topology, api)
-        return names or (["CoreDNS's Service"] if stale_state.dns_is_behind(api) else [])
+        return names or (["the CoreDNS Service"] if stale_state.dns_is_behind(api) else [])
 
     _wait(topology, late, ROLLOUT_SECONDS, "pods of")
 

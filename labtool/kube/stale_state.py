@@ -33,7 +33,7 @@ def stale(topology: Topology, api: Client, restarted: Restarted) -> list[str]:
         n for n in ELECTED if not _renewed(leases.get(("kube-system", n)), restarted.since)
     ]
     if leaderless:
-        return [f"a leader among the {leaderless[0]}s"]
+        return [f"a {leaderless[0]} leader"]
     if not restarted.pods:
         return []
     pods = workloads.own_pods(topology, api)
@@ -45,8 +45,8 @@ def stale(topology: Topology, api: Client, restarted: Restarted) -> list[str]:
     }  # fmt: skip
     if old:
         _wake(old.values(), restarted)
-        return [f"{len(old)} pods to start again, {next(iter(old))} among them"]
-    return [] if _dns_addresses(api) >= _pod_addresses(pods) else ["the Service of CoreDNS"]
+        return [f"{len(old)} pods to restart, including {next(iter(old))}"]
+    return [] if _dns_addresses(api) >= _pod_addresses(pods) else ["the CoreDNS Service"]
 
 
 def _renewed(lease: Lease | None, since: dt.datetime) -> bool:

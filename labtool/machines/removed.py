@@ -44,12 +44,15 @@ def words(topology: Topology, gone: Removed) -> str:
     parts = [*(["its network"] if gone.network else []), *gone.machines]
     verb = "was" if len(parts) == 1 else "were"
     if not gone.data:
-        data = "the data are there"
+        data = "the etcd data is intact"
     elif len(gone.data) == len(topology.etcd_members):
-        data = "so were the volumes with all data of etcd"
+        data = "all etcd data volumes were also removed"
     else:
-        data = f"so were the data of {', '.join(gone.data)}, which the others still have"
-    return f"lab {topology.name}: {', '.join(parts)} {verb} removed, not by labtool; {data}"
+        data = (
+            f"the etcd data of {', '.join(gone.data)} was also removed, but other members have a "
+            "copy"
+        )
+    return f"lab {topology.name}: {', '.join(parts)} {verb} removed outside labtool; {data}"
 
 
 def require_data(topology: Topology, gone: Removed) -> None:

@@ -109,7 +109,7 @@ class SshProvider:
         ways = {h.machine: Connection(h.machine, config) for h in there}
         self._connections[config] = ways
         _write(config, there, accept_new=spec.ssh.accept_new)
-        with console.step("Look at the machines") as step:
+        with console.step("Inspect the hosts") as step:
             found = facts.gather([ways[h.machine] for h in there], there)
             step.update(f"{len(found)} reached")
         try:
@@ -124,7 +124,7 @@ class SshProvider:
                 f"{len(wrong)} preflight check{'s' if len(wrong) > 1 else ''} failed; "
                 "nothing was changed",
                 cause="\n".join(wrong),
-                next_step="fix them, then the same command again",
+                next_step="fix these problems and retry",
             )
         for warning in facts.warnings(found):
             console.warn(warning)
@@ -142,8 +142,8 @@ class SshProvider:
             fresh = [name for name, state in self.states(topology).items() if state == "missing"]
             if fresh:
                 raise ProviderError(
-                    f"{', '.join(fresh)} has nothing of Kubernetes {topology.versions.kubernetes}, "
-                    "which can't be built any more",
+                    f"{', '.join(fresh)} needs Kubernetes {topology.versions.kubernetes}, which "
+                    "can no longer be built",
                     next_step=f"labtool delete {topology.name}, then create it again",
                 )
             return  # what the others have, they keep
@@ -162,7 +162,9 @@ class SshProvider:
             wanted = self._bundles.get(node.role)
             claim = connection.run(["sh", "-c", _CLAIM, "sh", topology.name])
             if claim.code:
-                raise ProviderError(f"{node.machine}: {RECORDS} can't be made", cause=claim.error)
+                raise ProviderError(
+                    f"{node.machine}: failed to create {RECORDS}", cause=claim.error
+                )
             if wanted is None or claim.output.strip() == wanted.digest:
                 return ""
             size = wanted.path.stat().st_size >> 20
@@ -175,8 +177,8 @@ class SshProvider:
             done = connection.run(["sh", "-c", UNPACK, "sh", wanted.digest])
             if done.code:
                 raise ProviderError(
-                    f"{node.machine}: the programs could not be unpacked", cause=done.error,
-                    next_step="make room on its disk, then the same command again",
+                    f"{node.machine}: failed to unpack the binaries", cause=done.error,
+                    next_step="free disk space on the host and retry",
                 )  # fmt: skip
             return node.machine
 
@@ -199,8 +201,8 @@ class SshProvider:
     def _not_ours(topology: Topology, machines: Sequence[Node]) -> UsageError:
         names = " ".join(n.machine for n in machines)
         return UsageError(
-            f"the machines of lab {topology.name} are not labtool's to switch: {names}",
-            next_step="shut them down or reboot them by their own means; the cluster comes back",
+            f"labtool cannot start or stop the SSH hosts of lab {topology.name}: {names}",
+            next_step="shut down or reboot the hosts yourself; the cluster starts at boot",
         )
 
     def delete(self, lab: str) -> list[str]:
@@ -262,12 +264,12 @@ def _require_same(made: Topology | None, asked: Mapping[str, Collection[str]]) -
         return
     there = ", ".join(f"{machine} ({address})" for machine, address in has.items())
     raise UsageError(
-        f"lab {made.name} is there already, on other machines than the inventory names",
-        cause=f"{', '.join(moved)} has another address than then; the lab is on {there}"
+        f"lab {made.name} already exists on different hosts",
+        cause=f"the address of {', '.join(moved)} has changed; the lab is on {there}"
         if moved
-        else f"the lab is on {there}; the inventory names {', '.join(asked)}",
-        next_step="for another lab: --name ANOTHER. Where these are to take the place of the old "
-        f"ones: labtool delete {made.name}, then the same command again",
+        else f"the lab is on {there}; the inventory lists {', '.join(asked)}",
+        next_step=f"use --name ANOTHER for a second lab, or run labtool delete {made.name} and "
+        "retry",
     )
 
 

@@ -119,7 +119,7 @@ def _begin(work: Work, there: Topology, nodes: Sequence[Node]) -> NodeChange:
 
 
 def _machines(work: Work, topology: Topology, nodes: Sequence[Node]) -> None:
-    with work.console.step(f"Machine {', '.join(n.name for n in nodes)}") as step:
+    with work.console.step(f"Create {', '.join(n.name for n in nodes)}") as step:
         made = work.provider.ensure(topology, step, nodes)
         step.update(f"{len(made)} {work.provider.touched}" if made else "runs")
 
@@ -136,7 +136,7 @@ def _join(work: Work, topology: Topology, node: Node) -> None:
     member = etcd.of(node)
     found = standing(member, data=data)
     if found is Standing.DOUBTFUL:
-        work.console.say(f"Start again with {node.name}: {_doubt(member, data=data)}.")
+        work.console.say(f"Recreating {node.name}: {_doubt(member, data=data)}.")
         if member:
             etcd.remove(member)
         work.provider.remove(topology, node)
@@ -151,7 +151,7 @@ def _join(work: Work, topology: Topology, node: Node) -> None:
 
 def _doubt(member: Member | None, *, data: bool) -> str:
     kept = "has data" if data else "has no data"
-    return f"its machine {kept}, and etcd lists {member.words if member else 'no member'}"
+    return f"the node {kept}, and etcd lists {member.words if member else 'no member'}"
 
 
 def promote(work: Work, etcd: Etcd, topology: Topology, node: Node) -> None:
@@ -160,15 +160,15 @@ def promote(work: Work, etcd: Etcd, topology: Topology, node: Node) -> None:
     Raises:
         LabtoolError: its machine has stopped, or it was not in time; with its last words.
     """
-    with work.console.step(f"etcd of {node.name} in sync, with a vote") as step:
+    with work.console.step(f"Sync and promote etcd member {node.name}") as step:
 
         def say(lag: str) -> None:
             step.update(lag)
             if (state := retire.state(work.provider, topology, node)) != "running":
                 raise LabtoolError(
-                    f"machine {node.machine} is {state} while its member of etcd joins; "
-                    "the lab runs on without it",
-                    next_step="the same command again, which resumes",
+                    f"{node.machine} is {state}, so its etcd member cannot finish joining; the "
+                    "other nodes are not affected",
+                    next_step="run the same command again to resume",
                 )
 
         try:
@@ -199,23 +199,23 @@ def clear_the_way(work: Work, topology: Topology, node: Node) -> None:
     for stranger in (m for m in others if m.peer not in wanted):
         if stranger.name and (stranger.name in alive or not stranger.learner):
             raise LabtoolError(
-                f"etcd has a {stranger.words}, which is no node of lab {topology.name}",
+                f"etcd has a {stranger.words} that does not belong to lab {topology.name}",
                 next_step=f"labtool shell {topology.name} {topology.masters[0].name} -- "
                 f"etcdctl member remove {stranger.id}",
             )
-        work.console.say(f"Taking {stranger.words} out of etcd: it belongs to no node.")
+        work.console.say(f"Removing unknown {stranger.words} from etcd.")
         etcd.remove(stranger)
     if lost := [m for peer, m in wanted.items() if peer not in {o.peer for o in others}]:
         raise LabtoolError(
-            f"{lost[0].name} is a node of lab {topology.name}, but no member of etcd",
+            f"{lost[0].name} belongs to lab {topology.name} but is not an etcd member",
             next_step=f"labtool etcd replace {topology.name} {lost[0].name}",
         )
     for learner in (m for m in others if m.learner and m.peer in wanted):
-        work.console.say(f"The member of {learner.name} has no vote yet; it is promoted first.")
+        work.console.say(f"etcd member {learner.name} is still a learner; promoting it first.")
         etcd.promote(wanted[learner.peer], work.seconds, lambda _: None)
     if down := [n.name for peer, n in wanted.items() if n.name not in alive]:
         raise LabtoolError(
-            f"etcd takes no new member while {', '.join(down)} doesn't answer",
-            next_step=f"labtool start {topology.name}   or, where it is lost: "
-            f"labtool node remove {topology.name} {down[0]}, and this command afterwards",
+            f"cannot add an etcd member while {', '.join(down)} is not responding",
+            next_step=f"labtool start {topology.name}   or, if the node is lost: labtool node "
+            f"remove {topology.name} {down[0]}, then retry",
         )

@@ -61,15 +61,15 @@ def alone(
     """
     if topology.over_ssh:
         raise UsageError(
-            f"lab {topology.name} is on machines over SSH, whose nodes can't be changed so far",
-            next_step="labtool create --inventory hosts.yml, with the machines you want, as a lab"
-            " of another name",
+            f"lab {topology.name} runs on SSH hosts, where changing nodes is not supported",
+            next_step="create a lab with the hosts you need: labtool create --inventory "
+            "hosts.yml --name NAME",
         )
     with ExitStack() as stack:
         try:
             stack.enter_context(operations.lock(topology.name, beside))
         except LabBusyError:
-            console.say(f"Another labtool is at work on lab {topology.name}; waiting for it.")
+            console.say(f"Waiting for another labtool command to finish on lab {topology.name}.")
             stack.enter_context(operations.lock(topology.name, beside, QUEUE_SECONDS))
         lab.require_keys(topology)
         yield lab.current(topology)
@@ -85,7 +85,7 @@ def play(work: Work, name: str, topology: Topology, nodes: Sequence[Node]) -> Ou
     """Have a playbook bring machines to what this lab wants of them."""
     state = lab.state(topology)
     inventory.write(topology, state)
-    title = "Roles" if len(nodes) > 1 else f"Roles of {nodes[0].name}"
+    title = "Roles" if len(nodes) > 1 else f"Configure {nodes[0].name}"
     with work.console.step(title) as step:
         playbook = Playbook(name, state, limit=[n.machine for n in nodes]).start()
         outcome = playbook.follow(step.update)
@@ -113,7 +113,8 @@ def converge(
     there = running(work, topology)
     if down := [n.name for n in topology.nodes if n not in there.nodes]:
         work.console.warn(
-            f"{', '.join(down)} doesn't run; once it does: the `labtool create` that made the lab"
+            f"{', '.join(down)} is not running; to update it, run the original `labtool create` "
+            "command again"
         )
     outcome = play(work, "create", topology, there.nodes)
     if outcome.rekeyed - {n.machine for n in fresh}:

@@ -141,7 +141,7 @@ class Etcd:
         """
         member = self.of(node)
         if member is None:
-            raise LabtoolError(f"etcd doesn't know the member of {node.name}")
+            raise LabtoolError(f"{node.name} is not in the etcd member list")
         for _ in poll(seconds, every=_POLL_SECONDS):
             answer = self._answer(self._askable, "member", "promote", member.id)
             refused = answer["err"].strip()
@@ -150,11 +150,11 @@ class Etcd:
             lag = self._lag(node)
             say(lag)
             if refusals.BEHIND not in refused and not refusals.passes(refused):
-                raise LabtoolError(f"{node.name} can't get a vote in etcd", cause=refused)
+                raise LabtoolError(f"failed to promote etcd member {node.name}", cause=refused)
         raise WaitTimeoutError(
-            f"the member of {node.name} was not in sync within {seconds:.0f} s: {lag}",
+            f"etcd member {node.name} was not in sync within {seconds:.0f} s: {lag}",
             cause=refused,
-            next_step="the same command again, which resumes; --timeout for longer",
+            next_step="run the same command again to resume; use --timeout to wait longer",
         )
 
     def _lag(self, node: Node) -> str:
@@ -162,7 +162,7 @@ class Etcd:
         mine = _index(self._answer([node], "endpoint", "status", "-w", "json"))
         whole = _index(self._answer(self._askable, "endpoint", "status", "-w", "json"))
         if not mine:
-            return f"the learner on {node.name} doesn't answer yet"
+            return f"the learner on {node.name} is not responding yet"
         share = 100 * mine // max(whole, 1)
         return f"{node.name} has {mine} of {whole} entries, {whole - mine} behind ({share} %)"
 
@@ -178,7 +178,7 @@ class Etcd:
             if not refusals.passes(refused):
                 break
         raise LabtoolError(
-            f"etcd refuses: {request}",
+            f"etcd rejected the request: {request}",
             cause=refused,
             next_step=f"labtool verify {self._topology.name} ETCD",
         )
@@ -188,8 +188,8 @@ class Etcd:
         if answer["code"]:
             count = len(self._topology.etcd_members)
             raise LabtoolError(
-                f"the members of etcd of lab {self._topology.name} don't agree on anything: "
-                f"{needed(count)} of {count} must answer",
+                f"etcd in lab {self._topology.name} has no quorum: {needed(count)} of {count} "
+                "members must respond",
                 cause=answer["err"],
                 next_step=f"labtool start {self._topology.name}   or   "
                 f"labtool verify {self._topology.name} ETCD",
@@ -199,7 +199,7 @@ class Etcd:
     def _answer(self, nodes: Sequence[Node], *words: str) -> dict[str, Any]:
         """The answer of the first of these machines that has one."""
         job = {"ctl": etcdctl(self._topology, "etcdctl", *words, seconds=0)}
-        last: dict[str, Any] = {"code": 1, "out": "", "err": "no machine with a member runs"}
+        last: dict[str, Any] = {"code": 1, "out": "", "err": "no etcd node is running"}
         for node in nodes:
             try:
                 last = ask(self._provider, self._topology, node, job)["ctl"]

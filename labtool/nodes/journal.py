@@ -93,7 +93,7 @@ def refuse_other(topology: Topology, found: NodeChange, asked: str) -> UsageErro
     if found.verb is Verb.ADD:
         steps.append(f"or undo it: labtool node remove {topology.name} {found.nodes[0].name}")
     return UsageError(
-        f"lab {topology.name} is in the middle of another change: {found.verb.value} {found.names}",
-        cause=f"asked was: {asked}",
+        f"lab {topology.name} has an unfinished node change: {found.verb.value} {found.names}",
+        cause=f"requested: {asked}",
         next_step="   ".join(steps),
     )

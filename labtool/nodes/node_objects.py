@@ -54,10 +54,10 @@ def asking(topology: Topology) -> Iterator[Client]:
     except (ApiError, httpx2.HTTPError, OSError) as error:
         name = topology.name
         raise LabtoolError(
-            f"the API of lab {name} doesn't answer, and a node comes or goes through it",
+            f"cannot change nodes: the API server of lab {name} is not responding",
             cause=str(error),
-            next_step=f"the same command again; if that doesn't help: labtool start {name}   or   "
-            f"labtool verify {name}",
+            next_step=f"retry; if it fails again: labtool start {name}   or   labtool verify "
+            f"{name}",
         ) from error
 
 

@@ -124,7 +124,7 @@ def _drain(work: Work, there: Topology, node: Node, draining: DrainOptions) -> N
     ready = node_objects.ready(there)
     # The API learns of a machine's end only after 40 s.
     if node.name not in ready or retire.state(work.provider, there, node) != "running":
-        work.console.warn(f"{node.name} is not running; its pods can't be drained")
+        work.console.warn(f"{node.name} is not running; skipping the drain")
         return
     with work.console.step(f"Drain {node.name}") as step:
         gone = drain.drain(there, node.name, draining, step.update)
@@ -136,13 +136,13 @@ def _go(work: Work, there: Topology, node: Node) -> Topology:
     with_it = there if node in there.nodes else topology_change.grown(there, node)
     without = topology_change.shrunk(there, node)
     lab.save(without)
-    with work.console.step(f"Take {node.name} out") as step:
+    with work.console.step(f"Remove {node.name}") as step:
         _end(work, with_it, node)
         step.update("machine")
         work.provider.remove(with_it, node)
         # Only now is it sure that none of its pods runs any more.
         if node.role in CLUSTER:
-            step.update("what the API knows of it")
+            step.update("deleting its API objects")
             node_objects.forget(without, node.name)
         shutil.rmtree(lab.state(without) / "pki" / "nodes" / node.name, ignore_errors=True)
         step.update("")

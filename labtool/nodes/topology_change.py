@@ -35,8 +35,8 @@ def following(there: Topology, role: Role, count: int) -> list[Node]:
     room = NODES_MAX - len([n for n in there.nodes if n.role is not Role.LOAD_BALANCER])
     if count > min(len(free), room):
         raise UsageError(
-            f"lab {there.name} has room for {min(len(free), room)} more: "
-            f"at most {most} of role {role.value}, and {NODES_MAX} nodes on one machine"
+            f"lab {there.name} has room for {min(len(free), room)} more: the limits are {most} "
+            f"{role.value} nodes and {NODES_MAX} nodes in total"
         )
     ranges = networks.parts(there.subnet)
     return [made_node(there.name, role, number, ranges) for number in free[:count]]
@@ -45,13 +45,13 @@ def following(there: Topology, role: Role, count: int) -> list[Node]:
 def _refuse_role(there: Topology, role: Role) -> None:
     if role is Role.MASTER and not there.balancers:
         raise UsageError(
-            f"lab {there.name} has one master and so no load balancer: "
-            "all that asks its API asks that master, and would not find another one",
+            f"cannot add a control-plane node: lab {there.name} has no load balancer",
             next_step="labtool create 3-master --name another",
         )
     if role is Role.ETCD and not there.etcd_external:
         raise UsageError(
-            f"etcd of lab {there.name} runs on its masters", next_step="labtool node add master"
+            f"lab {there.name} uses stacked etcd, which runs on the control-plane nodes",
+            next_step="labtool node add master",
         )
 
 
@@ -69,7 +69,7 @@ def shrunk(there: Topology, node: Node) -> Topology:
 
 def _with(there: Topology, nodes: Sequence[Node]) -> Topology:
     """The lab with these nodes; what the API's certificate names follows."""
-    asked = lab_yaml.build(there.spec, f"lab {there.name}, as it was made")
+    asked = lab_yaml.build(there.spec, f"the configuration of lab {there.name}")
     return revised(replace(there, nodes=_in_order(nodes)), asked)
 
 
@@ -93,11 +93,11 @@ def refuse_removal(there: Topology, node: Node, alive: Sequence[str]) -> None:
         UsageError: why not.
     """
     if node.role is Role.LOAD_BALANCER:
-        raise UsageError(f"{node.name} is the way to the API; a lab keeps its load balancers")
+        raise UsageError(f"{node.name} is a load balancer and cannot be removed")
     if there.masters == (node,):
         raise UsageError(
-            f"{node.name} is the last master of lab {there.name}: without it there is no cluster",
-            next_step=f"to remove the lab with all that is in it: labtool delete {there.name}",
+            f"cannot remove {node.name}, the last control-plane node of lab {there.name}",
+            next_step=f"to delete the whole lab: labtool delete {there.name}",
         )
     if holds_member(there, node):
         voters = [m.name for m in there.etcd_members]

@@ -35,9 +35,9 @@ def make_folders(provider: Provider, topology: Topology, nodes: Sequence[Node]) 
         done = provider.execute(topology, node, ["install", "-d", "-m", "0777", *folders])
         if done.code:
             raise LabtoolError(
-                f"{node.name} did not take the folders of its volumes",
+                f"failed to create the volume directories on {node.name}",
                 cause=done.error,
-                next_step="the same command again, which resumes",
+                next_step="run the same command again to resume",
             )
 
 

@@ -20,14 +20,14 @@ def refusal(voters: Collection[str], alive: Collection[str], name: str) -> str:
     left = [v for v in voters if v != name]
     living = [v for v in left if v in alive]
     if not left:
-        return f"{name} is the last member of etcd: without it there is no data"
+        return f"{name} is the last etcd member; removing it would delete all data"
     if len(living) >= needed(len(left)):
         return ""
     down = ", ".join(v for v in left if v not in alive)
     return (
-        f"without {name}, {len(left)} of the {len(voters)} voters of etcd are left and need "
-        f"{needed(len(left))} for quorum, but only {len(living)} of them "
-        f"{'answers' if len(living) == 1 else 'answer'} ({down} down): nothing could be written"
+        f"removing {name} would lose etcd quorum: the remaining {len(left)} of {len(voters)} "
+        f"voting members need {needed(len(left))} for quorum, with only {len(living)} responding "
+        f"({down} down)"
     )
 
 
@@ -41,11 +41,11 @@ def remark(before: int, after: int) -> str:
     if after % 2 == 1:
         return ""
     more = (
-        f"the {after}th can fail as well and helps nobody"
+        f"the {after}th member adds no fault tolerance"
         if after > before
         else f"{before} tolerated the loss of {bears(before)}"
     )
     return (
-        f"{after} voters of etcd need {needed(after)} for quorum and so tolerate the loss of "
-        f"{bears(after)}; {more}: let it be {after - 1} or {after + 1} in the end"
+        f"{after} voting etcd members need {needed(after)} for quorum and tolerate the loss of "
+        f"{bears(after)}; {more}. Use {after - 1} or {after + 1} members"
     )

@@ -37,7 +37,7 @@ def wait(provider: Provider, topology: Topology, node: Node) -> None:
         if not late:
             return
     raise WaitTimeoutError(
-        f"static pods of {node.name} did not serve within {seconds} s",
+        f"static pods on {node.name} were not ready within {seconds} s",
         cause="\n".join(late),
         next_step=f"labtool verify {topology.name} {node.name}",
     )
@@ -66,7 +66,7 @@ def restless(topology: Topology, node: Node, answers: dict[str, Any]) -> list[st
         answers: the probe's.
     """
     if answers["pods"].get("status") != _OK or answers["containers"]["code"]:
-        return ["the kubelet or the runtime doesn't answer"]
+        return ["the kubelet or the container runtime is not responding"]
     wanted = {
         pod["metadata"]["name"]: pod["metadata"]["annotations"]["kubernetes.io/config.hash"]
         for pod in json.loads(answers["pods"]["body"])["items"]
@@ -81,7 +81,7 @@ def restless(topology: Topology, node: Node, answers: dict[str, Any]) -> list[st
     for name in _health(topology, node):
         pod = f"{name}-{node.name}"
         if running.get(pod) != {wanted.get(pod)}:
-            late.append(f"{name} doesn't run as this kubelet knows it")
+            late.append(f"the kubelet has not restarted {name} yet")
         elif answers[name].get("status") != _OK:
             late.append(f"{name}: {answers[name].get('error') or answers[name].get('status')}")
     return late

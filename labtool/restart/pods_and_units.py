@@ -74,7 +74,7 @@ class Restart:
         for group in (first, rest):
             if group:
                 if self.patient and group[-1].name == "etcd":
-                    say("moving etcd's leadership")
+                    say("transferring etcd leadership")
                     leader.move_away(self.provider, self.topology, self.node)
                 say(f"restarting {', '.join(c.name for c in group)}")
                 self._together(group)
@@ -100,8 +100,8 @@ class Restart:
         if late:
             names, node = [c.name for c in components], self.node.name
             raise WaitTimeoutError(
-                f"{', '.join(names)} on {node} did not serve within {READY_SECONDS} s"
-                " of the restart",
+                f"{', '.join(names)} on {node} did not become ready within {READY_SECONDS} s of "
+                "the restart",
                 cause="\n".join(late),
                 next_step=f"labtool logs {self.topology.name} {node} {names[0]}",
             )
@@ -132,7 +132,7 @@ def wait_for_balancers(provider: Provider, topology: Topology, node: Node) -> No
         if not late:
             return
     raise WaitTimeoutError(
-        f"{late[0].name} did not take {node.name} back within {READY_SECONDS} s",
+        f"{late[0].name} did not mark {node.name} as up within {READY_SECONDS} s",
         next_step=f"labtool verify {topology.name} LB",
     )
 

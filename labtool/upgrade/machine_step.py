@@ -94,7 +94,7 @@ def bring(change: Change, node: Node, say: Say) -> None:
 
 def etcd(change: Change, node: Node, say: Say) -> None:
     """Have the machine's member be of the new release, and lead no more meanwhile."""
-    say("moving its leadership")
+    say("transferring leadership")
     leader.move_away(change.provider, change.now, node)
     if node.role is Role.ETCD:
         say("programs")
@@ -137,7 +137,7 @@ def kubelet(change: Change, node: Node, say: Say) -> None:
     say("the kubelet")
     _wait_for_kubelet(change, node)
     if node.role is Role.MASTER:
-        say("its static pods")
+        say("static pods")
         after_kubelet.wait(change.provider, change.then, node)
         say("the load balancer")
         pods_and_units.wait_for_balancers(change.provider, change.then, node)
@@ -177,7 +177,7 @@ def prove(change: Change, node: Node, areas: Sequence[str], say: Say) -> None:
     report = verify.run(change.then, rows, Console(quiet=True))
     if not report.passed:
         raise LabtoolError(
-            f"{node.name} doesn't hold after this step",
+            f"checks failed on {node.name} after this step",
             cause="\n".join(f"{r.id}: {r.failure.what}" for r in report.failed if r.failure),
             next_step=f"fix it, then: labtool upgrade {change.now.name}",
         )
@@ -201,7 +201,7 @@ def _wait_for_kubelet(change: Change, node: Node) -> None:
                 return
     raise WaitTimeoutError(
         f"node {node.name} was not Ready with kubelet {wanted} within {seconds} s",
-        cause=f"it is {version or 'unknown'}, {'Ready' if ready else 'not Ready'}",
+        cause=f"current state: {version or 'unknown'}, {'Ready' if ready else 'not Ready'}",
         next_step=f"labtool logs {change.now.name} {node.name} kubelet",
     )
 

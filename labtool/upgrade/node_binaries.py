@@ -66,9 +66,9 @@ class NodeBinaries:
         """
         try:
             done = put_file(self.provider, self.topology, self.node, self.bundle.path, _ARCHIVE)
-            self._require(done, "did not take the archive")
+            self._require(done, "failed to store the archive")
             if self.node.role in CLUSTER:
-                self._run(["bash", "-c", _IMPORT], "did not take the images")
+                self._run(["bash", "-c", _IMPORT], "failed to import the images")
         except LabtoolError:
             # On a full disk nothing else would serve either; the next try sends it again.
             with suppress(LabtoolError):
@@ -81,7 +81,7 @@ class NodeBinaries:
         Raises:
             LabtoolError: they could not be unpacked.
         """
-        self._run(["sh", "-c", PLACE, "sh", self.bundle.digest], "did not take the programs")
+        self._run(["sh", "-c", PLACE, "sh", self.bundle.digest], "failed to install the binaries")
 
     def restart(self) -> list[str]:
         """Restart the units that run from another program than lies there; their names.

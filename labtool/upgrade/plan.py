@@ -58,14 +58,14 @@ def target(topology: Topology, asked: str) -> Versions:
         return topology.versions  # a patch that need not be offered any more
     if release is None:
         raise UsageError(
-            f"Kubernetes {asked!r} is not offered; there is {', '.join(RELEASES)}",
+            f"Kubernetes {asked!r} is not supported; available versions: {', '.join(RELEASES)}",
             next_step=f"labtool upgrade {topology.name} --to {next_release(now) or now}",
         )
     if wrong := skew.upgrade(now, release):
         follows = next_release(now)
         raise UsageError(
             f"lab {topology.name}: {wrong}",
-            cause=f"the rules: {skew.POLICY}; {skew.KUBEADM}",
+            cause=f"see {skew.POLICY}; {skew.KUBEADM}",
             next_step=f"labtool upgrade {topology.name} --to {follows}"
             if follows
             else f"labtool create --kubernetes {release} --name ANOTHER",
@@ -88,12 +88,12 @@ def _steps(topology: Topology, then: Versions) -> Iterator[UpgradeStep]:
     now, release = topology.versions, then.kubernetes
     alone = len(topology.cluster_nodes) == 1
     for node in _changed(topology):
-        yield UpgradeStep(Kind.BRING, node.name, f"bring programs and images of {release}")
-    yield UpgradeStep(Kind.SNAPSHOT, "", "take a snapshot of etcd")
+        yield UpgradeStep(Kind.BRING, node.name, f"copy the {release} binaries and images")
+    yield UpgradeStep(Kind.SNAPSHOT, "", "take an etcd snapshot")
     if now.etcd != then.etcd:
         for node in topology.etcd_members:
             yield UpgradeStep(
-                Kind.ETCD, node.name, f"etcd {then.etcd}, its leadership moved away first"
+                Kind.ETCD, node.name, f"etcd {then.etcd}, after a leadership transfer"
             )
     for node in topology.masters:
         yield UpgradeStep(Kind.API_SERVER, node.name, f"kube-apiserver {release}")
@@ -103,12 +103,12 @@ def _steps(topology: Topology, then: Versions) -> Iterator[UpgradeStep]:
     for node in topology.cluster_nodes:
         around = "" if alone else "drain, "
         back = "" if alone else ", uncordon"
-        yield UpgradeStep(Kind.NODE, node.name, f"{around}programs, kubelet {release}{back}")
+        yield UpgradeStep(Kind.NODE, node.name, f"{around}binaries, kubelet {release}{back}")
     network = dict.fromkeys(filter(None, (topology.pod_network, topology.policy_enforcer)))
     parts = ("kubeadm's objects", f"kube-proxy {release}", f"CoreDNS {then.coredns}", *network)
     yield UpgradeStep(Kind.ADD_ONS, "", ", ".join(parts))
-    yield UpgradeStep(Kind.SETTLE, "", f"note that the lab is {release}")
-    yield UpgradeStep(Kind.VERIFY, "", "verify everything")
+    yield UpgradeStep(Kind.SETTLE, "", f"record the lab's version as {release}")
+    yield UpgradeStep(Kind.VERIFY, "", "run all checks")
 
 
 def _changed(topology: Topology) -> tuple[Node, ...]:

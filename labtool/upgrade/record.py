@@ -68,8 +68,8 @@ class Record:
         under_way = cls.of(topology)
         if under_way and under_way.to != to:
             raise UsageError(
-                f"lab {topology.name} is on its way to {under_way.to}; "
-                f"it can't turn to {to} halfway",
+                f"cannot upgrade to {to}: lab {topology.name} has an unfinished upgrade to "
+                f"{under_way.to}",
                 next_step=f"labtool upgrade {topology.name}",
             )
 

@@ -149,7 +149,7 @@ def _wait_for_api_servers(topology: Topology) -> None:
         if readiness.serves(topology):
             return
     raise WaitTimeoutError(
-        f"an API server of lab {topology.name} isn't ready; all must be",
+        f"cannot upgrade: an API server in lab {topology.name} is not ready",
         next_step=f"labtool verify {topology.name} APISERVER",
     )
 
@@ -182,9 +182,9 @@ def _snapshot(change: Change) -> Path:
     saved = snapshot.save(etcd, file, Console(quiet=True))
     if saved.unproven:
         raise LabtoolError(
-            f"nothing was upgraded: the snapshot {saved.file} is not proven",
+            f"nothing was upgraded: snapshot {saved.file} failed verification",
             cause=saved.unproven,
-            next_step=f"labtool etcd check {change.now.name}; then the same command again",
+            next_step=f"labtool etcd check {change.now.name}, then retry",
         )
     return Path(saved.file)
 
@@ -196,14 +196,14 @@ def _verify(topology: Topology, console: Console, snapshot_file: str) -> None:
         KeyboardInterrupt: with what is left to do, as the same command would find nothing.
         LabtoolError: it doesn't; verify has said what.
     """
-    done = f"the upgrade itself is done; etcd as it was before: {snapshot_file}"
+    done = f"the upgrade is complete; pre-upgrade etcd snapshot: {snapshot_file}"
     try:
         passed = verify.run(topology, (), console).passed
     except KeyboardInterrupt as error:
         raise KeyboardInterrupt(f"{done}\nnext: labtool verify {topology.name}") from error
     if not passed:
         raise LabtoolError(
-            f"lab {topology.name} is {topology.versions.kubernetes}, and not all checks hold",
+            f"lab {topology.name} now runs {topology.versions.kubernetes}, but some checks failed",
             cause=done,
             next_step=f"fix it, then: labtool verify {topology.name}",
         )

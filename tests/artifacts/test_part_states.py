@@ -222,7 +222,7 @@ def test_command_build_names_images_that_labtool_does_not_build(
     engine += [artifacts.node_image_tag(versions, cni) for cni in ("calico", "cilium")]
     assert cli.run(["artifacts", "build", "--cni", "calico"]) == 0
     said = capsys.readouterr().err
-    assert "labtool doesn't build quay.io/calico/" in said
+    assert "labtool does not build quay.io/calico/" in said
     assert "docker save -o FILE quay.io/calico/" in said
     monkeypatch.setattr(builder.shutil, "which", lambda _: None)
     monkeypatch.setenv("LABTOOL_SOURCE", "build")

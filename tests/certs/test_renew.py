@@ -307,7 +307,7 @@ def test_a_rotation_of_etcds_ca_leaves_the_api_alone(world: World, filled: Store
 def test_a_lab_that_does_not_serve_is_not_rotated(world: World, store: Store) -> None:
     """It would hide why."""
     world.serves = False
-    with pytest.raises(LabtoolError, match="isn't ready"):
+    with pytest.raises(LabtoolError, match="is not ready"):
         turn(world)
     assert Store(store.folder).rotation is None
 

@@ -91,10 +91,10 @@ def test_t31_what_is_served_counts_not_the_file(
     """T31: by handshake."""
     seen.files[PEER] = [peer(store, leaves["m2"]["etcd-peer"])]
     (remark,) = judged(seen, leaves)["etcd-peer"].remarks
-    assert remark.startswith("port 2380 still serves another one, which ends 20")
+    assert remark.startswith("port 2380 still serves another certificate, which expires 20")
     assert set(not_served(seen)) == {2380}
     seen.served[2380] = None
-    assert judged(seen, leaves)["etcd-peer"].remarks == ("nothing answers on port 2380",)
+    assert judged(seen, leaves)["etcd-peer"].remarks == ("no response on port 2380",)
 
 
 @pytest.mark.parametrize(
@@ -123,7 +123,7 @@ def test_another_ca_in_a_kubeconfig(seen: MachineCerts, leaves: Leaves) -> None:
     """It would not trust the API."""
     seen.trusted["/etc/kubernetes/scheduler.conf"] = []
     assert judged(seen, leaves)["scheduler.conf"].remarks == (
-        "trusts another CA than the cluster's",
+        "trusts a CA other than the cluster CA",
     )
 
 

@@ -57,7 +57,11 @@ def test_all_leaves_renewed_while_a_client_writes(ha_lab: Lab, log: Path) -> Non
     first = ha_lab.state / "pki" / "nodes" / "m1" / "etc_kubernetes_pki_apiserver.crt"
     with Writer(ha_lab, seconds=10) as writer:
         job = ha_lab.cli.start("certs", "renew", ha_lab.name, log=log)
-        until(lambda: "✓ Certificates of m1" in log.read_text(encoding="utf-8"), 90, "m1 is done")
+        until(
+            lambda: "✓ Issue certificates for m1" in log.read_text(encoding="utf-8"),
+            90,
+            "m1 is done",
+        )
         assert press_ctrl_c(job) == 130
         kept = first.read_bytes()
         done = certs(ha_lab, "renew")
@@ -66,7 +70,7 @@ def test_all_leaves_renewed_while_a_client_writes(ha_lab: Lab, log: Path) -> Non
     assert writer.errors == []
     assert writer.longest_gap < pace.here(2)
     writer.assert_nothing_lost()
-    assert "certificates issued on 4 machines" in done.err
+    assert "certificates issued on 4 nodes" in done.err
     after = shown(ha_lab)
     same = {key for key in before if after[key]["serial"] == before[key]["serial"]}
     assert {name.removesuffix(".crt").rpartition("/")[2] for _, name in same} == {
@@ -94,7 +98,7 @@ def test_cas_replaced_while_a_client_writes_and_the_command_is_cut_off(
         assert code == 130
         done = certs(ha_lab, "renew", "--ca", "all", timeout=500)
         time.sleep(1)
-    assert "trust the new CA beside" not in done.err
+    assert "trust both CAs" not in done.err
     writer.assert_nothing_lost()
     after = shown(ha_lab)
     assert not {key for key in before if after[key]["serial"] == before[key]["serial"]}
@@ -182,7 +186,7 @@ def test_a_workers_kubelet_gets_a_new_identity(worker_lab: Lab) -> None:
 def test_what_is_not_there_is_refused(ha_lab: Lab, cli: CommandLine) -> None:
     """With what there is."""
     said = certs(ha_lab, "renew", "etcd-pear", code=2).err
-    assert "no certificate or machine etcd-pear" in said
+    assert "no certificate or node etcd-pear" in said
     assert "etcd-peer" in said
-    assert "all machines" in certs(ha_lab, "renew", "--ca", "etcd", "--node", "m1", code=2).err
+    assert "all nodes" in certs(ha_lab, "renew", "--ca", "etcd", "--node", "m1", code=2).err
     assert cli.run("certs", "age", "soon", code=2).err

@@ -175,7 +175,7 @@ def test_pods_ask_the_name_servers_that_the_host_has_now(lived_in: Lab, tmp_path
 
     until(lambda: told() == {"nameserver 192.0.2.53"}, 30, "no pod has the old ones")
     # Back again; then nothing is left to do.
-    assert "Name servers of this machine" in lived_in.create().err
+    assert "Update DNS servers" in lived_in.create().err
     assert "0 changed" in lived_in.create().err
 
 

@@ -116,9 +116,9 @@ def test_a_master_of_which_nothing_is_left_is_replaced_while_a_client_writes(
         for volume in ("etcd", "kubelet", "containerd"):
             engine("volume", "rm", f"{lab.machine('m3')}-{volume}")
         refused = node(lab, "remove", "m2", code=2).err
-        assert "2 of the 3 voters of etcd are left and need 2 for quorum, but only 1" in refused
+        assert "2 of 3 voting members need 2 for quorum, with only 1" in refused
         said = node(lab, "add", "master", code=1).err
-        assert "etcd takes no new member while m3 doesn't answer" in said
+        assert "cannot add an etcd member while m3 is not responding" in said
         node(lab, "replace", "m3")
         assert_whole(lab, MASTERS)
     new = lab.machines()
@@ -168,7 +168,7 @@ def cut_off_after(lab: Lab, log: Path, moment: str, *words: str) -> None:
 def test_cut_off_at_every_moment_while_a_client_writes(lab: Lab, log: Path) -> None:
     """Each run gets one step further than the last one; the last one ends it."""
     with writing(lab, 6):
-        for moment in ("Machine m4", "Roles of m4", "etcd of m4 in sync", "✓ Roles:"):
+        for moment in ("Create m4", "Configure m4", "promote etcd member m4", "✓ Roles:"):
             cut_off_after(lab, log, moment, "add", "master")
         node(lab, "add", "master")
         assert_whole(lab, MASTERS | {"m4"})
@@ -215,7 +215,7 @@ def test_a_worker_and_a_master_come_and_go_while_a_client_writes(lab: Lab) -> No
     with writing(lab, 4):
         node(lab, "add", "worker")
         added = node(lab, "add", "master")
-        assert "4 voters of etcd need 3 for quorum and so tolerate the loss of 1" in added.err
+        assert "4 voting etcd members need 3 for quorum and tolerate the loss of 1" in added.err
         assert_whole(lab, MASTERS | {"m4"})
         assert lab.ready_nodes() == MASTERS | {"m4", "w1"}
     lab.verified()

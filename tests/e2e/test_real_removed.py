@@ -43,7 +43,7 @@ def test_a_lab_whose_machines_and_network_were_removed_comes_back(ha_lab: Lab, l
         engine("network", "rm", ha_lab.name)
         for command in (("status",), ("verify", "HOST-UNITS")):
             said = ha_lab.run(*command, code=1).err
-            assert "were removed, not by labtool; the data are there" in said
+            assert "were removed outside labtool; the etcd data is intact" in said
             assert f"next: labtool start {ha_lab.name}\n" in said
         for seconds in (1, 4, 9):
             job = ha_lab.cli.start("start", ha_lab.name, log=log)
@@ -79,7 +79,7 @@ def test_a_member_whose_data_were_removed_too_gets_those_of_the_others(ha_lab: L
         for kind in ("etcd", "kubelet", "containerd"):
             engine("volume", "rm", f"{ha_lab.machine('m2')}-{kind}")
         said = ha_lab.run("start", timeout=600).err
-        assert "so were the data of m2, which the others still have" in said
+        assert "the etcd data of m2 was also removed, but other members have a copy" in said
         assert ha_lab.voters("m1") == MASTERS
         assert_kept(ha_lab, "before-loss")
 

@@ -72,7 +72,7 @@ def test_save_wreck_load(ha_lab: Lab, log: Path) -> None:
         wreck(lab)
         interrupted_loads(lab, log)
         done = load(lab, "whole")
-        assert f"Lab {lab.name} is back from its save whole" in done.err
+        assert f"Restored lab {lab.name} from save whole" in done.err
         assert config_maps(lab) == {"before"}
         for node in MASTERS:
             assert {"before", "after"} & keys(lab, node) == {"before"}

@@ -104,7 +104,7 @@ def _survives_a_cut(stock: Machines, cli: CommandLine, create: tuple[str, ...], 
     stock.on(machine, "pkill -f 'sshd: ops'")
     assert job.wait(timeout=pace.here(120)) == 1
     said = log.read_text(encoding="utf-8")
-    assert f"{machine}: the transfer was cut after" in said
+    assert f"{machine}: the transfer was interrupted after" in said
     arrived = int(stock.on(machine, size))
     assert arrived > 20e6
     # The beginning is compared, then kept: a second file with the same name would be a new one.
@@ -129,6 +129,6 @@ def _is_a_lab_like_any_other(stock: Machines, cli: CommandLine, create: tuple[st
     assert '"level":' in cli.run("logs", stock.name, "e1.lab.example", "etcd").out
     shown = cli.run("shell", stock.name, "w1.lab.example", "--", "id", "-u").out
     assert shown.strip() == "0"
-    assert "not labtool's to switch" in cli.run("stop", stock.name, code=2).err
+    assert "cannot start or stop the SSH hosts" in cli.run("stop", stock.name, code=2).err
     other = cli.run(*create[:3], "--name", f"{stock.name}-2", "--accept-new", code=1).err
     assert f"belongs to lab {stock.name} already" in other

@@ -158,7 +158,7 @@ def test_programs_come_to_each_node_that_lacks_them(
     assert did[5:] == [f"{n.name} sh -c" for n in there.cluster_nodes]
     refused = Executed(1, "", "no space left on device")
     monkeypatch.setattr(programs, "put", lambda *_: refused)
-    with pytest.raises(LabtoolError, match="m1 did not take the program helm"):
+    with pytest.raises(LabtoolError, match="failed to install helm on m1"):
         change(three_masters, ["tools"])
 
 
@@ -188,7 +188,7 @@ def test_what_is_in_use_stays(three_masters: Topology, did: list[str]) -> None:
     assert caught.value.cause == "pvc-1 of default/data"
     assert (did, lab.current(there)) == ([], there)
     machines.asked_code, machines.in_use = 1, "connection refused"
-    with pytest.raises(LabtoolError, match="doesn't say whether add-on storage is in use"):
+    with pytest.raises(LabtoolError, match="failed to check whether add-on storage is in use"):
         change(there, [], machines)
     assert (did, lab.current(there)) == ([], there)
     machines.asked_code, machines.in_use = 0, ""
@@ -380,9 +380,9 @@ def test_a_name_that_is_none(three_masters: Topology, monkeypatch: pytest.Monkey
     lab.save(three_masters)
     monkeypatch.setattr(_labs, "labs", lambda: {three_masters.name: three_masters})
     monkeypatch.setattr(_labs, "healed", lambda _: None)
-    for words, said in ((["add", "thing"], "'thing' is no add-on; there is metrics, "),
+    for words, said in ((["add", "thing"], "unknown add-on 'thing'; available: metrics, "),
                         (["add", "ingress-nginx"], "archived upstream in March 2026"),
-                        (["remove"], "which add-on?")):  # fmt: skip
+                        (["remove"], "missing add-on name")):  # fmt: skip
         result = CliRunner().invoke(addon.command, words, obj=QUIET)
         assert isinstance(result.exception, UsageError)
         assert said in str(result.exception)

@@ -40,7 +40,7 @@ def test_a_gateway_is_refused_where_a_machine_has_a_web_server(three_masters: To
     """Before anything is brought; machine and port are named."""
     there = replace(three_masters, spec={**three_masters.spec, "provider": "ssh"})
     lab.save(there)
-    with pytest.raises(UsageError, match="gateway takes ports") as raised:
+    with pytest.raises(UsageError, match="gateway needs host ports") as raised:
         addon_change.change(
             there, cast("Provider", Machines()), Console(quiet=True), ["metrics", "gateway"]
         )

@@ -113,7 +113,7 @@ def test_watch_shows_one_look_after_the_other_and_ends_well(
     watched[:] = [end]
     assert cli.run(["status", "--watch"]) == 0
     said = capsys.readouterr().out
-    assert said.count("labtool at work: labtool load whole, for 3 s") == 2
+    assert said.count("Running command: labtool load whole, for 3 s") == 2
     for word in ("exited", "NotReady", "leader", "no answer", "DOWN", "kube-controller-manager"):
         assert word in said
 

@@ -103,12 +103,12 @@ DNS = pod("coredns", AFTER, app="kube-dns")
     ("api", "missing"),
     [
         (Api([lease("m1", BEFORE, space="kube-node-lease")]), "the heartbeat of m1"),
-        (Api([BEAT]), "a leader among the kube-controller-managers"),
-        (Api([BEAT, LED[0]]), "a leader among the kube-schedulers"),
-        (Api([BEAT, *LED], [pod("old", BEFORE)]), "1 pods to start again, old among them"),
-        (Api([BEAT, *LED], [pod("off", None)]), "1 pods to start again, off among them"),
-        (Api([BEAT, *LED], [pod("new", AFTER, ready=False)]), "1 pods to start again, new among"),
-        (Api([BEAT, *LED], [DNS], ["10.244.0.7"]), "the Service of CoreDNS"),
+        (Api([BEAT]), "a kube-controller-manager leader"),
+        (Api([BEAT, LED[0]]), "a kube-scheduler leader"),
+        (Api([BEAT, *LED], [pod("old", BEFORE)]), "1 pods to restart, including old"),
+        (Api([BEAT, *LED], [pod("off", None)]), "1 pods to restart, including off"),
+        (Api([BEAT, *LED], [pod("new", AFTER, ready=False)]), "1 pods to restart, including new"),
+        (Api([BEAT, *LED], [DNS], ["10.244.0.7"]), "the CoreDNS Service"),
         (Api([BEAT, *LED], [DNS], ["10.244.0.9"]), ""),
         (Api([BEAT, *LED], [pod("elsewhere", BEFORE, node="m2")]), ""),
     ],
@@ -156,7 +156,7 @@ def test_every_pod_of_the_lab_itself_is_waited_for(
     """Static ones, those of DaemonSets and of Deployments."""
     late = pod("kube-apiserver-m1", BEFORE, owner=owner)
     found = stale_state.stale(three_masters, cast("Client", Api([BEAT, *LED], [late])), RESTARTED)
-    assert found == ["1 pods to start again, kube-apiserver-m1 among them"]
+    assert found == ["1 pods to restart, including kube-apiserver-m1"]
 
 
 @pytest.mark.parametrize(
@@ -219,7 +219,7 @@ def test_a_member_that_a_majority_hides_is_missing(
 ) -> None:
     """The API serves without it, and would as well with none to spare."""
     monkeypatch.setattr(readiness, "_is_healthy", lambda _topology, node: node.name != "m3")
-    assert readiness._missing_members(three_masters) == ["the member of etcd of m3"]
+    assert readiness._missing_members(three_masters) == ["the etcd member on m3"]
 
 
 @pytest.mark.parametrize(("raised", "missing"), [((), ["the heartbeat of m1"]), (("NOSPACE",), [])])

@@ -17,7 +17,7 @@ def test_an_inventory_of_other_machines_is_another_labs(three_masters: Topology)
         _require_same(three_masters, fits)
     _require_same(None, {"any": ()})
     for other in ({**names, "m9": ()}, dict([*names.items()][1:]), {"a": (), "b": ()}):
-        with pytest.raises(UsageError, match="on other machines than the inventory names") as told:
+        with pytest.raises(UsageError, match="already exists on different hosts") as told:
             _require_same(three_masters, other)
         assert "--name ANOTHER" in told.value.next_step
 
@@ -30,4 +30,4 @@ def test_machines_that_were_made_anew_elsewhere_are_told_by_their_addresses(
     now = {node.machine: [node.address] for node in three_masters.nodes}
     with pytest.raises(UsageError) as told:
         _require_same(three_masters, {**now, first.machine: ["10.9.9.9"]})
-    assert f"{first.machine} has another address than then" in told.value.cause
+    assert f"{first.machine} has changed" in told.value.cause

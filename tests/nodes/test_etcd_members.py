@@ -86,7 +86,7 @@ def test_members_that_do_not_agree_are_told_with_the_number(
     etcd: Callable[[Answer], Etcd],
 ) -> None:
     """And their words."""
-    with pytest.raises(LabtoolError, match="2 of 3 must answer") as error:
+    with pytest.raises(LabtoolError, match="2 of 3 members must respond") as error:
         etcd(lambda *_: no("context deadline exceeded")).members()
     assert "deadline exceeded" in error.value.cause
 
@@ -142,10 +142,10 @@ def test_what_passes_is_waited_for(etcd: Callable[[Answer], Etcd], three_masters
     answers = [no("etcdserver: unhealthy cluster"), no("etcdserver: unhealthy cluster"), ok()]
     etcd(lambda *_: answers.pop(0)).add_learner(three_masters.node("m3"))
     assert answers == []
-    with pytest.raises(LabtoolError, match="etcd refuses: member add") as error:
+    with pytest.raises(LabtoolError, match="etcd rejected: member add") as error:
         etcd(lambda *_: no("etcdserver: too many learners")).add_learner(three_masters.node("m3"))
     assert "too many" in error.value.cause
-    with pytest.raises(LabtoolError, match="etcd refuses"):
+    with pytest.raises(LabtoolError, match="etcd rejected"):
         etcd(lambda *_: answers[0] if answers else no("etcdserver: unhealthy cluster")).add_learner(
             three_masters.node("m3")
         )
@@ -205,7 +205,7 @@ def test_t38_one_that_stays_behind_is_told_with_its_lag(
         made.promote(node, 0.05, lambda _: None)
     assert "in sync with leader" in error.value.cause
     made = cast("Any", etcd)(joining(node, [no("etcdserver: member not found")]), but="m3")
-    with pytest.raises(LabtoolError, match="can't get a vote"):
+    with pytest.raises(LabtoolError, match="failed to promote"):
         made.promote(node, 60, lambda _: None)
 
 
@@ -232,7 +232,7 @@ def test_a_member_that_etcd_does_not_list_gets_no_vote(
     etcd: Callable[[Answer], Etcd], three_masters: Topology
 ) -> None:
     """Somebody has taken it out."""
-    with pytest.raises(LabtoolError, match="doesn't know the member of m3"):
+    with pytest.raises(LabtoolError, match="m3 is not in the etcd member list"):
         etcd(lambda *_: ok(json.dumps({"members": []}))).promote(
             three_masters.node("m3"), 1, lambda _: None
         )

@@ -295,7 +295,7 @@ def test_cut_off_anywhere_the_same_command_ends_it(world: World, at: str) -> Non
         lambda: remove.remove(there, work_in(world), "m1", DRAINING),
         lambda: remove.replace(there, work_in(world), "m1", DRAINING),
     ):
-        with pytest.raises(UsageError, match="in the middle of another change: add m4"):
+        with pytest.raises(UsageError, match="unfinished node change: add m4"):
             other()
     add.add(there, work_in(world), Role.MASTER, 1)
     assert names(there) == ["lb1", "m1", "m2", "m3", "m4"]
@@ -490,10 +490,10 @@ def test_a_second_lost_voter_is_told_before_anything_is_done(world: World) -> No
     with pytest.raises(LabtoolError, match="while m5 doesn't answer") as error:
         remove.replace(there, work_in(world), "m4", DRAINING)
     assert "labtool node remove lab m5" in error.value.next_step
-    with pytest.raises(UsageError, match="4 of the 5 voters of etcd are left"):
+    with pytest.raises(UsageError, match="the remaining 4 of 5 voting members"):
         remove.remove(there, work_in(world), "m1", DRAINING)
     assert world.did == []
-    with pytest.raises(LabtoolError, match="no new member while m4, m5 doesn't answer"):
+    with pytest.raises(LabtoolError, match="add an etcd member while m4, m5 is not responding"):
         add.add(there, work_in(world), Role.MASTER, 1)
     assert world.did == []
 
@@ -515,7 +515,7 @@ def test_t38_strangers_in_the_way_are_named_and_taken_out(
     assert "learner old at https://172.30.0.98:2380" in said
     world.members.append(replace(stale, learner=False))
     world.dead = set()
-    with pytest.raises(LabtoolError, match="which is no node of lab"):
+    with pytest.raises(LabtoolError, match="does not belong to lab"):
         add.add(there, work, Role.MASTER, 1)
 
 
@@ -533,7 +533,9 @@ def test_a_node_that_is_no_member_is_replaced_first(world: World) -> None:
     there = planned("3-master")
     world.begin(there)
     del world.members[1]
-    with pytest.raises(LabtoolError, match="m2 is a node of lab lab, but no member") as error:
+    with pytest.raises(
+        LabtoolError, match="m2 belongs to lab lab but is not an etcd member"
+    ) as error:
         add.add(there, work_in(world), Role.MASTER, 1)
     assert error.value.next_step == "labtool etcd replace lab m2"
 
@@ -623,7 +625,7 @@ def test_labs_over_ssh_are_refused(world: World) -> None:
     """Clearly."""
     there = planned("3-master")
     there = replace(there, spec={**there.spec, "provider": "ssh"})
-    with pytest.raises(UsageError, match="over SSH, whose nodes can't be changed so far"):
+    with pytest.raises(UsageError, match="SSH hosts, where changing nodes is not supported"):
         add.add(there, work_in(world), Role.WORKER, 1)
 
 
@@ -691,6 +693,6 @@ def test_what_has_no_member_to_replace_is_refused(world: World) -> None:
     journal.end(there)
     alone = planned("1-node")
     world.begin(alone)
-    with pytest.raises(UsageError, match="m1 is the last member of etcd"):
+    with pytest.raises(UsageError, match="m1 is the last etcd member"):
         anew.replace(alone, work_in(world), "m1")
     assert world.did == []

@@ -91,13 +91,13 @@ def test_a_replaced_member_may_take_its_time(
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (("add",), "which role?"),
-        (("add", "load_balancer"), "'load_balancer' is no role of a node"),
+        (("add",), "expected one role"),
+        (("add", "load_balancer"), "unknown role 'load_balancer'"),
         (("add", "lab", "boss"), "there are master, worker, etcd"),
         (("add", "worker", "--count", "0"), "0 is not in the range"),
-        (("remove",), "which node?"),
+        (("remove",), "expected one node"),
         (("remove", "w1", "--force"), "next: labtool node remove w1 --force --yes"),
-        (("replace", "w1"), "All that is on it is lost. Cannot prompt without a terminal"),
+        (("replace", "w1"), "delete all its data? Cannot prompt without a terminal"),
     ],
 )
 def test_what_is_not_clear_is_refused(

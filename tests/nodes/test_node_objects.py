@@ -87,9 +87,9 @@ def test_an_api_that_answers_late_is_no_bug(
         lambda: node_objects.forget(there, "m1"),
         lambda: volumes.make_folders(provider, there, there.masters),
     ):
-        with pytest.raises(LabtoolError, match="doesn't answer") as late:
+        with pytest.raises(LabtoolError, match="is not responding") as late:
             ask()
-        assert late.value.next_step.startswith("the same command again")
+        assert late.value.next_step.startswith("retry")
 
 
 @pytest.mark.parametrize(

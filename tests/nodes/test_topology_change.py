@@ -77,9 +77,9 @@ def test_a_replaced_one_comes_back_in_its_place() -> None:
 @pytest.mark.parametrize(
     ("word", "role", "count", "words"),
     [
-        ("1-node", Role.MASTER, 1, "has one master and so no load balancer"),
-        ("3-master", Role.ETCD, 1, "etcd of lab lab runs on its masters"),
-        ("3-master", Role.MASTER, 5, "room for 4 more: at most 7 of role master"),
+        ("1-node", Role.MASTER, 1, "has no load balancer"),
+        ("3-master", Role.ETCD, 1, "lab lab uses stacked etcd"),
+        ("3-master", Role.MASTER, 5, "room for 4 more: the limits are 7 master nodes"),
         ("3-master", Role.WORKER, 18, "room for 17 more"),
     ],
 )
@@ -92,9 +92,9 @@ def test_what_cannot_be_is_refused(word: str, role: Role, count: int, words: str
 @pytest.mark.parametrize(
     ("word", "name", "alive", "words"),
     [
-        ("3-master", "lb1", ["m1", "m2", "m3"], "a lab keeps its load balancers"),
-        ("1-master-1-worker", "m1", ["m1"], "is the last master of lab lab"),
-        ("1-master-1-etcd", "e1", [], "the last member of etcd"),
+        ("3-master", "lb1", ["m1", "m2", "m3"], "is a load balancer and cannot be removed"),
+        ("1-master-1-worker", "m1", ["m1"], "the last control-plane node of lab lab"),
+        ("1-master-1-etcd", "e1", [], "the last etcd member"),
         ("3-master", "m1", ["m1", "m2"], "without m1, 2 of the 3 voters"),
         ("3-master-3-etcd", "e1", ["e1", "e2"], "without e1, 2 of the 3 voters"),
     ],

@@ -42,10 +42,10 @@ def test_a_removal_must_leave_a_majority_alive(
 def test_a_refusal_has_the_arithmetic() -> None:
     """Who is left, how many are needed, how many answer, and who doesn't."""
     assert voter_change.refusal(["m1", "m2", "m3"], ["m1", "m2"], "m2") == (
-        "without m2, 2 of the 3 voters of etcd are left and need 2 for quorum, but only 1 of them "
-        "answers (m3 down): nothing could be written"
+        "removing m2 would lose etcd quorum: the remaining 2 of 3 voting members need 2 for "
+        "quorum, with only 1 responding (m3 down)"
     )
-    assert "3 for quorum, but only 2 of them answer (d, e down)" in voter_change.refusal(
+    assert "3 for quorum, with only 2 responding (d, e down)" in voter_change.refusal(
         "abcde", "abc", "a"
     )
 
@@ -73,9 +73,9 @@ def test_one_that_goes_is_stopped_first_where_the_others_are_enough(
         (
             3,
             4,
-            "4 voters of etcd need 3 for quorum and so tolerate the loss of 1; the 4th can fail",
+            "4 voting etcd members need 3 for quorum and tolerate the loss of 1; the 4th member",
         ),
-        (3, 2, "2 voters of etcd need 2 for quorum and so tolerate the loss of 0; 3 tolerated"),
+        (3, 2, "2 voting etcd members need 2 for quorum and tolerate the loss of 0; 3 tolerated"),
         (4, 5, ""),
         (2, 1, ""),
         (3, 5, ""),
@@ -87,4 +87,4 @@ def test_an_even_number_is_told_with_its_arithmetic(before: int, after: int, wor
     assert said.startswith(words)
     assert bool(said) is bool(words)
     if said:
-        assert said.endswith(f"let it be {after - 1} or {after + 1} in the end")
+        assert said.endswith(f"Use {after - 1} or {after + 1} members")

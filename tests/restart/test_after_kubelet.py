@@ -37,16 +37,16 @@ def answers(running: dict[str, list[str]] | None = None, **more: Any) -> dict[st
     ("seen", "words"),
     [
         (answers(), []),
-        (answers({"etcd": ["old"]}), ["etcd doesn't run as this kubelet knows it"]),
-        (answers({"etcd": ["old", "new"]}), ["etcd doesn't run"]),
-        (answers({"etcd": []}), ["etcd doesn't run"]),
+        (answers({"etcd": ["old"]}), ["the kubelet has not restarted etcd yet"]),
+        (answers({"etcd": ["old", "new"]}), ["not restarted etcd"]),
+        (answers({"etcd": []}), ["not restarted etcd"]),
         (answers(etcd={"status": 503}), ["etcd: 503"]),
         (answers(etcd={"error": "refused"}), ["etcd: refused"]),
-        (answers(pods={"error": "refused"}), ["doesn't answer"]),
-        (answers(containers={"code": 1}), ["doesn't answer"]),
+        (answers(pods={"error": "refused"}), ["not responding"]),
+        (answers(containers={"code": 1}), ["not responding"]),
         (
             answers(pods={"status": 200, "body": '{"items": []}'}),
-            [f"{n} doesn't run" for n in ("kube-apiserver", "etcd", *NAMES[2:])],
+            [f"not restarted {n}" for n in ("kube-apiserver", "etcd", *NAMES[2:])],
         ),
     ],
 )
@@ -70,6 +70,6 @@ def test_it_waits_and_says_what_for(
     after_kubelet.wait(provider, three_masters, three_masters.masters[0])
     monkeypatch.setattr(after_kubelet, "ask", lambda *_: answers({"etcd": ["old"]}))
     monkeypatch.setattr(after_kubelet, "SECONDS", -1)
-    with pytest.raises(WaitTimeoutError, match="static pods of m1") as caught:
+    with pytest.raises(WaitTimeoutError, match="static pods on m1") as caught:
         after_kubelet.wait(provider, three_masters, three_masters.masters[0])
-    assert "etcd doesn't run" in caught.value.cause
+    assert "not restarted etcd" in caught.value.cause

@@ -123,7 +123,7 @@ def test_an_api_server_ends_before_its_etcd_and_the_rest_follows(
     assert set(done) == {*names, "kube-apiserver"}
     stops = [line for line in made.did if "stopped" in line]
     assert stops == [f"m2: 2 stopped, {2 if patient else 0} awaited"] * 2
-    assert ("moving etcd's leadership" in said) is patient
+    assert ("transferring etcd leadership" in said) is patient
     assert ("the load balancer" in said) is patient
 
 

@@ -98,15 +98,15 @@ def test_load_of_a_lab_that_lacked_something(
     keep("broken", lacks=("the API server of m2",))
     assert cli.run(["load", "broken", "--yes"]) == 0
     said = capsys.readouterr().err
-    assert "it lacked the API server of m2" in said
+    assert "when the lab was saved: the API server of m2" in said
     assert "labtool status small" in said
 
 
 @pytest.mark.parametrize(
     ("words", "why"),
     [
-        (["whole"], "there is no save"),
-        ([], "there is no save"),
+        (["whole"], "no saves found"),
+        ([], "no saves found"),
         (["--from", "/nonexistent/file"], "cannot read"),
         (["whole", "--from", "file"], "not both"),
     ],
@@ -134,7 +134,7 @@ def test_which_save_of_several_labs(
     keep()
     monkeypatch.setattr(catalog, "labs", lambda: ["other", "small"])
     assert cli.run(["load", "whole", "--yes"]) == 2
-    assert "saves of other, small" in capsys.readouterr().err
+    assert "saves: other, small" in capsys.readouterr().err
     assert cli.run(["load", "--yes"]) == 2
     assert cli.run(["load", "small", "whole", "--yes"]) == 0
 
@@ -157,7 +157,7 @@ def test_saves_are_listed_and_deleted(
 ) -> None:
     """For people and programs; deletion asks, and does with what can't be read."""
     assert cli.run(["saves", "list"]) == 0
-    assert "There is no save" in capsys.readouterr().err
+    assert "No saves found" in capsys.readouterr().err
     keep()
     keep("broken", lacks=("nodes Ready 0/1",), states={"m1": "stopped"})
     assert cli.run(["saves", "list"]) == 0
@@ -207,7 +207,7 @@ def test_delete_takes_saves_along_unless_told(
     monkeypatch.setattr(lifecycle, "delete", lambda name, *_, **__: lab.forget(name))
     keep()
     assert cli.run(["delete"]) == 2
-    assert "small with what was saved (small/whole)" in capsys.readouterr().err
+    assert "small (including saves small/whole)" in capsys.readouterr().err
     assert cli.run(["delete", "--yes", "--keep-saves"]) == 0
     assert catalog.names("small") == ["whole"]
     assert cli.run(["delete", "small", "--yes"]) == 0

@@ -59,7 +59,7 @@ def test_the_plan_does_nothing(
     data = json.loads(capsys.readouterr().out)
     assert (data["from"], data["to"]) == ("v1.36.8", DEFAULT)
     assert data["steps"][-1] == {
-        "node": "", "step": "verify everything", "id": "verify", "done": False
+        "node": "", "step": "run all checks", "id": "verify", "done": False
     }  # fmt: skip
     assert asked == []
 
@@ -110,7 +110,7 @@ def test_a_lab_of_a_patch_that_is_gone(
     OneLab.found = replace(made, versions=old, spec={**made.spec, **release})
     lab.save(OneLab.found)
     assert command("--to", "1.36.3") == 0
-    assert "is v1.36.3 already, 0 changed" in capsys.readouterr().err
+    assert "already runs v1.36.3, 0 changed" in capsys.readouterr().err
     assert asked == []
     assert command("--to", "1.36") == 0
     assert asked[0].versions.kubernetes == "v1.36.8"
@@ -124,7 +124,7 @@ def test_another_one_is_refused_before_anything_is_prepared(
     Record(DEFAULT, ["snapshot"], []).save(made)
     assert command("--to", "1.36") == 2
     said = capsys.readouterr()
-    assert f"on its way to {DEFAULT}; it can't turn to v1.36.8 halfway" in said.err
+    assert f"has an unfinished upgrade to {DEFAULT}" in said.err
     assert (said.out, asked) == ("", [])
 
 

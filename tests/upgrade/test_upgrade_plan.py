@@ -75,7 +75,7 @@ def test_ids_are_unique() -> None:
     [
         ("1.35", "1.37", "one minor version at a time"),
         ("1.37", "1.36", "is a downgrade"),
-        ("1.36", "1.99", "'1.99' is not offered"),
+        ("1.36", "1.99", "'1.99' is not supported"),
     ],
 )
 def test_what_is_refused(now: str, asked: str, words: str) -> None:
@@ -116,7 +116,7 @@ def test_the_record_goes_on_with_the_same_and_with_nothing_else() -> None:
     record.save(made)
     again = Record.begin(made, DEFAULT, lambda: ["m3"])
     assert (again.done, again.cordoned) == (["snapshot"], ["m2"])
-    with pytest.raises(UsageError, match="on its way to v1"):
+    with pytest.raises(UsageError, match="unfinished upgrade to v1"):
         Record.begin(made, "v1.36.8", list)
     Record.end(made)
     assert Record.of(made) is None

@@ -164,7 +164,7 @@ def test_cut_off_anywhere_it_goes_on(world: World, place: int) -> None:
 def test_a_lab_that_does_not_hold_at_the_end(world: World) -> None:
     """It is upgraded: what repairs it is not refused as if the upgrade were unfinished."""
     world.holds = False
-    with pytest.raises(LabtoolError, match="not all checks hold") as error:
+    with pytest.raises(LabtoolError, match="some checks failed") as error:
         world.upgrade()
     assert "/there/before.db" in error.value.cause
     assert error.value.next_step.endswith(f"labtool verify {world.made.name}")
@@ -191,7 +191,7 @@ def test_who_interrupts_the_last_checks_hears_what_is_left(
 def test_a_snapshot_that_is_not_proven_stops_an_upgrade(world: World) -> None:
     """There is no other way back; the same command takes another one."""
     world.unproven = "it could not be compared"
-    with pytest.raises(LabtoolError, match="is not proven") as error:
+    with pytest.raises(LabtoolError, match="failed verification") as error:
         world.upgrade()
     assert "could not be compared" in error.value.cause
     world.unproven = ""
@@ -206,7 +206,7 @@ def test_before_anything_is_changed(world: World, monkeypatch: pytest.MonkeyPatc
     world.down = ()
     monkeypatch.setattr(readiness, "serves", lambda _: False)
     monkeypatch.setattr(run, "SERVE_SECONDS", 0)
-    with pytest.raises(WaitTimeoutError, match="isn't ready"):
+    with pytest.raises(WaitTimeoutError, match="is not ready"):
         world.upgrade()
     assert world.did == []
     assert Record.of(world.made) is None

@@ -21,12 +21,12 @@ _NEXT = (
     "ansible-inventory -i {path} --graph --vars shows how Ansible reads it; "
     "docs/ssh.md has an example"
 )
-_NONE = "Ansible finds no host in it"
+_NONE = "Ansible found no hosts in the inventory"
 _PLUGIN = (
-    "where it takes a plugin of your own Ansible, as a cloud's does, let that one write it down: "
-    "ansible-inventory -i {path} --list --yaml --output hosts.yml; then --inventory hosts.yml"
+    "if it needs an inventory plugin, export it with your own Ansible: ansible-inventory -i "
+    "{path} --list --yaml --output hosts.yml; then use --inventory hosts.yml"
 )
-_VAULT = "export ANSIBLE_VAULT_PASSWORD_FILE=FILE, then the same command again"
+_VAULT = "export ANSIBLE_VAULT_PASSWORD_FILE=FILE, then retry"
 
 
 @dataclass(frozen=True, slots=True)

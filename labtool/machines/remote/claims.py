@@ -30,12 +30,12 @@ def refuse_anothers(machines: Sequence[Machine], lab: str, keys: Path) -> None:
     if (own and not there) or own & there or not taken:
         return
     raise PreflightError(
-        f"{', '.join(m.host.machine for m in taken)} have a lab {lab} whose keys are not here; "
-        "nothing was changed",
+        f"{', '.join(m.host.machine for m in taken)} already run a lab {lab} with different "
+        "keys; nothing was changed",
         cause=f"the CA of that cluster is not in {keys}",
-        next_step="labtool as the user, and on the computer, that made it; or take other machines. "
-        f"If its state folder is lost, put {keys.parent} back from a backup, or remove the lab as "
-        "docs/ssh.md says (A lost state folder)",
+        next_step="run labtool as the user and on the computer that created the lab, or use "
+        f"other hosts. If the state directory is lost, restore {keys.parent} from a backup or "
+        "remove the lab manually (docs/ssh.md)",
     )
 
 

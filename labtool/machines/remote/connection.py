@@ -32,7 +32,7 @@ _SFTP_SERVER = "/usr/lib/openssh/sftp-server"
 # What a login shell's files print comes before it.
 BEGINS = "labtool-begins-here"
 _LOST = 255
-_RESUME = "the same command again resumes"
+_RESUME = "run the same command again to resume"
 
 
 def client(config: Path, *options: str, lasting: bool = False) -> list[str]:
@@ -87,16 +87,16 @@ class Connection:
         if begun:
             if done.returncode == _LOST:
                 raise ProviderError(
-                    f"{self.machine}: the connection was cut", cause=error, next_step=_RESUME
+                    f"{self.machine}: connection lost", cause=error, next_step=_RESUME
                 )
             return Executed(done.returncode, said, error)
         if done.returncode == _LOST:
             self._explain()
         # A cloud's image lets root in to say just that.
         raise ProviderError(
-            f"{self.machine}: who logs in may run nothing there",
+            f"{self.machine}: the login user is not allowed to run commands",
             cause=(greeting + error).strip(),
-            next_step="set ansible_user in the inventory to the user that the machine names",
+            next_step="set ansible_user in the inventory to the user named in the host's message",
         )
 
     def _argv(self, line: str) -> list[str]:
@@ -131,8 +131,8 @@ class Connection:
         if done.code:
             self.run(["sh", "-c", f"rm -f {partial}"])
             raise ProviderError(
-                f"{self.machine}: {target} did not arrive as it was sent",
-                next_step="the same command again sends it once more",
+                f"{self.machine}: checksum mismatch after uploading {target}",
+                next_step="run the same command again to repeat the upload",
             )
 
     def _matching(self, file: Path, partial: str) -> int:
@@ -164,7 +164,7 @@ class Connection:
                     on_bytes(sent)
         except sftp.CutError as error:
             raise ProviderError(
-                f"{self.machine}: the transfer was cut after {sent >> 20} MiB",
+                f"{self.machine}: the transfer was interrupted after {sent >> 20} MiB",
                 cause=str(error),
                 next_step=_RESUME,
             ) from error
@@ -172,7 +172,7 @@ class Connection:
             raise ProviderError(
                 f"{self.machine}: the transfer failed after {sent >> 20} MiB",
                 cause=str(error),
-                next_step="make room on its disk, then the same command again",
+                next_step="free disk space on the host and retry",
             ) from error
 
     # -- what can go wrong ----------------------------------------------------------------
@@ -185,25 +185,25 @@ class Connection:
         """
         # Of a connection that is to last, ssh drops what a machine on the way has to say.
         error = self._try()
-        cause, step = error.strip(), "ssh to it by hand: "
+        cause, step = error.strip(), "test the connection: "
         step += shlex.join(["ssh", "-F", str(self._config), self.machine])
-        what = "can't be reached"
+        what = "host is unreachable"
         if "IDENTIFICATION HAS CHANGED" in error:
-            what = "the host key has changed: another machine answers, or it was reinstalled"
+            what = "the host key has changed: this is a different host, or it was reinstalled"
             remove = re.search(r"ssh-keygen -f .*", error)
-            step = f"if that is right: {remove[0].strip() if remove else 'ssh-keygen -R HOST'}"
+            step = f"if this is expected: {remove[0].strip() if remove else 'ssh-keygen -R HOST'}"
         elif unknown := re.search(r"No (\S+) host key is known for (\S+)", error):
             what = f"the host key of {unknown[2]} is not known"
             cause = f"{unknown[1]} {self._fingerprint()}"
             step = (
-                "compare it with the machine's own (ssh-keygen -lf "
-                "/etc/ssh/ssh_host_ed25519_key.pub), then the same command with --accept-new"
+                "check the fingerprint on the host (ssh-keygen -lf "
+                "/etc/ssh/ssh_host_ed25519_key.pub), then retry with --accept-new"
             )
         elif "Permission denied" in error:
-            what = "sshd took no key"
-            step = "set ansible_user and ansible_ssh_private_key_file, or load an agent"
+            what = "public key authentication failed"
+            step = "set ansible_user and ansible_ssh_private_key_file, or add the key to ssh-agent"
         elif "Could not resolve hostname" in error:
-            what, step = "there is no such name", "set ansible_host"
+            what, step = "cannot resolve the host name", "set ansible_host"
         raise ProviderError(f"{self.machine}: {what}", cause=cause, next_step=step)
 
     def _fingerprint(self) -> str:

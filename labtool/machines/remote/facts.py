@@ -154,7 +154,7 @@ def gather(connections: Sequence[Connection], hosts: Sequence[RemoteHost]) -> li
     failed = [a for a in answers if isinstance(a, ProviderError)]
     if failed:
         raise PreflightError(
-            f"{len(failed)} of {len(hosts)} machines can't be used; nothing was made",
+            f"{len(failed)} of {len(hosts)} hosts cannot be used; nothing was created",
             cause="\n".join(f"{e.what}: {e.cause}" if e.cause else e.what for e in failed),
             next_step=failed[0].next_step,
         )
@@ -181,8 +181,8 @@ def _ask(connection: Connection) -> Facts:
     middle = (before + time.time()) / 2
     if done.code:
         raise ProviderError(
-            f"{connection.machine}: has no Python 3 that works", cause=done.error,
-            next_step="apt-get install python3 on it",
+            f"{connection.machine}: Python 3 is missing or broken", cause=done.error,
+            next_step="on the host, run: apt-get install python3",
         )  # fmt: skip
     now = float(json.loads(done.output)["now"])
     return Facts.parse(done.output, uid=uid, sudo=sudo, clock=round(now - middle, 2))
@@ -204,8 +204,8 @@ def _alone(machine: Machine, lab: str) -> list[str]:
     longest = names.KUBELET_NAME_MAX if machine.host.role in CLUSTER else names.LABEL_MAX
     if len(machine.name) > longest or names.domain_complaint(machine.name):
         found.append(
-            f"{machine.name!r} is no node name: at most {longest} lower-case letters, digits, "
-            "dots and hyphens; set node_name in the inventory, or its host name"
+            f"invalid node name {machine.name!r}: use at most {longest} lower-case letters, "
+            "digits, dots and hyphens; set node_name in the inventory or change the host name"
         )
     if abs(facts.clock) > CLOCK_STOP_SECONDS:
         found.append(f"its clock is {_off(facts.clock)}; set it (timedatectl set-ntp true)")
@@ -221,15 +221,15 @@ def _alone(machine: Machine, lab: str) -> list[str]:
 def _system(facts: Facts) -> list[str]:
     found = []
     if not facts.sudo:
-        found.append("sudo asks for a password: allow it without one, or log in as root")
+        found.append("sudo asks for a password: enable passwordless sudo or log in as root")
     if facts.system not in SYSTEMS:
         known = " and ".join(SYSTEMS)
-        found.append(f"runs {facts.system or 'an unknown system'}; the roles know {known}")
+        found.append(f"runs {facts.system or 'an unknown system'}; the roles support {known}")
     if facts.architecture != platform.machine():
         mine = platform.machine()
-        found.append(f"is {facts.architecture}, and the programs are built here for {mine}")
+        found.append(f"is {facts.architecture}, but the binaries are built for {mine}")
     if not facts.systemd:
-        found.append("systemd is not its first process")
+        found.append("systemd is not PID 1")
     return found
 
 
@@ -248,17 +248,23 @@ def _together(machines: Sequence[Machine]) -> list[str]:
         pair = f"{one.host.machine} and {other.host.machine}"
         if one.facts.machine_id == other.facts.machine_id:
             same = one.facts.addresses == other.facts.addresses
-            what = "are the same machine" if same else "share one machine-id, as clones do"
-            cure = "" if same else "; rm /etc/machine-id and systemd-machine-id-setup on one"
+            what = "are the same host" if same else "have the same machine-id"
+            cure = (
+                ""
+                if same
+                else "; run rm /etc/machine-id and systemd-machine-id-setup on one of them"
+            )
             found.append(f"{pair} {what}{cure}")
         elif one.name == other.name:
-            found.append(f"{pair} both call themselves {one.name}; set node_name for each")
+            found.append(f"{pair} are both named {one.name}; set node_name for each")
         elif one.address == other.address:
             found.append(f"{pair} both have the address {one.address}")
     versions = {m.facts.cgroup_version for m in machines if m.host.role in CLUSTER}
     if len(versions) > 1:
         old = [m.host.machine for m in machines if m.facts.cgroup_version == 1]
-        found.append(f"cgroup v1 on {', '.join(old)} and v2 elsewhere: one lab needs one of them")
+        found.append(
+            f"cgroup v1 on {', '.join(old)} and v2 elsewhere: all hosts must use the same version"
+        )
     return found
 
 
@@ -270,7 +276,7 @@ def warnings(machines: Sequence[Machine]) -> list[str]:
         if CLOCK_WARN_SECONDS < abs(facts.clock) <= CLOCK_STOP_SECONDS:
             found.append(f"{machine.host.machine}: its clock is {_off(facts.clock)}")
         found += [
-            f"{machine.host.machine}: {unit} is active; it must let the lab's ports through"
+            f"{machine.host.machine}: {unit} is active; it must allow the lab's ports"
             for unit in facts.firewalls
         ]
     return found

@@ -69,8 +69,8 @@ def read(path: Path) -> tuple[RemoteHost, ...]:
     """
     if not path.exists():
         raise UsageError(
-            f"there is no inventory {path}",
-            next_step="docs/ssh.md shows one; name it with --inventory FILE",
+            f"inventory not found: {path}",
+            next_step="pass --inventory FILE; docs/ssh.md has an example",
         )
     groups = ansible_inventory.read(path, _GROUPS, _VARIABLES)
     mistakes = _mixed({name: [h.name for h in found] for name, found in groups.items()})
@@ -94,21 +94,21 @@ def _mixed(groups: dict[str, list[str]]) -> list[str]:
     masters, etcd = set(groups.get("masters", ())), set(groups.get("etcd", ()))
     workers, balancers = set(groups.get("workers", ())), set(groups.get("load_balancers", ()))
     found = [
-        f"{name} is in load_balancers and in {group}; a balancer is a machine of its own"
+        f"{name} is in load_balancers and in {group}; a load balancer needs a dedicated host"
         for group in ("masters", "etcd", "workers")
         for name in groups.get(group, ())
         if name in balancers
     ]
     if etcd & masters and etcd != masters:
         found.append(
-            "etcd has some of the masters and not all, or others besides: "
-            "name all masters and no other host, or only other hosts"
+            "the etcd group must contain either exactly the hosts in masters (stacked etcd) or "
+            "none of them (external etcd)"
         )
     both = sorted(workers & masters)
     if both and workers - masters:
         found.append(
-            f"{', '.join(both)}: in masters and in workers; masters take pods only where "
-            "there are no other workers, so leave it out of one of the groups"
+            f"{', '.join(both)}: in masters and in workers; choose one group (control-plane nodes "
+            "run workloads if there are no workers)"
         )
     found += [f"{name} is in etcd and in workers" for name in sorted(etcd & workers - masters)]
     return found
@@ -120,7 +120,7 @@ def _host(host: Host, role: Role, path: Path, mistakes: list[str]) -> RemoteHost
     try:
         options = ssh_config.ways(host, path)
     except ValueError as error:
-        mistakes.append(f"{host.name}: ssh refuses its options: {error}")
+        mistakes.append(f"{host.name}: invalid SSH options: {error}")
         options = ()
     return RemoteHost(
         machine=host.name,
@@ -138,10 +138,10 @@ def _shape(hosts: list[RemoteHost]) -> list[str]:
     if not masters:
         return [f"needs {MINIMUM}"]
     if len(masters) > 1 and len(balancers) != 1:
-        need = f"{len(masters)} masters need one host in load_balancers, the way to their API"
-        return [f"{need}; there are {len(balancers)}"]
+        need = f"{len(masters)} control-plane nodes need one host in load_balancers"
+        return [f"{need}; found {len(balancers)}"]
     if len(balancers) > 1:
-        return [f"there are {len(balancers)} hosts in load_balancers; a lab has one"]
+        return [f"found {len(balancers)} hosts in load_balancers; only one is supported"]
     try:
         parse_topology(word(hosts))
     except ValueError as error:
@@ -165,7 +165,7 @@ def complete(spec: LabSpec, hosts: Iterable[RemoteHost]) -> LabSpec:
     topology = word(hosts)
     if "topology" in spec.model_fields_set and spec.topology != topology:
         raise UsageError(
-            f"{spec.ssh.inventory} holds the machines of a {topology}, not of a {spec.topology}",
-            next_step="leave the topology out, or give the inventory other hosts",
+            f"{spec.ssh.inventory} describes the topology {topology}, not {spec.topology}",
+            next_step="omit the topology or change the inventory",
         )
     return spec.model_copy(update={"topology": topology})

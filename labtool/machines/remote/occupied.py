@@ -19,8 +19,8 @@ _RESET = {
 }
 # Where a lab's programs have their configuration, on which machines, and what another one means.
 _CONFIGURED = {
-    "/etc/cni/net.d/": (CLUSTER, "has a network for containers already, as podman's"),
-    "/etc/haproxy/": ((Role.LOAD_BALANCER,), "is a load balancer already"),
+    "/etc/cni/net.d/": (CLUSTER, "already has a CNI configuration, such as Podman's"),
+    "/etc/haproxy/": ((Role.LOAD_BALANCER,), "is already a load balancer"),
 }
 
 
@@ -30,14 +30,14 @@ def refusal(facts: Facts, lab: str, role: Role) -> list[str]:
     All at once: where a cluster was, the cure of one leaves the next.
     """
     if facts.lab:
-        other = f"belongs to lab {facts.lab} already; take another machine"
+        other = f"already belongs to lab {facts.lab}; use another host"
         return [other] if facts.lab != lab else []
     found = _clusters(facts.clusters)
     if role in CLUSTER and facts.engines:
-        what = f"runs a container engine already ({facts.engines[0]}), whose containerd"
-        cure = "take another machine, or remove that engine if nobody needs its containers"
-        found.append(f"{what} the lab's own would replace; {cure}")
-    cure = "take another machine, or remove that and what uses it if nobody needs them"
+        what = f"already runs a container engine ({facts.engines[0]}), whose containerd"
+        cure = "use another host, or uninstall the engine if it is not needed"
+        found.append(f"{what} the lab would replace; {cure}")
+    cure = "use another host, or remove this configuration if it is not needed"
     for folder, (roles, what) in _CONFIGURED.items():
         files = [file for file in facts.configured if file.startswith(folder)]
         if role in roles and files:
@@ -55,9 +55,9 @@ def _clusters(files: Sequence[str]) -> list[str]:
         if any(not file.startswith(tuple(_RESET)) for file in data):
             ways.insert(0, "kubeadm reset")
         what = f"is or was part of another cluster: {', '.join(data[:3])}"
-        cure = f"take another machine, or {', then '.join(ways)} if nobody needs that"
+        cure = f"use another host, or destroy that cluster: {', then '.join(ways)}"
         found.append(f"{what}; {cure}")
     if programs:
-        cure = "remove them if nobody needs them, by apt-get purge where a package brought them"
-        found.append(f"has programs of a cluster: {', '.join(programs)}; {cure}")
+        cure = "remove them if they are not needed (apt-get purge for packages)"
+        found.append(f"already has Kubernetes binaries: {', '.join(programs)}; {cure}")
     return found

@@ -82,10 +82,10 @@ def require_way_in(topology: Topology) -> None:
         return  # the machine answers; nobody serves there yet
     except OSError as error:
         raise PreflightError(
-            f"the lab's API would be at {topology.api_server}, which can't be reached from here",
+            f"the API endpoint {topology.api_server} is unreachable from this host",
             cause=str(error),
-            next_step="forward a port to it, or open the firewall; the other way in is named by "
-            "--set ssh.api=HOST:PORT (docs/ssh.md)",
+            next_step="open the firewall, or forward a port and pass --set ssh.api=HOST:PORT "
+            "(docs/ssh.md)",
         ) from error
 
 
@@ -105,7 +105,7 @@ def _refuse_overlaps(spec: LabSpec, machines: Sequence[Machine]) -> None:
             ]
     if found:
         raise PreflightError(
-            "address ranges collide; nothing was made",
+            "CIDRs overlap; nothing was created",
             cause="\n".join(found),
-            next_step="set another range: network.pods or network.services in lab.yaml",
+            next_step="change network.pods or network.services in lab.yaml",
         )

@@ -23,7 +23,9 @@ def test_a_living_lab_of_this_name_is_not_taken_over_without_its_keys(tmp_path: 
     """Its state folder is lost, or another user typed the same command."""
     theirs = machine(1, lab="mine", authority=authority(tmp_path / "theirs"))
     for keys in (tmp_path / "none", tmp_path / "other"):
-        with pytest.raises(PreflightError, match="host1 have a lab mine whose keys are not here"):
+        with pytest.raises(
+            PreflightError, match="host1 already run a lab mine with different keys"
+        ):
             claims.refuse_anothers([theirs, machine(2)], "mine", keys)
         authority(tmp_path / "other")
     begun = machine(1, lab="mine")

@@ -120,18 +120,18 @@ def test_machines_that_lack_nothing_are_taken() -> None:
     [
         ({"sudo": False}, "sudo asks for a password"),
         ({"system": "arch"}, "runs arch; the roles know debian and ubuntu"),
-        ({"architecture": "riscv64"}, "is riscv64, and the programs are built here for"),
-        ({"systemd": False}, "systemd is not its first process"),
+        ({"architecture": "riscv64"}, "is riscv64, but the binaries are built for"),
+        ({"systemd": False}, "systemd is not PID 1"),
         ({"clock": -601.0}, "its clock is 601 s behind"),
         ({"memory_mib": 100}, "has 100 MiB of memory free; 900 MiB are needed"),
         ({"disk_free_mib": 10}, "has 10 MiB free in /var"),
         ({"addresses": (("eth0", "10.9.9.9/24"),)}, "no interface has 10.1.0.11; set node_address"),
-        ({"lab": "other"}, "belongs to lab other already; take another machine"),
+        ({"lab": "other"}, "already belongs to lab other; use another host"),
         ({"clusters": ("/etc/kubernetes/admin.conf",)}, "is or was part of another cluster"),
-        ({"engines": ("/usr/bin/dockerd",)}, "remove that engine if nobody needs its containers"),
-        ({"hostname": "a" * 53}, "is no node name: at most 52"),
-        ({"hostname": "a..b"}, "is no node name"),
-        ({"hostname": "under_score"}, "is no node name"),
+        ({"engines": ("/usr/bin/dockerd",)}, "uninstall the engine if it is not needed"),
+        ({"hostname": "a" * 53}, "use at most 52"),
+        ({"hostname": "a..b"}, "invalid node name"),
+        ({"hostname": "under_score"}, "invalid node name"),
     ],
 )
 def test_each_fault_of_a_machine_is_said(wrong: dict[str, Any], said: str) -> None:
@@ -194,8 +194,8 @@ def test_a_balancer_may_run_docker() -> None:
 @pytest.mark.parametrize(
     ("role", "file", "said"),
     [
-        (Role.LOAD_BALANCER, "/etc/haproxy/haproxy.cfg", "is a load balancer already"),
-        (Role.WORKER, "/etc/cni/net.d/87-podman-bridge.conflist", "a network for containers"),
+        (Role.LOAD_BALANCER, "/etc/haproxy/haproxy.cfg", "is already a load balancer"),
+        (Role.WORKER, "/etc/cni/net.d/87-podman-bridge.conflist", "a CNI configuration"),
         (Role.WORKER, "/etc/haproxy/haproxy.cfg", ""),
         (Role.LOAD_BALANCER, "/etc/cni/net.d/87-podman-bridge.conflist", ""),
     ],
@@ -249,8 +249,8 @@ def test_the_labs_address_is_one_that_others_reach(
 @pytest.mark.parametrize(
     ("second", "said"),
     [
-        ({"machine_id": f"{1:032x}"}, "host1 and host2 share one machine-id, as clones do"),
-        ({"hostname": "host1.lab.example"}, "both call themselves host1.lab.example"),
+        ({"machine_id": f"{1:032x}"}, "host1 and host2 have the same machine-id"),
+        ({"hostname": "host1.lab.example"}, "are both named host1.lab.example"),
         ({"cgroup_version": 1}, "cgroup v1 on host2 and v2 elsewhere"),
     ],
 )
@@ -265,7 +265,7 @@ def test_one_machine_under_two_names_is_seen() -> None:
     one = machine(1)
     host = RemoteHost("alias", Role.WORKER, one.address, "", ())
     found = facts.mistakes([one, facts.Machine(host, one.facts)], "mine")
-    assert "host1 and alias are the same machine" in found
+    assert "host1 and alias are the same host" in found
 
 
 def test_a_clock_that_is_a_little_off_is_a_warning() -> None:
@@ -327,7 +327,7 @@ def test_an_api_that_can_not_be_reached_from_here_is_said_before_anything_is_sen
     )
     # An address of this machine's own that leads nowhere.
     behind = ssh_topology.plan(asked(ssh={"api": "255.255.255.255:6443"}), [machine(1)])
-    with pytest.raises(PreflightError, match="can't be reached from here") as caught:
+    with pytest.raises(PreflightError, match="unreachable from this host") as caught:
         ssh_topology.require_way_in(behind)
     assert "--set ssh.api=" in caught.value.next_step
 
@@ -338,7 +338,7 @@ def test_an_add_on_whose_port_is_taken_is_refused_before_anything_is_made(
     """The first look at the machines sees the web server; making the cluster takes minutes."""
     web = machine(2, Role.WORKER, listeners=("tcp 22", "tcp 443", "udp 80"))
     monkeypatch.setattr(SshProvider, "inspect", lambda *_: [machine(1), web])
-    with pytest.raises(UsageError, match="gateway takes ports") as raised:
+    with pytest.raises(UsageError, match="gateway needs host ports") as raised:
         decide(asked(addons=["metrics", "gateway"]), Console(quiet=True))
     assert raised.value.cause == "host2: 443"
     assert not lab.known()

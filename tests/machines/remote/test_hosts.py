@@ -57,13 +57,16 @@ def test_ini_is_read_too(tmp_path: Path) -> None:
     ("text", "said"),
     [
         ("[workers]\nw1\n", "needs a group masters with at least one host"),
-        ("[masters]\nm[1:3]\n", "3 masters need one host in load_balancers"),
+        ("[masters]\nm[1:3]\n", "3 control-plane nodes need one host in load_balancers"),
         ("[masters]\nm[1:2]\n[load_balancers]\nlb\n", "2 etcd members need 2 for quorum"),
-        ("[masters]\nm1\n[load_balancers]\nlb[1:2]\n", "2 hosts in load_balancers; a lab has one"),
+        (
+            "[masters]\nm1\n[load_balancers]\nlb[1:2]\n",
+            "2 hosts in load_balancers; only one is supported",
+        ),
         ("[masters]\nm1\n[workers]\nm1\nw1\n", "m1: in masters and in workers"),
         ("[masters]\nm1\n[load_balancers]\nm1\n", "m1 is in load_balancers and in masters"),
         ("[masters]\nm1\n[workers]\nw1\n[etcd]\nw1\n", "w1 is in etcd and in workers"),
-        ("[masters]\nm1\n[etcd]\nm1\ne1\n", "name all masters and no other host"),
+        ("[masters]\nm1\n[etcd]\nm1\ne1\n", "exactly the hosts in masters"),
         (
             "[masters]\nm1 ansible_password=x\n",
             "ansible_password: a password would be written to files",
@@ -71,7 +74,7 @@ def test_ini_is_read_too(tmp_path: Path) -> None:
         ("[masters]\nm1 ansible_become_pass=x\n", "sudo must work without a password"),
         ("[masters]\nm1 ansible_ssh_common_args='-o Nonsense=1'\n", "Bad configuration option"),
         ("[masters]\nm1 ansible_host='{{ x }}'\n", "'x' is undefined"),
-        ("# nothing yet\n", "Ansible finds no host in it"),
+        ("# nothing yet\n", "Ansible found no hosts"),
     ],
 )
 def test_each_mistake_is_said(tmp_path: Path, text: str, said: str) -> None:
@@ -83,7 +86,7 @@ def test_each_mistake_is_said(tmp_path: Path, text: str, said: str) -> None:
 
 def test_a_missing_inventory_is_named(tmp_path: Path) -> None:
     """Ansible itself would go on with no host at all."""
-    with pytest.raises(UsageError, match="there is no inventory"):
+    with pytest.raises(UsageError, match="inventory not found"):
         hosts.read(tmp_path / "nothing.yml")
 
 
@@ -93,7 +96,7 @@ def test_a_topology_that_the_machines_do_not_make_is_refused(tmp_path: Path) -> 
     over_ssh = {"provider": "ssh", "ssh": {"inventory": str(inventory)}}
     there = hosts.read(inventory)
     assert hosts.complete(lab_yaml.build(over_ssh), there).topology == "3-master-1-worker"
-    with pytest.raises(UsageError, match="machines of a 3-master-1-worker, not of a 5-master"):
+    with pytest.raises(UsageError, match="topology 3-master-1-worker, not 5-master"):
         hosts.complete(lab_yaml.build({**over_ssh, "topology": "5-master"}), there)
 
 
