@@ -1,4 +1,4 @@
-"""labtool verify: prove every component and port of a lab."""
+"""labtool verify: Check every component and port of a lab."""
 
 from __future__ import annotations
 
@@ -17,15 +17,14 @@ from labtool.plan.topology import Topology
 @click.command(
     epilog="""\b
 Examples:
-  labtool verify                              everything, on the only lab
-  labtool verify 3-master ETCD APISERVER      two areas
-  labtool verify 3-master m2                  all that concerns one node
-  labtool verify 'V-APISERVER-READYZ[m2]'     one row
-  labtool verify --all                        every row as it ends, every failure in full
-  labtool verify --report out                 JUnit XML, JSON and HTML besides
-  labtool verify --list ETCD                  what is checked, in words
-  labtool verify --also my_checks             your own pytest-testinfra files besides
-  labtool verify my_checks/test_disks.py      one of them alone"""
+  labtool verify                              Run all checks
+  labtool verify 3-master ETCD APISERVER      Check two areas
+  labtool verify 3-master m2                  Check one node
+  labtool verify 'V-APISERVER-READYZ[m2]'     Run one check on one node
+  labtool verify --report out                 Write JUnit, JSON and HTML reports
+  labtool verify --list ETCD                  List the etcd checks
+  labtool verify --also my_checks             Also run your own testinfra tests
+  labtool verify my_checks/test_disks.py      Run only one of your test files"""
 )
 @click.argument("words", metavar="[LAB] [CHECK...]", nargs=-1)
 @click.option(
@@ -33,17 +32,19 @@ Examples:
     "report_dir",
     metavar="DIR",
     type=click.Path(file_okay=False, path_type=Path),
-    help="Write verify.xml (JUnit), verify.json and verify.html into DIR.",
+    help="Write verify.xml (JUnit), verify.json and verify.html to DIR.",
 )
 @click.option(
     "--also",
-    metavar="FOLDER",
+    metavar="DIR",
     multiple=True,
-    help="Run the pytest-testinfra files in FOLDER too, with `host` for each node; repeatable.",
+    help="Also run the pytest-testinfra tests in DIR. Can be repeated.",
 )
-@click.option("--all", "every", is_flag=True, help="Show every row, and each failure in full.")
-@click.option("--json", "as_json", is_flag=True, help="The report as JSON on stdout.")
-@click.option("--list", "only_list", is_flag=True, help="List the checks, and run none.")
+@click.option(
+    "--all", "every", is_flag=True, help="Show every result and the full details of each failure."
+)
+@click.option("--json", "as_json", is_flag=True, help="Print the report as JSON.")
+@click.option("--list", "only_list", is_flag=True, help="List the checks without running them.")
 @click.pass_obj
 def command(  # noqa: PLR0913 - one for each option
     console: Console,
@@ -55,14 +56,13 @@ def command(  # noqa: PLR0913 - one for each option
     as_json: bool,
     only_list: bool,
 ) -> int:
-    """Prove a lab by acting on every component and port.
+    """Run functional checks on every component and port of a lab.
 
-    CHECK is an area (ETCD), the first words of an id (APISERVER-AUDIT), an id with or
-    without its node (V-ETCD-HEALTH[m2]), a node (m2) or a file of your own tests;
-    everything of labtool's if left out. What
-    verify makes in the cluster lies in the namespace labtool-verify and is removed.
-    First comes what is wrong: the fewest causes that explain all failures.
-    Ends with exit code 1 when a check failed.
+    CHECK is an area (ETCD), an ID prefix (APISERVER-AUDIT), an ID with an optional node
+    (V-ETCD-HEALTH[m2]), a node (m2), or a path to your own tests. By default, all built-in
+    checks run. Test objects are created in the labtool-verify namespace and deleted afterwards.
+
+    Root causes are reported first. Exits with code 1 if any check fails.
     """
     topology, selection = choose(words, "labtool verify LAB CHECK")
     if only_list:
@@ -101,8 +101,8 @@ def _list(
         console.data(listed)
         return
     checks = _grouped(listed)
-    console.show(table(("check", "on", "claim"), checks))
-    console.say(f"{len(checks)} checks, {len(listed)} rows")
+    console.show(table(("check", "nodes", "description"), checks))
+    console.say(f"{len(checks)} check types, {len(listed)} checks")
 
 
 def _grouped(listed: Sequence[dict[str, str]]) -> list[tuple[str, str, str]]:

@@ -83,7 +83,7 @@ def check(  # noqa: PLR0913 - one for each thing that there is to say of a check
         found = Check(name, claim, component, on, tuple(uses), *where, looks or {})
         earlier = _CHECKS.get(name)
         if earlier and (earlier.module, earlier.function) != (found.module, found.function):
-            raise ValueError(f"two checks are called {name}")
+            raise ValueError(f"duplicate check name {name}")
         _CHECKS[name] = found
         function.labtool_check = found  # type: ignore[attr-defined]
         return function
@@ -133,7 +133,7 @@ def select(every: Sequence[Row], words: Sequence[str]) -> tuple[Row, ...]:
         matched = {row.id for row in every if _matches(row, word)}
         if not matched:
             raise UsageError(
-                f"no check is called {word!r}{_near(every, word)}",
+                f"unknown check {word!r}{_near(every, word)}",
                 next_step="labtool verify --list",
             )
         chosen |= matched
@@ -163,4 +163,4 @@ def _near(every: Sequence[Row], word: str) -> str:
     near = difflib.get_close_matches(bare, known, n=3, cutoff=0.5)
     if not near:
         near = [name for name in sorted(known) if bare and re.search(re.escape(bare), name)][:3]
-    return f"; near it: {', '.join(known[n] for n in near)}" if near else ""
+    return f"; did you mean {', '.join(known[n] for n in near)}?" if near else ""

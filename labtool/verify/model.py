@@ -21,9 +21,9 @@ ALL_WAYS = 7
 POD_NETWORK = "the pod network"
 POLICY_ENFORCER = "the enforcer of NetworkPolicies"
 # How a check's sentence begins where the API takes an object that it acts on from nobody.
-REFUSES = "the API refuses"
+REFUSES = "the API rejected"
 # Between what is wrong and the command that repairs it, where a check knows that.
-CURE = "; its cure: "
+CURE = "; to fix it, run: "
 
 
 class CheckFailed(AssertionError):  # noqa: N818 - a failed check is a result, not an accident

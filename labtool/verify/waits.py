@@ -67,7 +67,7 @@ class Budget:
         """Look until something comes.
 
         Args:
-            what: what is waited for, as the end of "waited in vain: ...".
+            what: what is waited for, as the end of "timed out waiting until ...".
             look: returns it, or None or an empty value so far.
             seconds: the deadline, counted from now.
             last: says what there was instead.
@@ -86,7 +86,8 @@ class Budget:
             if now > max(end, self.busy_until()) or hopeless():
                 self.spend(now - began)
                 raise WaitedInVain(
-                    f"waited {now - began:.0f} s in vain: {what}", tried=what, got=last()
+                    f"timed out after {now - began:.0f} s waiting until {what}",
+                    got=last(),
                 )
             time.sleep(STEP)
 

@@ -329,7 +329,7 @@ def test_what_holds_at_a_second_try_holds(ha_lab: Lab) -> None:
         done = ha_lab.run("verify", "SKEW-KUBECTL", "V-CNI-UDP[m1>m2]")
     finally:
         ha_lab.on("m1", "bash", "-c", f"{PRELUDE}\npass")
-    assert "held at a second try: V-SKEW-KUBECTL[m1], V-CNI-UDP[m1>m2]" in done.err
+    assert "passed on retry: V-SKEW-KUBECTL[m1], V-CNI-UDP[m1>m2]" in done.err
     assert "labtool-verify" not in ha_lab.kubectl("get", "pods", "-A").out
     spaces = ("get", "namespaces", "-l", "app.kubernetes.io/managed-by=labtool-verify")
     until(lambda: not ha_lab.kubectl(*spaces).out, 30, "verify's namespaces are gone")

@@ -116,7 +116,7 @@ def _complaints(batch: Batch, report: dict[str, Any]) -> list[str]:
             said.append(f"{row} failed too: {failure['what']} ({got})")
         if row not in failure["next_step"]:
             said.append(f"{row} says no next step: {failure['next_step']!r}")
-        if "the check itself failed" in failure["what"]:
+        if "internal error in the check" in failure["what"]:
             said.append(f"{row} is no judgement: {failure['what']}")
     return said
 

@@ -45,7 +45,7 @@ def test_a_service_asks_for_an_address_of_the_pool_that_the_lab_has(
     test_metallb.test_address(cluster)
     assert api.given == ["192.168.1.250", "fd00::ff"]
     api.create = lambda *_: setattr(api, "given", ["192.168.1.241"])  # type: ignore[method-assign]
-    with pytest.raises(CheckFailed, match="it got"):
+    with pytest.raises(CheckFailed, match="the Service got"):
         test_metallb.test_address(cluster)
 
 

@@ -33,7 +33,7 @@ def test_what_a_lost_answer_made_is_read(talking_to: TalkingTo) -> None:
 def test_what_was_there_before_is_a_conflict(talking_to: TalkingTo) -> None:
     """Without a broken connection somebody else made it."""
     api = talking_to(lambda _: httpx2.Response(409, json={"message": "already exists"}))
-    with pytest.raises(ApiRefused, match="the API answered 409 to POST /things"):
+    with pytest.raises(ApiRefused, match="the API returned 409 for POST /things"):
         api.create("/things", BODY)
 
 

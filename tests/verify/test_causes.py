@@ -52,9 +52,11 @@ def test_a_machine_that_is_off_explains_all_that_needs_it(three_masters: Topolog
         "HOST-UNITS[m2]": "m2 is off",
         "ETCD-HEALTH[m2]": "m2 is off",
         "CNI-TCP[m1>m2]": "m2 is off",
-        "ETCD-LEADER": "m2 (machine 3-master-m2) did not answer",
-        "LB-BACKENDS[lb1]": "haproxy has taken m2 out: L4CON",
-        "OBJECTS-DAEMONSET": "waited 40 s in vain: the DaemonSet has a ready pod on each node",
+        "ETCD-LEADER": "m2 (host 3-master-m2) did not respond",
+        "LB-BACKENDS[lb1]": "haproxy marked backend m2 as down: L4CON",
+        "OBJECTS-DAEMONSET": (
+            "timed out after 40 s waiting until the DaemonSet has a ready pod on each node"
+        ),
     }
     (cause,) = causes(three_masters, failed, Facts(machines={"m2": Machine("exited", 40.4)}))
     assert cause.what == "m2 is off (stopped 40 s ago)"
@@ -69,7 +71,10 @@ def test_a_machine_that_is_off_explains_all_that_needs_it(three_masters: Topolog
             "unreachable",
             "power on m2, or check why SSH fails: labtool shell 3-master m2",
         ),
-        ("missing", "the `labtool create` that made the lab, with --inventory /home/me/hosts.yml"),
+        (
+            "missing",
+            "rerun the original `labtool create` command with --inventory /home/me/hosts.yml",
+        ),
     ],
 )
 def test_a_machine_over_ssh_is_its_owners_to_switch(
@@ -78,14 +83,14 @@ def test_a_machine_over_ssh_is_its_owners_to_switch(
     """`labtool start` refuses there."""
     ssh = {**three_masters.spec["ssh"], "inventory": "/home/me/hosts.yml"}
     lab = replace(three_masters, spec={**three_masters.spec, "provider": "ssh", "ssh": ssh})
-    silent = {"HOST-UNITS[m2]": "m2 (machine m2) did not answer"}
+    silent = {"HOST-UNITS[m2]": "m2 (host m2) did not respond"}
     (cause,) = causes(lab, silent, Facts(machines={"m2": Machine(state)}))
     assert cause.next_step == next_step
 
 
 def test_pods_of_a_service_went_with_a_machine_a_moment_ago(three_masters: Topology) -> None:
     """Its Service sends to them until the node counts as lost; a minute later it is CoreDNS's."""
-    failed = {"PORTS-OPEN[m2:6443]": "m2 is off", "DNS-SERVICE[m3]": "no answer from 10.96.0.10"}
+    failed = {"PORTS-OPEN[m2:6443]": "m2 is off", "DNS-SERVICE[m3]": "no response from 10.96.0.10"}
     for seconds, number in ((1.0, 1), (90.0, 2)):
         off = Facts(machines={"m2": Machine("exited", seconds)})
         assert len(causes(three_masters, failed, off)) == number
@@ -93,15 +98,15 @@ def test_pods_of_a_service_went_with_a_machine_a_moment_ago(three_masters: Topol
 
 def test_a_machine_that_hangs_is_named_too(three_masters: Topology) -> None:
     """The engine says that it runs; nothing answers there."""
-    hangs = "m3 (machine 3-master-m3) did not answer within 40 s"
+    hangs = "m3 (host 3-master-m3) did not respond within 40 s"
     looks = [row.id.removeprefix("V-") for row in check_registry.rows(three_masters)]
     failed = dict.fromkeys((row for row in looks if "[m3" in row), hangs)
-    assert said(causes(three_masters, failed)) == ["m3 runs, but nothing answers there"]
+    assert said(causes(three_masters, failed)) == ["m3 is running but not responding"]
 
 
 def test_one_late_answer_is_no_machine_that_hangs(three_masters: Topology) -> None:
     """Others came from there."""
-    late = "m3 (machine 3-master-m3) did not answer within 40 s"
+    late = "m3 (host 3-master-m3) did not respond within 40 s"
     (cause,) = causes(three_masters, {"ETCD-DATA[m3]": late})
     assert (cause.component, cause.nodes) == ("etcd", ("m3",))
 
@@ -120,14 +125,16 @@ def test_two_causes_at_once_are_two(three_masters: Topology) -> None:
     """A stopped kubelet says nothing of a host name elsewhere."""
     failed = {
         "KUBELET-UNIT[m3]": "kubelet.service on m3 is inactive, not active",
-        "KUBELET-HEALTHZ[m3]": "kubelet on m3 did not answer http://127.0.0.1:10248/healthz",
-        "PORTS-OPEN[m3:10250]": "kubelet (API) does not listen on tcp 10250 of m3",
-        "HOST-HOSTNAME[lb1]": "the host name is other, not lb1",
+        "KUBELET-HEALTHZ[m3]": (
+            "kubelet on m3 did not return 200 for http://127.0.0.1:10248/healthz"
+        ),
+        "PORTS-OPEN[m3:10250]": "kubelet (API) is not listening on tcp port 10250 on m3",
+        "HOST-HOSTNAME[lb1]": "the hostname is other, not lb1",
     }
     found = causes(three_masters, failed)
     assert said(found) == [
         "kubelet.service on m3 is inactive, not active",
-        "the host name is other, not lb1",
+        "the hostname is other, not lb1",
     ]
     assert found[0].next_step == "labtool logs 3-master m3 kubelet"
 
@@ -135,39 +142,39 @@ def test_two_causes_at_once_are_two(three_masters: Topology) -> None:
 def test_what_needs_a_broken_part_is_no_cause(three_masters: Topology) -> None:
     """An API server asks its own member of etcd, and the balancer takes it out."""
     failed = {
-        "PORTS-OPEN[m2:2379]": "etcd (client API) does not listen on tcp 2379 of m2",
+        "PORTS-OPEN[m2:2379]": "etcd (client API) is not listening on tcp port 2379 on m2",
         "ETCD-HEALTH[m2]": "the etcd member on m2 is not healthy",
-        "KUBELET-STATIC-PODS[m2]": "m2 has no /etc/kubernetes/manifests/etcd.yaml",
-        "APISERVER-READYZ[m2]": "kube-apiserver on m2 is not well: [-]etcd failed",
-        "APISERVER-LIVEZ[m2]": "kube-apiserver on m2 is not well: [-]etcd failed",
-        "LB-BACKENDS[lb1]": "haproxy has taken m2 out: L7STS HTTP status 500",
+        "KUBELET-STATIC-PODS[m2]": "/etc/kubernetes/manifests/etcd.yaml is missing on m2",
+        "APISERVER-READYZ[m2]": "kube-apiserver on m2 is unhealthy: [-]etcd failed",
+        "APISERVER-LIVEZ[m2]": "kube-apiserver on m2 is unhealthy: [-]etcd failed",
+        "LB-BACKENDS[lb1]": "haproxy marked backend m2 as down: L7STS HTTP status 500",
         "ETCD-LEADER": "etcdctl failed on m2 with exit code 1",
     }
     (cause,) = causes(three_masters, failed)
     assert (cause.component, cause.nodes) == ("etcd", ("m2",))
-    assert cause.what == "etcd on m2: m2 has no /etc/kubernetes/manifests/etcd.yaml"
+    assert cause.what == "etcd on m2: /etc/kubernetes/manifests/etcd.yaml is missing on m2"
     assert {"V-APISERVER-READYZ[m2]", "V-LB-BACKENDS[lb1]"} <= set(cause.follow)
 
 
 def test_without_a_quorum_the_lost_members_are_named(three_masters: Topology) -> None:
     """The third one is not healthy either, and the API is gone: both follow."""
     failed = {
-        **{f"PORTS-OPEN[{m}:2379]": f"etcd does not listen on 2379 of {m}" for m in ("m1", "m3")},
+        **{f"PORTS-OPEN[{m}:2379]": f"etcd is not listening on 2379 of {m}" for m in ("m1", "m3")},
         **{f"ETCD-HEALTH[{m}]": f"the etcd member on {m} is not healthy" for m in ("m1", "m2")},
         "ETCD-HEALTH[m3]": "the etcd member on m3 is not healthy",
-        "LB-HTTPS": "the API did not answer at https://127.0.0.1:6443",
-        "SCHEDULER-POD": "the API did not answer at https://127.0.0.1:6443",
-        **{f"APISERVER-READYZ[m{n}]": f"kube-apiserver on m{n} is not well" for n in (1, 2, 3)},
+        "LB-HTTPS": "the API did not respond at https://127.0.0.1:6443",
+        "SCHEDULER-POD": "the API did not respond at https://127.0.0.1:6443",
+        **{f"APISERVER-READYZ[m{n}]": f"kube-apiserver on m{n} is unhealthy" for n in (1, 2, 3)},
     }
     (cause,) = causes(three_masters, failed)
-    assert cause.what == "etcd does not serve on m1 and m3"
+    assert cause.what == "etcd is down on m1 and m3"
     assert "V-SCHEDULER-POD" in cause.follow
 
 
 def test_ways_between_nodes_lead_to_the_node_that_all_share(three_masters: Topology) -> None:
     """The way between the other two holds."""
     ways = ("m1>m3", "m2>m3", "m3>m1", "m3>m2")
-    (cause,) = causes(three_masters, {f"CNI-TCP[{way}]": "no answer over http" for way in ways})
+    (cause,) = causes(three_masters, {f"CNI-TCP[{way}]": "no response over http" for way in ways})
     assert (cause.component, cause.nodes) == ("flannel", ("m3",))
 
 
@@ -176,7 +183,7 @@ def test_an_expired_certificate_explains_who_shows_it(three_masters: Topology) -
     failed = {
         "PKI-EXPIRY[m1]": "etcd/server.crt on m1 expires in -1 days",
         "ETCD-HEALTH[m1]": "the etcd member on m1 is not healthy",
-        "APISERVER-READYZ[m1]": "kube-apiserver on m1 is not well: [-]etcd failed",
+        "APISERVER-READYZ[m1]": "kube-apiserver on m1 is unhealthy: [-]etcd failed",
     }
     found = causes(three_masters, failed, got="x509: certificate has expired or is not yet valid")
     assert said(found) == ["etcd/server.crt on m1 expires in -1 days"]
@@ -185,7 +192,7 @@ def test_an_expired_certificate_explains_who_shows_it(three_masters: Topology) -
 
 def test_a_check_that_knows_the_cure_gives_the_next_command(three_masters: Topology) -> None:
     """An old certificate is in no log."""
-    what = "apiserver.crt on m1 expires in 9 days; its cure: labtool certs renew 3-master"
+    what = "apiserver.crt on m1 expires in 9 days; to fix it, run: labtool certs renew 3-master"
     (cause,) = causes(three_masters, {"PKI-EXPIRY[m1]": what})
     assert cause.what == "apiserver.crt on m1 expires in 9 days"
     assert cause.next_step == "labtool certs renew 3-master"
@@ -193,7 +200,11 @@ def test_a_check_that_knows_the_cure_gives_the_next_command(three_masters: Topol
 
 def test_objects_that_the_api_changed_clear_the_component(three_masters: Topology) -> None:
     """The scheduler leaves a pod alone that somebody gave to another one."""
-    failed = {"SCHEDULER-POD": "waited 10 s in vain: a new pod gets a node from the scheduler"}
+    failed = {
+        "SCHEDULER-POD": (
+            "timed out after 10 s waiting until the scheduler assigns a node to a new pod"
+        )
+    }
     change = "Pod plain has spec.schedulerName nobody, not default-scheduler"
     facts = Facts(changed={"scheduled": change}, changers=("MutatingAdmissionPolicy other",))
     (cause,) = causes(three_masters, failed, facts)
@@ -208,7 +219,7 @@ def test_objects_that_the_api_refuses_are_the_fault_of_whoever_is_against_them(
 ) -> None:
     """The pod network and kube-proxy have nothing to do with it."""
     what = (
-        "the API refuses Service probe-nodes: services is forbidden: ValidatingAdmissionPolicy "
+        "the API rejected Service probe-nodes: services is forbidden: ValidatingAdmissionPolicy "
         "'no-node-ports' with binding 'all' denied request: NodePorts are closed"
     )
     (cause,) = causes(three_masters, {f"PROXY-NODE-PORT[m{n}]": what for n in (1, 2, 3)})
@@ -219,11 +230,13 @@ def test_objects_that_the_api_refuses_are_the_fault_of_whoever_is_against_them(
 
 def test_where_pods_are_refused_those_of_workloads_stay_away_too(three_masters: Topology) -> None:
     """The webhook of an operator that is gone: no controller is at fault."""
-    what = "the API refuses Pod probe-m1: failed calling webhook gone.example: no such Service"
+    what = "the API rejected Pod probe-m1: failed calling webhook gone.example: no such Service"
     failed = {
         **{f"CNI-TCP[{way}]": what for way in ("m1>m2", "m2>m1", "m1>m3")},
-        "OBJECTS-DEPLOYMENT": "waited 25 s in vain: a Deployment's two pods are available",
-        "OBJECTS-JOB": "waited 25 s in vain: Job job is complete",
+        "OBJECTS-DEPLOYMENT": (
+            "timed out after 25 s waiting until a Deployment's two pods are available"
+        ),
+        "OBJECTS-JOB": "timed out after 25 s waiting until Job job is complete",
         "ETCD-DATA[m1]": "/var/lib/etcd on m1 has mode 0755",
     }
     refused, other = causes(three_masters, failed)
@@ -244,10 +257,10 @@ def test_a_few_checks_whose_pods_are_refused_say_why(
     three_masters: Topology, why: str, component: str
 ) -> None:
     """An ImagePolicyWebhook without its server, a LimitRange: the pod network is well."""
-    what = f'the API refuses Pod probe-m1: pods "probe-m1" is forbidden: {why}'
+    what = f'the API rejected Pod probe-m1: pods "probe-m1" is forbidden: {why}'
     words = ["CNI-TCP[m1>m2]", "OBJECTS-JOB"]
     tcp, job = check_registry.select(check_registry.rows(three_masters), words)
-    late = "waited 25 s in vain: Job job is complete"
+    late = "timed out after 25 s waiting until Job job is complete"
     results = [
         Result.of(tcp, 0.1, Failure(what, tcp.check.component)),
         Result.of(job, 0.1, Failure(late, job.check.component)),
@@ -262,14 +275,14 @@ def test_what_the_api_server_itself_finds_invalid_is_no_webhooks_fault(
     three_masters: Topology,
 ) -> None:
     """One that lost its flags for two families names a field with the word policy in it."""
-    what = "the API refuses Service both: Service is invalid: spec.ipFamilyPolicy: Invalid value"
+    what = "the API rejected Service both: Service is invalid: spec.ipFamilyPolicy: Invalid value"
     (cause,) = causes(three_masters, {"PROXY-AFFINITY[m1]": what})
     assert cause.component == "kube-apiserver"
 
 
 def test_a_dead_balancer_is_one_cause(three_masters: Topology) -> None:
     """Whatever acts on the cluster fails with the same sentence."""
-    silent = "the API did not answer at https://127.0.0.1:6443"
+    silent = "the API did not respond at https://127.0.0.1:6443"
     acting = [row.id for row in check_registry.rows(three_masters) if row.check.uses]
     failed = dict.fromkeys((row.removeprefix("V-") for row in acting), silent)
     failed["LB-UNIT[lb1]"] = "haproxy.service on lb1 is inactive, not active"
@@ -281,12 +294,14 @@ def test_a_dead_balancer_is_one_cause(three_masters: Topology) -> None:
 def test_late_answers_of_an_overloaded_host_are_its_own(three_masters: Topology) -> None:
     """No component is to blame for them; what is wrong besides comes after."""
     failed = {
-        "ETCD-HEALTH[m2]": "the etcd member on m2 did not answer in time",
-        "KCM-HEALTHZ[m3]": "kube-controller-manager on m3 did not answer https://127.0.0.1:10257",
+        "ETCD-HEALTH[m2]": "the etcd member on m2 did not respond in time",
+        "KCM-HEALTHZ[m3]": (
+            "kube-controller-manager on m3 did not return 200 for https://127.0.0.1:10257"
+        ),
         "ETCD-DATA[m1]": "/var/lib/etcd on m1 has mode 0755",
     }
     host, other = causes(three_masters, failed, Facts(load=90))
-    assert host.what == "this host is overloaded: 90 processes wait for each core"
+    assert host.what == "this host is overloaded: the load average is 90 per CPU"
     assert len(host.follow) == 2
     assert other.what == "etcd on m1: /var/lib/etcd on m1 has mode 0755"
     assert len(causes(three_masters, failed, Facts(load=8))) == 3
@@ -296,7 +311,9 @@ def test_a_stopped_kubelet_is_named_on_an_overloaded_host_too(three_masters: Top
     """That it doesn't answer follows from that, and not from the load."""
     failed = {
         "KUBELET-UNIT[m3]": "kubelet.service on m3 is inactive",
-        "KUBELET-HEALTHZ[m3]": "kubelet on m3 did not answer http://127.0.0.1:10248/healthz",
+        "KUBELET-HEALTHZ[m3]": (
+            "kubelet on m3 did not return 200 for http://127.0.0.1:10248/healthz"
+        ),
     }
     found = causes(three_masters, failed, Facts(load=53))
     assert said(found) == ["kubelet.service on m3 is inactive"]

@@ -80,7 +80,7 @@ def test_ids_are_unique(three_masters: Topology) -> None:
 
 def test_a_name_is_given_once() -> None:
     """A second check of the same name is a mistake in the suite."""
-    with pytest.raises(ValueError, match="two checks are called ETCD-HEALTH"):
+    with pytest.raises(ValueError, match="duplicate check name ETCD-HEALTH"):
         check_registry.check("ETCD-HEALTH", "another one", component="etcd")(lambda: None)
 
 

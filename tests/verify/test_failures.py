@@ -31,7 +31,7 @@ def test_a_deployments_log_is_where_its_pods_are(
 
     monkeypatch.setattr(logs, "last_lines", last_lines)
     (row,) = check_registry.select(check_registry.rows(three_masters), ["DNS-SERVICE[m1]"])
-    failure = Failures(three_masters, ()).of(row, CheckFailed("no answer"))
+    failure = Failures(three_masters, ()).of(row, CheckFailed("no response"))
     assert failure.next_step.partition("; then ")[0] == command
     assert failure.log == ("a line of coredns" if holder else "")
 
@@ -44,7 +44,7 @@ def test_no_log_is_asked_of_a_machine_that_is_off(
         logs, "last_lines", lambda _, __, node: f"of {node.name}" * (node.name != "m1")
     )
     (row,) = check_registry.select(check_registry.rows(three_masters), ["DNS-SERVICE[m1]"])
-    failure = Failures(three_masters, {"m2"}).of(row, CheckFailed("no answer"))
+    failure = Failures(three_masters, {"m2"}).of(row, CheckFailed("no response"))
     assert (failure.node, failure.log) == ("m3", "of m3")
 
 

@@ -88,7 +88,7 @@ def test_t46_no_loopback_resolver_for_pods(see: See) -> None:
     bad = {**config, test_host.RESOLV: "nameserver 127.0.0.53\n"}
     with pytest.raises(CheckFailed, match=r"127\.0\.0\.53"):
         test_host.test_resolv(see("m1", text=bad))
-    with pytest.raises(CheckFailed, match=r"gives pods /etc/resolv\.conf"):
+    with pytest.raises(CheckFailed, match=r"resolvConf is /etc/resolv\.conf"):
         test_host.test_resolv(see("m1", text={"/var/lib/kubelet/config.yaml": "{}"}))
 
 
@@ -180,10 +180,10 @@ def test_a_port_is_open_or_its_component_is_named(see: See) -> None:
     good = see("m1", listeners=ran(SS), **{"port:10248": spoken})
     test_ports.test_open("m1:10248", lab_of(good))
     closed = see("m1", listeners=ran(""), **{"port:10248": spoken})
-    with pytest.raises(CheckFailed, match=r"kubelet \(health\) does not listen"):
+    with pytest.raises(CheckFailed, match=r"kubelet \(health\) is not listening"):
         test_ports.test_open("m1:10248", lab_of(closed))
     tls = see("m1", listeners=ran(SS), **{"port:10248": {**spoken, "tls": "TLSv1.3"}})
-    with pytest.raises(CheckFailed, match="speaks TLS"):
+    with pytest.raises(CheckFailed, match="unexpectedly uses TLS"):
         test_ports.test_open("m1:10248", lab_of(tls))
 
 
@@ -217,7 +217,7 @@ def test_a_readable_key_is_named(see: See) -> None:
         with pytest.raises(CheckFailed, match=r"apiserver\.key") as error:
             test_pki.test_key_modes(see("m1", files={path: wrong}))
         cure = f"labtool shell 3-master m1 -- sh -c 'chown root {path}; chmod 600 {path}'"
-        assert error.value.what.endswith(f"its cure: {cure}")
+        assert error.value.what.endswith(f"to fix it, run: {cure}")
 
 
 def test_a_certificate_that_ends_soon_is_told_with_its_cure(see: See) -> None:
@@ -227,7 +227,7 @@ def test_a_certificate_that_ends_soon_is_told_with_its_cure(see: See) -> None:
         text = {f"/etc/kubernetes/pki/{name}.crt": pem}
         with pytest.raises(CheckFailed, match="expires in 0 days") as error:
             test_pki.test_expiry(see("m1", text=text, client_cert=ran(pem), kubeconfigs={}))
-        assert error.value.what.endswith(f"its cure: labtool certs renew 3-master{words}")
+        assert error.value.what.endswith(f"to fix it, run: labtool certs renew 3-master{words}")
 
 
 def test_different_files_are_told_with_the_node(see: See, three_masters: Topology) -> None:
@@ -237,7 +237,7 @@ def test_different_files_are_told_with_the_node(see: See, three_masters: Topolog
         n.name: see(n.name, files={path: {"sha256": "b" if n.name == "m3" else "a"}})
         for n in three_masters.masters
     }
-    with pytest.raises(CheckFailed, match="m3 differs") as error:
+    with pytest.raises(CheckFailed, match="differs on m3") as error:
         test_pki.test_service_account(Lab(three_masters, views))
     assert error.value.node == "m3"
 
@@ -272,7 +272,7 @@ def test_an_even_number_of_members_is_told(see: See, three_masters: Topology) ->
     """With what it is worth."""
     views = {"m1": see("m1", etcd_members=ran(member_list(three_masters, count=2)))}
     lab = Lab(three_masters, {**views, "m2": views["m1"], "m3": views["m1"]})
-    with pytest.raises(CheckFailed, match="2 members, which tolerates no more loss than 1"):
+    with pytest.raises(CheckFailed, match="2 members, which tolerate no more failures than 1"):
         test_etcd.test_odd(lab)
 
 
@@ -293,7 +293,7 @@ def test_two_leaders_are_found(see: See, three_masters: Topology) -> None:
 
     test_etcd.test_leader(lab(7, 7, 7))
     for leaders in ((7, 7, 8), (7, 7, 0)):
-        with pytest.raises(CheckFailed, match="don't agree on one leader"):
+        with pytest.raises(CheckFailed, match="disagree on the leader"):
             test_etcd.test_leader(lab(*leaders))
 
 
@@ -326,7 +326,7 @@ def test_t32_whom_etcd_lets_in(see: See, key: str) -> None:
     view = see("m1", **strangers())
     test_etcd_member.test_client_tls(view, masters_seeing(view))
     view = see("m1", **strangers(let_in=key))
-    with pytest.raises(CheckFailed, match="etcd on m1 let"):
+    with pytest.raises(CheckFailed, match="etcd on m1 accepted"):
         test_etcd_member.test_client_tls(view, masters_seeing(view))
 
 
@@ -345,7 +345,7 @@ def test_the_first_master_tries_members_that_have_no_foreign_keys(external: Topo
     refused = {"error": "SSLError: certificate required", "tls": "TLSv1.3"}
     good = {"etcd_client": {"status": 200}, "etcd_2379_nobody": refused, "etcd_2379_plain": refused}
     e2 = NodeView(external, external.node("e2"), good)
-    for let_in, words in (("", None), ("etcd_2379_kubernetes:e2", "etcd on e2 let")):
+    for let_in, words in (("", None), ("etcd_2379_kubernetes:e2", "etcd on e2 accepted")):
         answers = {key: {"status": 200} if key == let_in else refused for key in keys}
         m1 = NodeView(external, external.node("m1"), answers)
         lab = Lab(external, {"m1": m1, "m2": m1, "m3": m1, "e2": e2})
@@ -382,7 +382,7 @@ def test_only_the_keys_of_its_members_lie_with_etcd(external: Topology) -> None:
     stray = "/etc/kubernetes/pki/etcd/ca.key"
     node = external.node("e1")
     test_pki.test_ca_keys(NodeView(external, node, {"files": dict.fromkeys(own)}))
-    with pytest.raises(CheckFailed, match=f"e1 holds {stray};") as error:
+    with pytest.raises(CheckFailed, match=f"e1 must not have {stray};") as error:
         test_pki.test_ca_keys(NodeView(external, node, {"files": dict.fromkeys([*own, stray])}))
     assert error.value.what.endswith(f"labtool shell {external.name} e1 -- rm {stray}")
 
@@ -393,9 +393,9 @@ def test_kubeadm_is_told_where_etcd_is(external: Topology, three_masters: Topolo
     test_kubeadm._expect_etcd(external, {"external": {"endpoints": ends}})
     test_kubeadm._expect_etcd(three_masters, {"local": {"dataDir": "/var/lib/etcd"}})
     for found in ({"external": {"endpoints": ends[:2]}}, {"local": {}}, {}):
-        with pytest.raises(CheckFailed, match=r"that etcd is https://172\.30"):
+        with pytest.raises(CheckFailed, match=r"etcd in kubeadm-config is not https://172\.30"):
             test_kubeadm._expect_etcd(external, found)
-    with pytest.raises(CheckFailed, match="that etcd is on the masters"):
+    with pytest.raises(CheckFailed, match="is not local"):
         test_kubeadm._expect_etcd(three_masters, {"external": {"endpoints": ends}})
 
 
@@ -409,7 +409,7 @@ def test_readyz_names_the_part_that_fails(see: See) -> None:
     bad = {"status": 500, "body": "[+]ping ok\n[-]etcd failed: reason withheld\n"}
     with pytest.raises(CheckFailed, match=r"\[-\]etcd failed"):
         test_apiserver.test_readyz(see("m1", readyz=bad))
-    with pytest.raises(CheckFailed, match="no answer 200"):
+    with pytest.raises(CheckFailed, match="did not return 200"):
         test_apiserver.test_readyz(see("m1", readyz={"error": "ConnectionRefusedError"}))
 
 
@@ -418,7 +418,7 @@ def test_anonymous_requests_must_be_unknown(see: See, status: int) -> None:
     """403 means that anonymous-auth is on and only RBAC stands between."""
     answers = {"api_anonymous_readyz": {"status": 200, "body": "ok"}}
     test_apiserver.test_anonymous(see("m1", api_anonymous={"status": 401}, **answers))
-    with pytest.raises(CheckFailed, match="should answer an anonymous client with 401"):
+    with pytest.raises(CheckFailed, match="did not reject an anonymous client with 401"):
         test_apiserver.test_anonymous(see("m1", api_anonymous={"status": status}, **answers))
 
 
@@ -439,7 +439,7 @@ def test_an_api_server_asks_its_own_member_or_as_in_earlier_labs_all(
     test_apiserver.test_etcd(view(["https://127.0.0.1:2379"]))
     test_apiserver.test_etcd(view(urls))
     for others in (urls[:2], urls[1:2]):
-        with pytest.raises(CheckFailed, match="asks other members of etcd than https"):
+        with pytest.raises(CheckFailed, match=r"has the wrong --etcd-servers .expected https"):
             test_apiserver.test_etcd(view(others))
     with pytest.raises(CheckFailed, match="has no connection to etcd"):
         test_apiserver.test_etcd(view(["https://127.0.0.1:2379"], who="etcdctl"))
@@ -492,11 +492,11 @@ def test_a_master_that_is_out_is_named(see: See) -> None:
     good = see("lb1", spread={"answers": [stats()]})
     test_load_balancer.test_backends(good)
     down = see("lb1", spread={"answers": [stats("DOWN", check="L7STS", code="500")]})
-    with pytest.raises(CheckFailed, match="taken m2 out") as error:
+    with pytest.raises(CheckFailed, match="marked backend m2 as down") as error:
         test_load_balancer.test_backends(down)
     assert error.value.node == "m2"
     weak = see("lb1", spread={"answers": [stats(check="L4OK", code="")]})
-    with pytest.raises(CheckFailed, match="no HTTP request"):
+    with pytest.raises(CheckFailed, match="not a successful HTTP check"):
         test_load_balancer.test_backends(weak)
 
 
@@ -512,7 +512,7 @@ def test_a_master_without_connections_is_named(see: See) -> None:
         return {"status": 200, "body": body}
 
     test_load_balancer.test_spread(see("lb1", spread={"answers": [stats(), ok, later(5)]}))
-    with pytest.raises(CheckFailed, match="m2 got none"):
+    with pytest.raises(CheckFailed, match="m2 received none"):
         test_load_balancer.test_spread(see("lb1", spread={"answers": [stats(), ok, later(3)]}))
 
 
@@ -551,7 +551,9 @@ def test_t12_the_mtu_leaves_room_for_the_larger_header(both: Topology) -> None:
 
     for label, name in (("w1", "flannel.1"), ("w1:ipv6", "flannel-v6.1")):
         test_flannel.test_vxlan(view(1430), label)
-        with pytest.raises(CheckFailed, match=f"{name} on w1 has MTU 1450; .* VXLAN takes 70"):
+        with pytest.raises(
+            CheckFailed, match=f"{name} on w1 has MTU 1450; .* VXLAN overhead is 70"
+        ):
             test_flannel.test_vxlan(view(1450), label)
 
 
@@ -584,7 +586,7 @@ def test_t12_an_ipv6_lab_listens_on_no_ipv4_address() -> None:
         with pytest.raises(CheckFailed, match="unknown listener on m1: kubelet"):
             test_ports.test_known(view(listeners=ran(line)))
     test_host.test_ipv6(view(ipv4_connections=ran("")))
-    with pytest.raises(CheckFailed, match="talks over IPv4"):
+    with pytest.raises(CheckFailed, match="has IPv4 connections"):
         test_host.test_ipv6(view(ipv4_connections=ran("0 0 172.18.0.2:5 172.18.0.3:6")))
 
 

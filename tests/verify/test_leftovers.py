@@ -65,7 +65,7 @@ def test_a_namespace_with_something_in_it_is_waited_for(
     monkeypatch.setattr(leftovers, "_SECONDS", 0.1)
     monkeypatch.setattr(leftovers, "wait", waits.Budget(1).wait)
     cluster = Cluster(DISCOVERY, FULL)
-    with pytest.raises(waits.WaitedInVain, match="of an earlier run is gone"):
+    with pytest.raises(waits.WaitedInVain, match="from a previous run is deleted"):
         leftovers.clear(talking_to(cluster.answer))
     assert len(cluster.there) == len(leftovers.SPACES)
 

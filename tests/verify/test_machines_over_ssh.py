@@ -57,7 +57,7 @@ def test_all_rows_are_reported(closed: Topology) -> None:
 def test_one_that_closes_meanwhile_fails_its_own_checks_alone(closed: Topology) -> None:
     """The run goes on, also where a failed check wants a log from there."""
     (row,) = check_registry.select(check_registry.rows(closed), ["ETCD-HEALTH[m2]"])
-    with pytest.raises(CheckFailed, match=r"m2 .* did not answer") as failed:
+    with pytest.raises(CheckFailed, match=r"m2 .* did not respond") as failed:
         NodeView(closed, closed.node("m2"))["etcd_health"]
     failure = Failures(closed, ()).of(row, failed.value)
     assert "can't be reached" in failure.log

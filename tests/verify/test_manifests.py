@@ -51,10 +51,10 @@ def test_the_scheduler_says_why_a_plain_pod_gets_no_node(
     cluster: Any = SimpleNamespace(
         topology=three_masters, pods=lambda: {"plain": pod}, condition=lambda _: "Pending"
     )
-    with pytest.raises(CheckFailed, match="finds no node for a plain pod") as error:
+    with pytest.raises(CheckFailed, match="without constraints is unschedulable") as error:
         test_scheduler.test_pod(cluster)
     cure = "labtool kubectl 3-master -- describe nodes"
-    assert error.value.what.endswith(f"{CLOSED}; its cure: {cure}")
+    assert error.value.what.endswith(f"{CLOSED}; to fix it, run: {cure}")
     pod["status"] = {}
     with pytest.raises(waits.WaitedInVain):
         test_scheduler.test_pod(cluster)

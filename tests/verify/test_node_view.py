@@ -72,7 +72,7 @@ def test_every_check_reads_before_it_does_anything(three_masters: Topology) -> N
         if not session.acts(row):
             read: set[str] = set()
             unseen = {n.name: Unseen(three_masters, n, read) for n in three_masters.nodes}
-            with pytest.raises(CheckFailed, match="nobody has looked at"):
+            with pytest.raises(CheckFailed, match="has not been probed"):
                 session.run(row, unseen)
             assert read, row.id
             assert read <= known, f"no job of the probe gives {row.id} this: see check(looks=...)"
@@ -128,7 +128,7 @@ def test_what_acts_in_vain_acts_again(
         with pytest.raises(CheckFailed, match="failed at try 1") as failed:
             session.outcome(row)
         assert session.doubts(row, failed.value)
-    hidden_then = CheckFailed("no answer", got="message too long", final=True)
+    hidden_then = CheckFailed("no response", got="message too long", final=True)
     assert not session.doubts(None, hidden_then)
     session.doubted.remove(unlucky)
     session.try_again()
@@ -181,7 +181,7 @@ def test_what_was_made_is_removed_after_the_api_was_away(
     cluster.made()
     removed.clear()
     away[0] = True
-    with pytest.raises(CheckFailed, match="did not answer"):
+    with pytest.raises(CheckFailed, match="did not respond"):
         api.get("/readyz")
     away[0] = not back
     assert cluster.end() is back
@@ -195,7 +195,7 @@ def test_what_a_busy_api_is_late_to_remove_is_removed_again(three_masters: Topol
     cluster = Cluster(three_masters, api, ["secret"])
     cluster.begin()
     cluster.made()
-    api.delete.side_effect = [CheckFailed("did not answer"), *[None] * 20]
+    api.delete.side_effect = [CheckFailed("did not respond"), *[None] * 20]
     assert cluster.end()
 
 
@@ -211,7 +211,7 @@ def test_an_api_that_was_never_there_has_nothing_of_ours(
     api._again_seconds = 0.0
     cluster = Cluster(three_masters, api, ["secret"])
     cluster.begin()
-    with pytest.raises(CheckFailed, match="did not answer"):
+    with pytest.raises(CheckFailed, match="did not respond"):
         cluster.made()
     assert cluster.end()
 
@@ -272,7 +272,7 @@ def test_a_machine_that_is_stopped_meanwhile_has_its_cure(
 
     monkeypatch.setattr(container_exec, "run", run)
     m1 = three_masters.node("m1")
-    with pytest.raises(CheckFailed, match="did not answer"):
+    with pytest.raises(CheckFailed, match="did not respond"):
         node_view.look(three_masters, m1, {})
     log = logs.last_lines(three_masters, "kubelet", m1)
     step = logs.next_step(three_masters, "kubelet", m1, "V-HOST-UNITS[m1]", log)

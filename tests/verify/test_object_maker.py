@@ -38,7 +38,7 @@ def test_a_refused_object_fails_only_what_acts_on_it(
     cluster.require(["probes"])
     assert cluster.has("probes")
     assert not cluster.has("node-ports")
-    with pytest.raises(CheckFailed, match=r"the API refuses Service p.*-nodes: ") as refused:
+    with pytest.raises(CheckFailed, match=r"the API rejected Service p.*-nodes: ") as refused:
         cluster.require(["probes", "node-ports"])
     assert message in refused.value.what
 
@@ -65,7 +65,7 @@ def test_a_webhook_that_hangs_is_named_and_not_waited_for_with_each_pod(
     cluster = Cluster(three_masters, talking_to(answer), ["probes", "secret"])
     cluster.begin()
     cluster.require(["secret"])
-    with pytest.raises(CheckFailed, match=r"the API refuses Pod .*lost.example"):
+    with pytest.raises(CheckFailed, match=r"the API rejected Pod .*lost.example"):
         cluster.require(["probes"])
     assert len(set(pods)) <= 4 < len(three_masters.cluster_nodes) * 2
 
@@ -83,5 +83,5 @@ def test_where_the_namespace_is_refused_nothing_can_be_tried(
 
     cluster = Cluster(three_masters, talking_to(answer), ["secret"])
     cluster.begin()
-    with pytest.raises(CheckFailed, match="refuses Namespace labtool-verify: denied by a webhook"):
+    with pytest.raises(CheckFailed, match="rejected Namespace labtool-verify: denied by a webhook"):
         cluster.require(["secret"])

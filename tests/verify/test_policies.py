@@ -59,7 +59,7 @@ def test_policies_are_there_before_what_they_select(three_masters: Topology) -> 
     [
         ((OPENED,), ""),
         ((OPENED, CLOSED), "probe-m1 reaches port 8011 of guarded-m2, which no rule allows"),
-        ((), "probe-m1 does not reach port 8010 of guarded-m2, which a rule allows"),
+        ((), "probe-m1 cannot reach port 8010 of guarded-m2, which a rule allows"),
     ],
 )
 def test_what_passes_is_judged(

@@ -76,7 +76,7 @@ def test_html_stands_alone_and_is_escaped() -> None:
     assert "https://" not in text
     assert text.index("etcd on m2 is not healthy") < text.index("V-DNS-API[m1]")
     assert "1 of 4 checks failed" in text
-    assert "all 1 checks hold" in report.html(GOOD)
+    assert "1 check passed" in report.html(GOOD)
 
 
 def test_causes_come_first_and_are_escaped() -> None:
@@ -86,7 +86,7 @@ def test_causes_come_first_and_are_escaped() -> None:
     text = report.html(told)
     assert "<b>x" not in text
     assert text.index("etcd on m2: &lt;b&gt;x") < text.index("V-ETCD-HEALTH[m1]")
-    assert "What holds: the API" in text
+    assert "Still working: the API" in text
     assert told.as_dict()["causes"][0]["nodes"] == ("m2",)
 
 
@@ -101,9 +101,9 @@ def test_the_terminal_names_causes_and_what_shows_them(
     said = capsys.readouterr().err.splitlines()
     assert said[0].split("  ")[0] == "✗ lab: etcd on m2 is not healthy"
     assert said[0].endswith("next: labtool start")
-    assert said[1] == "  V-ETCD-HEALTH[m2] shows it; 79 others fail because of it."
+    assert said[1] == "  V-ETCD-HEALTH[m2] failed; 79 other checks failed as a result."
     assert "tried: etcdctl endpoint health" in said[2]
-    assert "  What holds: the API" in said
+    assert "  Still working: the API" in said
     assert "labtool verify lab --all" in said[-1]
     assert len(said) < 12
 
@@ -137,7 +137,7 @@ def test_the_terminal_shows_each_failure_in_full(capsys: pytest.CaptureFixture[s
 def test_the_last_line_says_all_is_well(capsys: pytest.CaptureFixture[str]) -> None:
     """Figures at the end."""
     report.summarise(GOOD, Console())
-    assert "lab: all 1 checks hold" in capsys.readouterr().err
+    assert "lab: 1 check passed" in capsys.readouterr().err
 
 
 def test_failures_of_one_cause_are_told_once(capsys: pytest.CaptureFixture[str]) -> None:

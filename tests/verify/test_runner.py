@@ -60,8 +60,8 @@ def test_a_lab_that_does_not_answer_is_reported_in_seconds(
     assert not report.passed
     assert len(report.failed) == len(report.results) == 4 + 3 + 1 + 1 + 6
     said = {r.id: r.failure.what for r in report.failed if r.failure}
-    assert "did not answer" in said["V-HOST-UNITS[m1]"]
-    api = f"the API did not answer at https://127.0.0.1:{nowhere.api_port}"
+    assert "did not respond" in said["V-HOST-UNITS[m1]"]
+    api = f"the API did not respond at https://127.0.0.1:{nowhere.api_port}"
     for row in ("V-SCHEDULER-LEADER", "V-OBJECTS-JOB", "V-CNI-TCP[m1>m2]"):
         assert said[row] == api
     told = capsys.readouterr().err
@@ -83,7 +83,7 @@ def test_checks_of_machines_that_are_off_are_not_tried(
     }
     assert sum(r.seconds for r in report.results) < 1
     told = capsys.readouterr().err
-    assert "no-such-lab: all its machines are off (stopped 40 s ago)" in told
+    assert "no-such-lab: all nodes are off (stopped 40 s ago)" in told
     assert "next: labtool start no-such-lab" in told
 
 
@@ -92,7 +92,7 @@ def test_without_a_kubeconfig_that_is_the_reason(nowhere: Topology) -> None:
     report = verify.run(nowhere, ["DNS-LOOP"], Console(quiet=True))
     (result,) = report.results
     assert result.failure
-    assert "can't be read" in result.failure.what
+    assert "cannot read" in result.failure.what
     assert result.failure.next_step.endswith("labtool verify no-such-lab 'V-DNS-LOOP'")
 
 
@@ -129,7 +129,7 @@ def test_slow_machines_get_their_pods_a_few_at_a_time(three_masters: Topology) -
 
 def test_a_wrong_word_starts_nothing(nowhere: Topology) -> None:
     """Before any node is asked."""
-    with pytest.raises(UsageError, match="no check is called 'ETDC'; near it: ETCD"):
+    with pytest.raises(UsageError, match="unknown check 'ETDC'; did you mean ETCD"):
         verify.run(nowhere, ["ETDC"], Console(quiet=True))
 
 
@@ -138,6 +138,6 @@ def test_one_at_a_time(nowhere: Topology) -> None:
     folder = paths.private_dir(paths.labs_dir())
     with (
         FileLock(folder / ".no-such-lab.verify.lock"),
-        pytest.raises(LabBusyError, match="another `labtool verify` is at work"),
+        pytest.raises(LabBusyError, match="another `labtool verify` is running"),
     ):
         verify.run(nowhere, ["HOST-SWAP[m1]"], Console(quiet=True))

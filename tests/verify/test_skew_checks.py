@@ -83,7 +83,7 @@ def test_halfway_through_an_upgrade_holds(seen: Seen) -> None:
 
 
 _OLD = dict.fromkeys(("api", "kcm", "scheduler", "kubelet"), "v1.35.1")
-_SILENT = "the kubelet on m2 does not say its release"
+_SILENT = "the kubelet on m2 did not report its version"
 
 
 @pytest.mark.parametrize(
@@ -113,7 +113,7 @@ _SILENT = "the kubelet on m2 does not say its release"
             ["kube-scheduler is v1.35.0, more than one minor version older"],
         ),
         ({"kubectl": "v1.39.0"}, ["m2: kubectl is v1.39.0, more than one minor version from"]),
-        ({"kcm": "nothing"}, ["kube-controller-manager on m2 does not say its release"]),
+        ({"kcm": "nothing"}, ["kube-controller-manager on m2 did not report its version"]),
         ({"kubelet": ""}, [_SILENT, _SILENT]),
     ],
 )

@@ -112,7 +112,7 @@ def test_plain_pytest_habits(nowhere: Topology, folder: Path) -> None:
     skipped = {name: r.skipped for name, r in found.items() if r.skipped}
     assert skipped == {
         **{f"skipped[m{n}]": "not on Fridays" for n in (1, 2, 3)},
-        "known": "fails as expected: known",
+        "known": "expected failure: known",
     }
     assert found["machine[m2]"].passed
     assert found["machine[m2]"].claim == "The machine is one of the lab's"
@@ -164,7 +164,11 @@ def test_a_test_chooses_its_machines(nowhere: Topology, folder: Path) -> None:
 BROKEN = {
     "import no_such_module": ("test_bad", "test_bad.py", "No module named 'no_such_module'"),
     "def (": ("test_bad", "test_bad.py", "SyntaxError"),
-    "testinfra_hosts = ['moon']\ndef test_x(host): pass": ("test_bad", "test_bad.py", "no moon"),
+    "testinfra_hosts = ['moon']\ndef test_x(host): pass": (
+        "test_bad",
+        "test_bad.py",
+        "no group or node moon",
+    ),
     "import no_module_either": ("conftest", "", "No module named 'no_module_either'"),
 }
 
@@ -200,9 +204,9 @@ def test_a_folder_without_tests_proves_nothing(nowhere: Topology, folder: Path) 
     """One that isn't there is a mistake of the command line."""
     (result,) = run(nowhere, folder).results
     assert result.failure
-    assert "pytest found no test in" in result.failure.what
+    assert "pytest found no tests in" in result.failure.what
     shutil.rmtree(folder)
-    with pytest.raises(UsageError, match=r"no file or folder .*my_checks"):
+    with pytest.raises(UsageError, match=r"no such file or directory: .*my_checks"):
         verify.run(nowhere, [], Console(quiet=True), also=[str(folder)])
 
 
@@ -238,7 +242,7 @@ def test_a_test_that_never_ends_has_failed(monkeypatch: pytest.MonkeyPatch) -> N
     before = signal.getsignal(signal.SIGALRM)
     guard = user_plugin.pytest_runtest_protocol(cast("pytest.Item", item))
     next(guard)
-    with pytest.raises(pytest.fail.Exception, match="did not end within 1 s"):
+    with pytest.raises(pytest.fail.Exception, match="timed out after 1 s"):
         time.sleep(30)
     guard.close()
     assert signal.getsignal(signal.SIGALRM) is before

@@ -56,7 +56,7 @@ def test_exactly_one_has_the_address(pair: Topology) -> None:
         (without, without, "none"),
     ):
         lab = seen(pair, {"addresses": first}, {"addresses": second})
-        with pytest.raises(CheckFailed, match=f"^{who} of the balancers has 172.30.0.5, not"):
+        with pytest.raises(CheckFailed, match=f"virtual IP 172.30.0.5, found {who}$"):
             suite.test_address(lab)
 
 
@@ -66,9 +66,9 @@ def test_only_the_holder_advertises(pair: Topology) -> None:
     good = captured((one, other), (one, other))
     suite.test_vrrp("lb2", seen(pair, {}, {"advertisements": good}))
     wrong = {
-        "no advertisements of VRRP reach lb2": ran("", 124),
-        "lb2 sees advertisements other than": captured((one, other), (other, one)),
-        "other than from one balancer to the other": captured(("172.30.0.99", other)),
+        "no VRRP advertisements reach lb2": ran("", 124),
+        "lb2 sees unexpected VRRP advertisements": captured((one, other), (other, one)),
+        "unexpected VRRP advertisements": captured(("172.30.0.99", other)),
     }
     for words, answer in wrong.items():
         with pytest.raises(CheckFailed, match=words):
@@ -84,7 +84,7 @@ def test_tracking_is_configured_and_works(pair: Topology, missing: str) -> None:
         return NodeView(pair, pair.node("lb1"), answers)
 
     suite.test_track(view(CONFIG))
-    with pytest.raises(CheckFailed, match="keepalived on lb1 is not told"):
+    with pytest.raises(CheckFailed, match="configuration on lb1 is missing"):
         suite.test_track(view(CONFIG.replace(missing, "")))
     with pytest.raises(CheckFailed, match="runuser failed on lb1"):
         suite.test_track(view(CONFIG, 7))

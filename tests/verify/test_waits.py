@@ -18,7 +18,7 @@ def test_what_comes_is_returned() -> None:
 
 def test_a_deadline_says_what_there_was_instead() -> None:
     """What was waited for, and the last state."""
-    with pytest.raises(CheckFailed, match="in vain: a pod is ready") as error:
+    with pytest.raises(CheckFailed, match="waiting until a pod is ready") as error:
         Budget(9).wait("a pod is ready", lambda: None, seconds=0.1, last=lambda: "Pending")
     assert error.value.got == "Pending"
 

@@ -64,11 +64,14 @@ def _of_balancers(topology: Topology, seen: dict[str, dict[str, str]]) -> Iterat
         for master, word in masters.items():
             if word != "UP":
                 both = Part(parts.API, master), Part(parts.BALANCER, node)
-                yield _wrong(topology, f"haproxy on {node} has taken {master} out: {word}", *both)
+                yield _wrong(
+                    topology, f"haproxy on {node} marked backend {master} as down: {word}", *both
+                )
 
 
 def _down(topology: Topology, component: str, node: str, word: str) -> Symptom:
-    what = f"{component} on {node} {'gives' if word == SILENT else 'is'} {word}"
+    states = {SILENT: "is not responding", "no leader": "has no leader"}
+    what = f"{component} on {node} {states.get(word, f'is {word}')}"
     return Symptom(
         id=what,
         what=what,

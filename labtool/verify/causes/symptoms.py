@@ -44,8 +44,8 @@ _CALLED = {"API server": parts.API, "API servers": parts.API}
 # The checks that ask a component how it is, and what those say of one that isn't there.
 _HEALTH = re.compile(r"-(HEALTHZ?|READYZ|LIVEZ|CRI|READY)$")
 _ABSENT = re.compile(
-    r"does not listen|takes no connection|is (inactive|failed|activating)\b"
-    r"|no \S+ runs on|did not answer"
+    r"is not listening|is not accepting|is (inactive|failed|activating)\b|is not running on|did "
+    "not (respond|return 200)"
 )
 _TRUST = re.compile(r"(?i)x509|certificate (has|is|signed)|bad certificate|unknown authority")
 # The kubelet and the runtime say so where a node has no configuration of the pod network.
@@ -53,10 +53,11 @@ _NO_NETWORK = re.compile(r"(?i)NetworkReady|NetworkPluginNotReady|cni (plugin|co
 # Seen on one node, and done by the component on any.
 _ANYWHERE = {"APISERVER-ENCRYPTION-AT-REST"}
 _LATE = re.compile(
-    r"(?i)time(d )?-?out|in time|in vain|did not answer|no answer|deadline|TOUT\b"
-    r"|answered 50[34]|no stream"
+    r"(?i)is not Ready:|"
+    r"time(d )?-?out|did not (respond|return 200)|no response|deadline|TOUT\b|returned "
+    "50[34]|failed to open"
 )
-_NO_API = "the API did not answer at"
+_NO_API = "the API did not respond at"
 # A webhook, a policy or the like is against an object of this kind and name. What the API server
 # itself finds invalid may have such words in it, as `spec.ipFamilyPolicy` has.
 _REFUSED = re.compile(
@@ -65,7 +66,7 @@ _REFUSED = re.compile(
 )
 # Checks that a machine itself must answer.
 _LOOKS = {"HOST", "PORTS", "PKI", "RUNTIME"}
-_NO_MACHINE = re.compile(r"\(machine \S+\) did not answer")
+_NO_MACHINE = re.compile(r"\(host \S+\) did not respond")
 
 
 class Reader:

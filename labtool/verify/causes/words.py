@@ -16,7 +16,7 @@ from labtool.verify.results import Result
 
 # Their sentences say what they are about, but not always where.
 _UNNAMED = {parts.MACHINE, parts.KERNEL, parts.CERTIFICATES}
-_OFF = {"exited": "off", "created": "off", "dead": "off", "missing": "gone"}
+_OFF = {"exited": "off", "created": "off", "dead": "off"}
 # So much of a line a cause may take, so that the next command fits beside it.
 _BESIDE = 62
 # Checks that tell why something doesn't run, before those that only see that it doesn't.
@@ -24,7 +24,7 @@ _WHY = ("-STATIC-PODS", "-UNIT", "-HEALTH", "-HEALTHZ", "-READYZ")
 _MINUTE, _HOUR, _DAY = 60, 3600, 86400
 
 # These see that something fails, and not what is wrong.
-_VAGUE = re.compile(r"in vain|no answer|not answer")
+_VAGUE = re.compile("is not Ready:|timed out|no response|did not (respond|return 200)")
 
 
 def causes(topology: Topology, found: Sequence[Finding], facts: Facts) -> tuple[Cause, ...]:
@@ -69,10 +69,10 @@ def _together(found: Sequence[Finding]) -> list[list[Finding]]:
 def _machines(topology: Topology, nodes: Sequence[str], facts: Facts) -> str:
     known = [facts.machines.get(node, Machine("running")) for node in nodes]
     every = len(nodes) == len(topology.nodes) > 1
-    who = "all its machines" if every else listed(nodes)
+    who = "all nodes" if every else listed(nodes)
     one = len(nodes) == 1
     if known[0].state == "running":
-        return f"{who} {'runs' if one else 'run'}, but nothing answers there"
+        return f"{who} {'is' if one else 'are'} running but not responding"
     word = state_word(known[0])
     times = [machine.seconds for machine in known if machine.seconds is not None]
     since = f" (stopped {ago(min(times))} ago)" if times and word == "off" else ""
@@ -99,11 +99,11 @@ def _sentence(group: Sequence[Finding], facts: Facts) -> str:
     """The most telling symptom's sentence, with the component and the node where it lacks them."""
     part = group[0].part
     if len(group) > 1:
-        return f"{part.component} does not serve on {listed([f.part.node for f in group])}"
+        return f"{part.component} is down on {listed([f.part.node for f in group])}"
     if part.component == parts.ADMISSION:
         return _refused(group[0]) or _changed(facts)
     if part.component == parts.HOST:
-        return f"this host is overloaded: {facts.load:.0f} processes wait for each core"
+        return f"this host is overloaded: the load average is {facts.load:.0f} per CPU"
     what = telling(group[0]).what
     if part.component in _UNNAMED or _says(what, part.component):
         # Where the cure is a command, it names the node anyway.
@@ -125,7 +125,7 @@ def _refused(finding: Finding) -> str:
 
 def _changed(facts: Facts) -> str:
     by = f" by {listed(facts.changers)}" if facts.changers else ""
-    return f"objects are changed as they are created{by}: {next(iter(facts.changed.values()))}"
+    return f"objects are mutated on creation{by}: {next(iter(facts.changed.values()))}"
 
 
 def telling(finding: Finding) -> Symptom:
@@ -157,15 +157,15 @@ def reach(cause: Cause) -> str:
     """How many checks a cause fails, in a sentence."""
     said = []
     if cause.untried:
-        said.append(f"{_checks(cause.untried)} of {listed(cause.nodes)} can't be tried")
+        said.append(f"{_checks(cause.untried)} on {listed(cause.nodes)} could not run")
     if cause.shown_by:
         others = len(cause.shown_by) - 1
-        more = f" and {others} more show it" if others else " shows it"
+        more = f" and {others} more failed" if others else " failed"
         said.append(f"{cause.shown_by[0]}{more}")
     if cause.follow:
-        one, many = ("other fails", "others fail") if said else ("check fails", "checks fail")
+        one, many = ("other check", "other checks") if said else ("check", "checks")
         number = len(cause.follow)
-        said.append(f"{number} {one if number == 1 else many} because of it")
+        said.append(f"{number} {one if number == 1 else many} failed as a result")
     return "; ".join(said) + "." if said else ""
 
 
@@ -182,14 +182,14 @@ def _revive(topology: Topology, nodes: Sequence[str], facts: Facts) -> str:
         facts.machines.get(node, Machine("")).state == "missing" for node in nodes
     ):
         inventory = shlex.quote(str(topology.spec["ssh"]["inventory"]))
-        return f"the `labtool create` that made the lab, with --inventory {inventory}"
+        return f"rerun the original `labtool create` command with --inventory {inventory}"
     return switch_on(topology, nodes)
 
 
 def _next(topology: Topology, finding: Finding, shown: Sequence[Symptom]) -> str:
     part, lab = finding.part, topology.name
     if part.component == parts.HOST:
-        return "labtool list, and stop the labs that you don't need"
+        return "run `labtool list` and stop unused labs"
     if part.component == parts.ADMISSION:
         kinds = "mutatingadmissionpolicies,mutatingwebhookconfigurations"
         if _refused(finding):
@@ -213,10 +213,14 @@ def holds(topology: Topology, results: Iterable[Result]) -> tuple[str, ...]:
     rows = list(results)
     said = []
     if any(r.name == "LB-HTTPS" and r.passed for r in rows):
-        said.append("the API through the balancer" if topology.balancers else "the API")
+        said.append(
+            "the API is reachable through the load balancer"
+            if topology.balancers
+            else "the API is reachable"
+        )
     members = [r.passed for r in rows if r.name == "ETCD-HEALTH"]
     spare = sum(members) - (len(topology.etcd_members) // 2 + 1)
     if len(members) == len(topology.etcd_members) and spare >= 0:
-        bears = f"bears the loss of {spare} more" if spare else "bears no further loss"
-        said.append(f"etcd with {sum(members)} of {len(members)} members, which {bears}")
+        bears = f"can tolerate losing {spare}" if spare else "cannot tolerate another failure"
+        said.append(f"etcd has {sum(members)} of {len(members)} members and {bears}")
     return tuple(said)

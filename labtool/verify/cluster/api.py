@@ -42,7 +42,7 @@ class ApiRefused(CheckFailed):
         self, method: str, path: str, status: int, message: str, *, again: bool = False
     ) -> None:
         super().__init__(
-            f"the API answered {status} to {method} {path.split('?', maxsplit=1)[0]}",
+            f"the API returned {status} for {method} {path.split('?', maxsplit=1)[0]}",
             tried=f"{method} {path}",
             got=message,
         )
@@ -102,7 +102,7 @@ class Api:
             # A slow answer to one call says nothing about the next one.
             if not isinstance(error, httpx2.ConnectTimeout):
                 raise CheckFailed(
-                    f"the API gave no answer in time to {method} {path.split('?', maxsplit=1)[0]}",
+                    f"API request timed out: {method} {path.split('?', maxsplit=1)[0]}",
                     tried=f"{method} {self.server}{path}",
                     got=error,
                 ) from error
@@ -131,7 +131,7 @@ class Api:
 
     def _no_answer(self) -> CheckFailed:
         return CheckFailed(
-            f"the API did not answer at {self.server}", tried=f"GET {self.server}", got=self._dead
+            f"the API did not respond at {self.server}", tried=f"GET {self.server}", got=self._dead
         )
 
     def call(self, method: str, path: str, body: Json | None = None, **more: Any) -> Json:
@@ -238,7 +238,7 @@ class Api:
                 # A stream that broke says nothing of the kubelet.
                 if time.monotonic() > end:
                     raise CheckFailed(
-                        f"no stream to a pod through {path.rpartition('/')[2]}",
+                        f"failed to open the {path.rpartition('/')[2]} stream to a pod",
                         tried=f"{path} {query}",
                         got=repr(error),
                     ) from error

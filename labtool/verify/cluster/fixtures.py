@@ -17,8 +17,8 @@ from labtool.verify.cluster.api import Api, ApiRefused, Json
 from labtool.verify.cluster.object_maker import START_SECONDS, ObjectMaker
 from labtool.verify.model import CheckFailed
 from labtool.verify.node.node_view import Look
-from labtool.verify.resources.objects import CORE, HTTP, pod_on
-from labtool.verify.waits import BUDGET, STEP, wait
+from labtool.verify.resources.objects import CORE, HTTP, NAMESPACE, pod_on
+from labtool.verify.waits import BUDGET, STEP, WaitedInVain, wait
 
 READY_SECONDS = 40.0
 # How long after the last pod that came up no wait is given up: a crowd of nodes takes minutes.
@@ -125,13 +125,14 @@ class Cluster:
             found = self.pods().get(name)
             return found if found and pod_state.is_ready(found) else None
 
-        return wait(
-            f"pod {name} is ready",
-            look_now,
-            seconds=left,
-            last=lambda: self.condition(name),
-            hopeless=self._none_comes,
-        )
+        try:
+            return wait(f"pod {name} is ready", look_now, seconds=left, hopeless=self._none_comes)
+        except WaitedInVain as error:
+            raise CheckFailed(
+                f"pod {name} is not Ready: {self._event(name)}",
+                tried=f"kubectl -n {NAMESPACE} describe pod {name}",
+                got=self.condition(name),
+            ) from error
 
     def _none_comes(self) -> bool:
         """Whether others came up, and none has for a while: what is missing then stays away."""
@@ -144,7 +145,7 @@ class Cluster:
         """In what state a pod is, in one line, with its last event."""
         found = self.pods().get(name)
         if found is None:
-            return f"there is no pod {name}"
+            return f"pod {name} not found"
         status = found["status"]
         states = [json.dumps(c.get("state", {})) for c in status.get("containerStatuses", [])]
         node = found["spec"].get("nodeName", "no node yet")
@@ -155,7 +156,8 @@ class Cluster:
     def _event(self, name: str) -> str:
         query = urllib.parse.urlencode({"fieldSelector": f"involvedObject.name={name}"})
         items = self.api.items(f"{CORE}/events?{query}")
-        return str(items[-1].get("message", "")) if items else "no event"
+        items = [event for event in items if event.get("type") == "Warning"] or items
+        return str(items[-1].get("message", "")) if items else "no events"
 
     def address(self, name: str, family: str = "") -> str:
         """A pod's address, the primary one if no family is named."""
@@ -215,16 +217,16 @@ class Cluster:
             try:
                 said = json.loads(self.ask(pod, "dial", host=host, port=port, **wanted))
             except ApiRefused as error:
-                what = f"no answer over {tried}"
+                what = f"no response over {tried}"
                 raise CheckFailed(what, tried=tried, got=error.message) from error
             # An answer that is none, such as 404 from who knows whom, is in neither list.
             if not said.get("errors") and said.get("responses"):
                 return list(said["responses"])
-            got = (said.get("errors") or ["neither an answer nor an error"])[0]
+            got = (said.get("errors") or ["empty response"])[0]
             if "connection refused" not in got or time.monotonic() > deadline:
                 # Who was told that a packet was too long cuts up the next one.
                 final = "message too long" in got
-                raise CheckFailed(f"no answer over {tried}", tried=tried, got=got, final=final)
+                raise CheckFailed(f"no response over {tried}", tried=tried, got=got, final=final)
             time.sleep(STEP)
 
     def shell(self, pod: str, line: str) -> tuple[str, str]:

@@ -45,7 +45,7 @@ def clear(api: Api) -> None:
     """Remove what is left, in whichever state, and wait until the namespaces are gone."""
     remove(api)
     wait(
-        f"namespace {NAMESPACE} of an earlier run is gone",
+        f"namespace {NAMESPACE} from a previous run is deleted",
         lambda: not [path for path in SPACES if not _gone(api, path)],
         seconds=_SECONDS,
     )

@@ -82,12 +82,12 @@ class ObjectMaker:
             CheckFailed: they could not be made.
         """
         if self._made is None:
-            raise CheckFailed("nothing was made in the cluster")
+            raise CheckFailed("no test objects were created")
         try:
             left = self._began + self._make_seconds - time.monotonic()
             self._made.result(timeout=max(left, 0))
         except TimeoutError as error:
-            raise CheckFailed("the API took too long to accept the objects of verify") from error
+            raise CheckFailed("timed out creating the test objects") from error
 
     def require(self, uses: Iterable[str]) -> None:
         """Wait until all objects were made, and see that the API took those of these sets.

@@ -18,7 +18,7 @@ def pod_cidr_of(api: Api, node: NodeView, family: str) -> str:
     found = [cidr for cidr in spec.get("podCIDRs", []) if networks.family(cidr) == family]
     expect(
         len(found) == 1,
-        f"node {node.name} was given no {family} podCIDR",
+        f"node {node.name} has no {family} podCIDR",
         tried=f"GET nodes/{node.name}",
         got=spec.get("podCIDRs"),
     )

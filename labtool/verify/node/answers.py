@@ -31,7 +31,7 @@ def is_refused(answer: Answer) -> bool:
 def expect_ok(answer: Answer, url: str, who: str) -> None:
     """Fail unless the answer is HTTP 200."""
     expect(
-        is_ok(answer), f"{who} did not answer {url} with 200", tried=f"GET {url}", got=said(answer)
+        is_ok(answer), f"{who} did not return 200 for {url}", tried=f"GET {url}", got=said(answer)
     )
 
 
@@ -39,7 +39,7 @@ def expect_refused(answer: Answer, url: str, what: str, who: str) -> None:
     """Fail unless the asker was turned away."""
     expect(
         is_refused(answer),
-        f"{who} let {what} in at {url}",
+        f"{who} accepted {what} at {url}",
         tried=f"GET {url} as {what}",
         got=said(answer),
     )
@@ -49,7 +49,7 @@ def expect_status(answer: Answer, statuses: set[int], url: str, what: str, who: 
     """Fail unless the server answered, with one of these."""
     expect(
         answer.get("status") in statuses,
-        f"{who} should answer {what} with {' or '.join(map(str, sorted(statuses)))} at {url}",
+        f"{who} did not reject {what} with {' or '.join(map(str, sorted(statuses)))} at {url}",
         tried=f"GET {url} as {what}",
         got=said(answer),
     )

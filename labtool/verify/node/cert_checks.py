@@ -36,4 +36,4 @@ def load(pem: str) -> x509.Certificate:
     try:
         return x509.load_pem_x509_certificate(pem.encode())
     except ValueError as error:
-        raise CheckFailed("there is no certificate where one should be", got=pem[:200]) from error
+        raise CheckFailed("failed to parse a PEM certificate", got=pem[:200]) from error

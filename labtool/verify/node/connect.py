@@ -22,7 +22,7 @@ Value = TypeVar("Value")
 _SSH = SshProvider()
 # The exit code where a machine takes no command at all, as ssh has it; and what `tail` says then.
 _NOT_TAKEN = 255
-NO_COMMAND = "no command can be run there: "
+NO_COMMAND = "cannot run commands on the node: "
 
 
 def host_of(topology: Topology, node: Node) -> Host:
@@ -91,6 +91,6 @@ def tail(topology: Topology, node: Node, command: str, seconds: float) -> str:
     try:
         done = future.result(timeout=seconds)
     except (TimeoutError, subprocess.SubprocessError, OSError) as error:
-        return f"{node.machine} did not answer: {error}"
+        return f"{node.machine} did not respond: {error}"
     said = str(done.stdout or done.stderr)
     return f"{NO_COMMAND}{said}" if done.rc == _NOT_TAKEN else said

@@ -48,8 +48,8 @@ def look(topology: Topology, node: Node, wanted: Jobs) -> dict[str, Any]:
             sent, done = _send(topology, node, line)
     if done.rc != 0:
         raise CheckFailed(
-            f"{node.name} (machine {node.machine}) did not answer",
-            tried="to run the probe with python3 on the node",
+            f"{node.name} (host {node.machine}) did not respond",
+            tried="run a command on the node",
             got="\n".join(str(done.stderr).strip().splitlines()[-4:]),
             node=node.name,
         )
@@ -84,9 +84,9 @@ class Look:
             return self._future.result(timeout=max(self._end - time.monotonic(), 0))
         except TimeoutError as error:
             raise CheckFailed(
-                f"{self._node.name} (machine {self._node.machine}) did not answer within "
+                f"{self._node.name} (host {self._node.machine}) did not respond within "
                 f"{self._seconds:.0f} s",
-                tried="to run the probe with python3 on the node",
+                tried="run a command on the node",
                 node=self._node.name,
             ) from error
 
@@ -145,9 +145,7 @@ class NodeView:
 
     def _good(self, key: str, answer: Any) -> Any:
         if isinstance(answer, dict) and "failed" in answer:
-            raise CheckFailed(
-                f"the probe's job {key!r} failed on {self.name}", got=answer["failed"]
-            )
+            raise CheckFailed(f"probe job {key!r} failed on {self.name}", got=answer["failed"])
         return answer
 
     def text(self, path: str) -> str:
@@ -158,7 +156,7 @@ class NodeView:
         """
         found = self["text"].get(path)
         if found is None:
-            raise CheckFailed(f"{self.name} has no file {path}", tried=f"to read {path}")
+            raise CheckFailed(f"{path} is missing on {self.name}", tried=f"cat {path}")
         return str(found)
 
     def output(self, key: str) -> str:
@@ -203,7 +201,7 @@ class Unseen(NodeView):
     def __getitem__(self, key: str) -> Any:
         """No answer."""
         self._read.add(key)
-        raise CheckFailed(f"nobody has looked at {self.name}")
+        raise CheckFailed(f"{self.name} has not been probed")
 
 
 class Lab:

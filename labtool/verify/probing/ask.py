@@ -27,7 +27,7 @@ def ask(provider: Provider, topology: Topology, node: Node, wanted: Jobs) -> dic
         answers: dict[str, Any] = json.loads(done.output)
     except ValueError as error:
         raise ProviderError(
-            f"{node.machine} did not answer the probe",
+            f"failed to run the probe script on {node.machine}",
             cause="\n".join(done.output.splitlines()[-5:]),
             next_step="labtool status",
         ) from error

@@ -60,7 +60,11 @@ def _run_once(job: Job) -> Answer:
     except FileNotFoundError:
         return {"code": 127, "out": "", "err": f"{job['argv'][0]}: not found"}
     except subprocess.TimeoutExpired:
-        return {"code": 124, "out": "", "err": f"no end after {job.get('timeout', 6) * PATIENCE} s"}
+        return {
+            "code": 124,
+            "out": "",
+            "err": f"timed out after {job.get('timeout', 6) * PATIENCE} s",
+        }
     limit = job.get("limit", 200_000)
     return {
         "code": done.returncode,

@@ -107,7 +107,7 @@ def _read(descriptor: int, seconds: float) -> Iterator[Event]:
             with contextlib.suppress(ValueError):
                 yield json.loads(line)
             if time.monotonic() > deadline:
-                raise VerifyError(f"the suite of checks did not end within {seconds:.0f} s")
+                raise VerifyError(f"the checks timed out after {seconds:.0f} s")
 
 
 def _stop(child: subprocess.Popen[bytes]) -> None:

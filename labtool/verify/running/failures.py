@@ -42,7 +42,7 @@ class Failures:
         return Failure(
             what=str(error)
             if known
-            else f"the check itself failed: {type(error).__name__}: {error}",
+            else f"internal error in the check: {type(error).__name__}: {error}",
             component=component,
             node=node.name if node else "",
             tried=getattr(error, "tried", ""),

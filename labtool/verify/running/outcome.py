@@ -44,7 +44,7 @@ class Reporter:
         """A file that can't be imported hides none of the others."""
         if report.failed:
             text = str(report.longrepr)
-            what = f"{report.nodeid or 'the folder'} can't be read by pytest: {cause(text)}"
+            what = f"pytest failed to collect {report.nodeid or 'the directory'}: {cause(text)}"
             self._say("test", id=report.nodeid, what=what, got=text[-_MOST:])
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
@@ -76,7 +76,7 @@ def reason(report: pytest.TestReport) -> str:
     """Why a test was skipped, or expected to fail."""
     expected = getattr(report, "wasxfail", None)
     if expected is not None:
-        return f"fails as expected: {expected.removeprefix('reason: ')}".removesuffix(": ")
+        return f"expected failure: {expected.removeprefix('reason: ')}".removesuffix(": ")
     said = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
     return said.removeprefix("Skipped: ")
 

@@ -115,7 +115,7 @@ def by_area(results: Iterable[Result]) -> list[tuple[str, list[Result]]]:
 
 def details(failure: Failure, claim: str) -> list[str]:
     """A failure in lines: what is claimed, where, what was tried, what came back, the log."""
-    lines = [f"claim: {claim}"]
+    lines = [f"expected: {claim}"]
     if where := " on ".join(filter(None, (failure.component, failure.node))):
         lines.append(f"{'component' if failure.component else 'node'}: {where}")
     if failure.tried:
@@ -149,7 +149,7 @@ def summarise(report: Report, console: Console, *, every: bool = False) -> None:
         if not every and number < _IN_DETAIL:
             _show_example(report, cause, console)
     if report.holds:
-        console.progress_line(Text(f"  What holds: {'; '.join(report.holds)}"))
+        console.progress_line(Text(f"  Still working: {'; '.join(report.holds)}"))
     if every:
         _show_all(report, console)
     for path in report.files:
@@ -199,12 +199,13 @@ def figures(report: Report, *, every: bool = True) -> Text:
     count = len(report.results) - len(report.skipped)
     skipped = f", {len(report.skipped)} skipped" if report.skipped else ""
     if report.passed:
+        checks = "1 check" if count == 1 else f"{count} checks"
         return Text(
-            f" ✓ {report.lab}: all {count} checks hold{skipped}  ({report.seconds:.1f} s)",
+            f" ✓ {report.lab}: {checks} passed{skipped}  ({report.seconds:.1f} s)",
             style="green",
         )
     if not report.results:
-        return Text(f" ✗ {report.lab}: no check was run", style="bold red")
+        return Text(f" ✗ {report.lab}: no checks were run", style="bold red")
     more = "" if every else f"   Details: labtool verify {report.lab} --all, or --report DIR"
     return Text(
         f" ✗ {report.lab}: {len(report.failed)} of {count} checks failed{skipped}  "

@@ -99,7 +99,7 @@ def run(  # noqa: PLR0913 - one for each option of the command
         done = replace(done, files=tuple(str(p) for p in report.write(done, report_dir)))
     report.summarise(done, console, every=every)
     if seen.held_again:
-        console.say(f"   held at a second try: {report.listing(seen.held_again)}")
+        console.say(f"   passed on retry: {report.listing(seen.held_again)}")
     return done
 
 
@@ -176,8 +176,8 @@ def _alone(name: str) -> Iterator[None]:
         lock.acquire()
     except Timeout as error:
         raise LabBusyError(
-            f"another `labtool verify` is at work on lab {name}",
-            next_step="wait for it, or end it",
+            f"another `labtool verify` is running on lab {name}",
+            next_step="wait for it to finish, or stop it",
         ) from error
     try:
         yield
@@ -223,7 +223,7 @@ class _Seen:
             self.facts = Facts(changed=sets, changers=tuple(event["by"]))
         if event["event"] == "doubted":
             self._doubted += event["rows"]
-            step.update(f"trying again what failed: {report.listing(event['rows'])}")
+            step.update(f"retrying failed checks: {report.listing(event['rows'])}")
         if event["event"] == "result":
             self._result(event, next(r for r in rows if r.id == event["id"]))
             step.update(f"{len(self.results)} of {self._total} checks")
@@ -272,12 +272,12 @@ def _events(
         },
         environment={"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTHONWARNINGS": "ignore"},
         seconds=CHILD_SECONDS * topology.patience,
-        on_interrupt=lambda: console.say("   removing what verify made in the cluster"),
+        on_interrupt=lambda: console.say("   deleting the test objects"),
     )
     ended = yield from suite.run()
     if ended.code not in {0, 1}:
         raise VerifyError(
-            "the suite of checks could not be run",
+            "failed to run the checks",
             cause=ended.output,
             next_step=f"labtool status {topology.name}",
         )

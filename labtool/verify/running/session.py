@@ -92,7 +92,7 @@ class Session:
                     self._api = Api(path, self.topology.context, self.topology.patience)
                 except OSError as error:
                     raise CheckFailed(
-                        f"the lab's kubeconfig {path} can't be read: {error}"
+                        f"cannot read the lab's kubeconfig {path}: {error}"
                     ) from error
             return self._api
 
@@ -114,9 +114,11 @@ class Session:
             return self.api
         if name == "cluster":
             if self._cluster is None:
-                raise CheckFailed("nothing was made in the cluster", got=f"{row.id} uses nothing")
+                raise CheckFailed(
+                    "no test objects were created", got=f"{row.id} declares no test objects"
+                )
             return self._cluster
-        raise LookupError(f"{row.check.function}: checks have no parameter {name!r}")
+        raise LookupError(f"{row.check.function}: unknown check parameter {name!r}")
 
     def acts(self, row: Row) -> bool:
         """Whether a check calls the API, and so mostly waits."""
@@ -217,7 +219,7 @@ class Session:
         try:
             return future.result(timeout=allowed)
         except TimeoutError as error:
-            raise CheckFailed(f"the check did not end within {allowed:.0f} s") from error
+            raise CheckFailed(f"the check timed out after {allowed:.0f} s") from error
 
     def doubts(self, row: Row, error: BaseException) -> bool:
         """Whether a failed row is tried again; it is noted if so."""
@@ -249,4 +251,7 @@ class Session:
         if self._cluster is not None and (changes := self._cluster.changes()):
             self.say("changed", sets=changes, by=admission.changers(self.api))
         if self._cluster is not None and not self._cluster.end():
-            self.say("left", what="namespace labtool-verify is left; the next verify removes it")
+            self.say(
+                "left",
+                what="failed to delete namespace labtool-verify; the next run will delete it",
+            )

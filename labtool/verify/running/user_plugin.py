@@ -64,7 +64,8 @@ class Order:
         if unknown := [name for name in bare if name not in known]:
             groups = ", ".join(name for name in known if name not in {n.machine for n in lab.nodes})
             raise pytest.Collector.CollectError(
-                f"{HOSTS}: lab {lab.name} has no {', '.join(unknown)}; it has {groups}"
+                f"{HOSTS}: lab {lab.name} has no group or node {', '.join(unknown)} (available: "
+                f"{groups})"
             )
         chosen = {node.name for name in bare for node in known[name]}
         return tuple(node for node in lab.nodes if node.name in chosen)
@@ -129,7 +130,7 @@ def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
     seconds = TEST_SECONDS * item.config.stash[KEY].topology.patience
 
     def expire(_number: int, _frame: FrameType | None) -> None:
-        pytest.fail(f"the test did not end within {seconds} s")
+        pytest.fail(f"the test timed out after {seconds} s")
 
     earlier = signal.signal(signal.SIGALRM, expire)
     signal.alarm(seconds)

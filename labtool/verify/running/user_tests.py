@@ -53,7 +53,7 @@ class UserTests:
         path = Path(name)
         if not path.exists():
             raise UsageError(
-                f"there is no file or folder {path}", next_step="labtool verify --list"
+                f"no such file or directory: {path}", next_step="labtool verify --list"
             )
         if path.is_dir():
             return cls(path, path.resolve(), "")
@@ -83,7 +83,7 @@ class UserTests:
             what = f"pytest could not run {self.typed}: {ended.output.rpartition(chr(10))[2]}"
             yield self._result(topology, {"id": "", "what": what, "got": ended.output})
         elif not count and not nodes:
-            what = f"pytest found no test in {self.typed}"
+            what = f"pytest found no tests in {self.typed}"
             yield self._result(topology, {"id": "", "what": what, "got": ended.output})
 
     def listed(self, topology: Topology, nodes: Sequence[str]) -> list[dict[str, str]]:
@@ -136,7 +136,7 @@ class UserTests:
             id=f"{self.folder.name}/{test}",
             name=f"{self.folder.name}/{name}",
             label=label.removesuffix("]"),
-            claim=event.get("claim", "pytest can read it"),
+            claim=event.get("claim", "pytest can collect the file"),
             component="",
             seconds=round(event.get("seconds", 0.0), 3),
             failure=failure,

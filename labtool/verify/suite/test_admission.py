@@ -33,7 +33,7 @@ def _counted(cluster: Cluster) -> None:
     """Wait until the quota's status is filled in; until then everything is refused."""
     path = f"/api/v1/namespaces/{LIMITS}/resourcequotas/quota"
     wait(
-        "the controller-manager fills in the quota's status",
+        "the controller manager sets the ResourceQuota status",
         lambda: cluster.api.get(path).get("status", {}).get("hard"),
         seconds=15,
     )
@@ -51,7 +51,7 @@ def _refusal(cluster: Cluster, name: str, resources: dict[str, Any]) -> str:
 
 @check(
     "APISERVER-ADMISSION-QUOTA",
-    "ResourceQuota refuses a pod that asks for more than is left, and takes one that doesn't",
+    "a ResourceQuota rejects a pod that exceeds it and admits a pod that fits",
     component="kube-apiserver",
     on=once,
     uses=["limits"],
@@ -62,16 +62,16 @@ def test_quota(cluster: Cluster) -> None:
     said = _refusal(cluster, "too-much", {"requests": {"cpu": "200m"}, "limits": {"cpu": "300m"}})
     expect(
         "exceeded quota" in said,
-        "a pod above the ResourceQuota was not refused for it",
-        tried=f"POST a pod of 200m cpu into {LIMITS}, whose quota is 100m",
-        got=said or "it was accepted",
+        "the ResourceQuota did not reject a pod that exceeds it",
+        tried=f"create a pod that requests 200m CPU in {LIMITS} (quota: 100m)",
+        got=said or "the request was accepted",
     )
     _submit(cluster, _pod(cluster, "modest", {"requests": {"cpu": "50m"}}))
 
 
 @check(
     "APISERVER-ADMISSION-LIMITS",
-    "LimitRange gives a pod its defaults, and refuses one above the maximum",
+    "a LimitRange applies default resources and rejects a pod above the maximum",
     component="kube-apiserver",
     on=once,
     uses=["limits"],
@@ -88,15 +88,15 @@ def test_limit_range(cluster: Cluster) -> None:
     expect(
         resources == wanted,
         "a pod without resources did not get the LimitRange's defaults",
-        tried=f"POST a pod without resources into {LIMITS}",
+        tried=f"create a pod without resources in {LIMITS}",
         got=resources or "no resources",
     )
     said = _refusal(cluster, "huge", {"limits": {"memory": "128Mi"}})
     expect(
         "maximum memory usage" in said,
-        "a pod above the LimitRange's maximum was not refused for it",
-        tried=f"POST a pod of 128Mi into {LIMITS}, whose maximum is 64Mi",
-        got=said or "it was accepted",
+        "the LimitRange did not reject a pod above its maximum",
+        tried=f"create a pod with a 128Mi limit in {LIMITS} (maximum: 64Mi)",
+        got=said or "the request was accepted",
     )
 
 
@@ -123,7 +123,7 @@ def _webhook_answers(cluster: Cluster) -> None:
 
 @check(
     "APISERVER-ADMISSION-VALIDATING",
-    "the API server calls a validating webhook and does as it says",
+    "the API server calls a validating webhook and enforces its decision",
     component="kube-apiserver",
     on=with_pods(once),
     uses=["webhook"],
@@ -138,14 +138,14 @@ def test_validating(cluster: Cluster) -> None:
         except ApiRefused as error:
             last[:] = [error.message]
             return "" if NOT_REACHED in error.message else error.message
-        last[:] = ["it was accepted"]
+        last[:] = ["the request was accepted"]
         return ""
 
     last: list[str] = []
-    said = wait("the webhook refuses a ConfigMap", refused, seconds=8, last=lambda: last)
+    said = wait("the webhook rejects a ConfigMap", refused, seconds=8, last=lambda: last)
     expect(
         "unwanted key and value" in said,
-        "a ConfigMap that the webhook refuses was refused for another reason",
+        "the test ConfigMap was rejected, but not by the webhook",
         tried="POST a ConfigMap with webhook-e2e-test=webhook-disallow",
         got=said,
     )

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 def flags(node: NodeView) -> dict[str, str]:
     """The flags of the running kube-apiserver."""
     lines = node["processes"]["kube-apiserver"]
-    expect(lines, f"no kube-apiserver runs on {node.name}", tried="to look for its process")
+    expect(lines, f"kube-apiserver is not running on {node.name}", tried="ps -A")
     return dict(word.partition("=")[::2] for word in lines[0] if word.startswith("--"))
 
 
@@ -38,13 +38,13 @@ def _healthy(node: NodeView, what: str) -> None:
     failing = failing_parts(answer.get("body", ""))
     expect(
         is_ok(answer) and not failing,
-        f"kube-apiserver on {node.name} is not well: {', '.join(failing) or 'no answer 200'}",
+        f"kube-apiserver on {node.name} is unhealthy: {', '.join(failing) or 'did not return 200'}",
         tried=f"GET {url}",
         got="\n".join(failing) or said(answer),
     )
     expect(
         "[+]etcd ok" in answer["body"],
-        f"kube-apiserver on {node.name} says nothing of etcd in /{what}",
+        f"kube-apiserver on {node.name} has no etcd check in /{what}",
         tried=f"GET {url}",
         got=answer["body"],
     )
@@ -52,7 +52,7 @@ def _healthy(node: NodeView, what: str) -> None:
 
 @check(
     "APISERVER-READYZ",
-    "GET /readyz?verbose on this instance says ok for each part, etcd among them",
+    "every /readyz check of the API server passes, including etcd",
     component="kube-apiserver",
     on=masters,
 )
@@ -62,7 +62,7 @@ def test_readyz(node: NodeView) -> None:
 
 @check(
     "APISERVER-LIVEZ",
-    "GET /livez?verbose on this instance says ok for each part, etcd among them",
+    "every /livez check of the API server passes, including etcd",
     component="kube-apiserver",
     on=masters,
 )
@@ -72,7 +72,7 @@ def test_livez(node: NodeView) -> None:
 
 @check(
     "APISERVER-VERSION",
-    "this instance is the release that was asked for",
+    "the API server runs the configured Kubernetes version",
     component="kube-apiserver",
     on=masters,
 )
@@ -90,7 +90,7 @@ def test_version(node: NodeView) -> None:
 
 @check(
     "APISERVER-METRICS",
-    "/metrics answers an authorised client and turns an anonymous one away",
+    "/metrics is served to authorized clients and denied to anonymous clients",
     component="kube-apiserver",
     on=masters,
 )
@@ -99,7 +99,7 @@ def test_metrics(node: NodeView) -> None:
     expect_ok(node["metrics"], url, who)
     expect(
         "apiserver_request_total" in node["metrics"]["body"],
-        f"{who} gives metrics without apiserver_request_total",
+        f"{who} does not export the metric apiserver_request_total",
         tried=f"GET {url}",
     )
     expect_status(node["metrics_anonymous"], {401, 403}, url, "an anonymous client", who)
@@ -107,7 +107,7 @@ def test_metrics(node: NodeView) -> None:
 
 @check(
     "APISERVER-ANONYMOUS",
-    "an anonymous client gets health and nothing else",
+    "anonymous clients can read the health endpoints but not Secrets",
     component="kube-apiserver",
     on=masters,
 )
@@ -122,7 +122,7 @@ def test_anonymous(node: NodeView) -> None:
 
 @check(
     "APISERVER-ETCD",
-    "this instance asks its own machine's member of etcd, or every one, and is connected to it",
+    "the API server is connected to its local etcd member or to all members",
     component="kube-apiserver",
     on=masters,
 )
@@ -132,8 +132,8 @@ def test_etcd(node: NodeView) -> None:
     expect(
         # Every one is what a lab of an earlier labtool has; `etcd check` S13 warns of it.
         found in (wanted, set(node.topology.all_etcd_servers)),
-        f"kube-apiserver on {node.name} asks other members of etcd than "
-        f"{', '.join(sorted(wanted))}; the `labtool create` that made the lab changes that",
+        f"kube-apiserver on {node.name} has the wrong --etcd-servers (expected "
+        f"{', '.join(sorted(wanted))}); rerun `labtool create` to restore the flag",
         tried="--etcd-servers of the running process",
         got=", ".join(sorted(found)),
     )
@@ -149,7 +149,7 @@ def test_etcd(node: NodeView) -> None:
 
 @check(
     "APISERVER-CERT",
-    "the certificate served by this instance is the cluster CA's and names every way in",
+    "the serving certificate is signed by the cluster CA and has all required SANs",
     component="kube-apiserver",
     on=masters,
 )
@@ -158,21 +158,21 @@ def test_cert(node: NodeView) -> None:
     tried = f"a TLS handshake with {node.url_host}:6443, trusting {KUBELET_CA}"
     expect(
         answer.get("certificate"),
-        f"the certificate of kube-apiserver on {node.name} does not verify",
+        f"the certificate of kube-apiserver on {node.name} failed verification",
         tried=tried,
         got=said(answer),
     )
     certificate = cert_checks.load(answer["certificate"])
     expect(
         cert_checks.signed_by(certificate, cert_checks.load(node.text(KUBELET_CA))),
-        f"the certificate of kube-apiserver on {node.name} is not the cluster CA's",
+        f"the certificate of kube-apiserver on {node.name} is not signed by the cluster CA",
         tried=tried,
         got=certificate.issuer.rfc4514_string(),
     )
     missing = cert_checks.missing(certificate, node.topology.api_sans)
     expect(
         not missing,
-        f"the certificate of kube-apiserver on {node.name} lacks {', '.join(missing)}",
+        f"the certificate of kube-apiserver on {node.name} has no SAN for {', '.join(missing)}",
         tried=tried,
         got=", ".join(sorted(cert_checks.names(certificate))),
     )
@@ -180,7 +180,7 @@ def test_cert(node: NodeView) -> None:
 
 @check(
     "APISERVER-TLS",
-    "this instance speaks TLS 1.2 or newer on its address and on loopback",
+    "the API server uses TLS 1.2 or later on the node IP and on loopback",
     component="kube-apiserver",
     on=masters,
 )
@@ -189,7 +189,7 @@ def test_tls(node: NodeView) -> None:
         version = node[key].get("tls")
         expect(
             version in {"TLSv1.2", "TLSv1.3"},
-            f"kube-apiserver on {node.name} speaks {version or 'no TLS'} on {where}",
+            f"kube-apiserver on {node.name} uses {version or 'no TLS'} on {where}",
             tried=f"a TLS handshake with {where}:6443",
             got=said(node[key]),
         )
@@ -197,7 +197,7 @@ def test_tls(node: NodeView) -> None:
 
 @check(
     "APISERVER-SERVICE",
-    "the API answers pods' way, on the Service address, as kubernetes.default.svc",
+    "the API is reachable through its ClusterIP as kubernetes.default.svc",
     component="kube-proxy",
     on=cluster_nodes,
 )
@@ -208,7 +208,7 @@ def test_service(node: NodeView) -> None:
 
 @check(
     "APISERVER-POD-PROXY",
-    "the API server itself reaches a pod on the node, as `kubectl proxy` needs it",
+    "the API server can proxy requests to a pod on the node",
     component="kube-apiserver",
     on=with_pods(cluster_nodes),
     uses=["probes"],
@@ -217,13 +217,16 @@ def test_pod_proxy(node: NodeView, cluster: Cluster) -> None:
     name = pod_on("probe", node.name)
     found = cluster.ask(name, "hostname")
     expect(
-        found == name, f"pod {name} answers as {found}", tried=f"proxy to {name}:{HTTP}", got=found
+        found == name,
+        f"a request for pod {name} reached {found}",
+        tried=f"proxy to {name}:{HTTP}",
+        got=found,
     )
 
 
 @check(
     "APISERVER-FRONT-PROXY",
-    "this instance believes user headers from the front proxy's certificate, and from no other",
+    "the API server trusts user headers only with the front-proxy client certificate",
     component="kube-apiserver",
     on=masters,
 )
@@ -235,7 +238,7 @@ def test_front_proxy(node: NodeView) -> None:
         user = _user(answer)
         expect(
             user and (user == "labtool-verify") == believed,
-            f"{who} {'does not believe' if believed else 'believes'} X-Remote-User of "
+            f"{who} {'does not trust' if believed else 'trusts'} X-Remote-User from "
             f"{'the front proxy' if believed else 'an ordinary client'}",
             tried=f"POST {url} with X-Remote-User: labtool-verify",
             got=user or said(answer),
@@ -250,7 +253,7 @@ def _user(answer: dict[str, Any]) -> str:
 
 @check(
     "APISERVER-ADMISSION-NODE",
-    "NodeRestriction keeps a kubelet from other nodes' objects and from reserved labels",
+    "NodeRestriction prevents a kubelet from modifying other Nodes and reserved labels",
     component="kube-apiserver",
     on=cluster_nodes,
 )
@@ -267,13 +270,13 @@ def test_node_restriction(node: NodeView) -> None:
         tried = f"PATCH nodes as system:node:{node.name} (dry run)"
         expect(
             "status" in answer,
-            f"the API did not answer the kubelet of {node.name}",
+            f"the API did not respond to the kubelet on {node.name}",
             tried=tried,
             got=said(answer),
         )
         expect(
             answer["status"] == 403 and "is not allowed to modify" in answer["body"],  # noqa: PLR2004
-            f"the kubelet of {node.name} may set {what}",
+            f"the kubelet on {node.name} is allowed to set {what}",
             tried=tried,
             got=said(answer),
         )
@@ -281,7 +284,7 @@ def test_node_restriction(node: NodeView) -> None:
 
 @check(
     "APISERVER-ADMISSION-PLUGINS",
-    "--enable-admission-plugins of the running instance names NodeRestriction",
+    "the NodeRestriction admission plugin is enabled",
     component="kube-apiserver",
     on=masters,
 )

@@ -16,7 +16,7 @@ ROTATION = ("--audit-log-maxage=", "--audit-log-maxbackup=", "--audit-log-maxsiz
 
 @check(
     "APISERVER-AUDIT-LOG",
-    "a call made to this instance is found in its audit log, with who made it",
+    "the audit log records a request and its user",
     component="kube-apiserver",
     on=masters,
 )
@@ -26,31 +26,36 @@ def test_audit_log(node: NodeView) -> None:
     tried = f"DELETE configmaps/{mark} at {base_url(node)}, then grep in {AUDIT_LOG}"
     expect(
         call.get("status") == 404,  # noqa: PLR2004
-        f"kube-apiserver on {node.name} did not answer the call that is looked for",
+        f"kube-apiserver on {node.name} did not respond to the test request",
         tried=tried,
         got=said(call),
     )
     expect(
         search["code"] == 0,
-        f"the audit log of {node.name} has no line of a call just made",
+        f"the audit log on {node.name} has no entry for the test request",
         tried=tried,
-        got=search["err"] or "no such line",
+        got=search["err"] or "no matching entry",
     )
     entry = json.loads(search["out"].splitlines()[-1])
     found = (entry.get("verb"), entry.get("user", {}).get("username"), entry.get("stage"))
     wanted = ("delete", "kubernetes-admin", "ResponseComplete")
-    expect(found == wanted, "the audit log has it wrong", tried=tried, got=found)
+    expect(
+        found == wanted,
+        "the audit log entry has the wrong verb, user or stage",
+        tried=tried,
+        got=found,
+    )
 
 
 @check(
     "APISERVER-AUDIT-FILE",
-    "the audit log is root's alone, and rotated by age, number and size",
+    "only root can read the audit log, and it is rotated by age, count and size",
     component="kube-apiserver",
     on=masters,
 )
 def test_audit_file(node: NodeView) -> None:
     info = node["files"].get(AUDIT_LOG)
-    expect(info, f"{node.name} has no {AUDIT_LOG}", tried=f"stat {AUDIT_LOG}")
+    expect(info, f"{AUDIT_LOG} is missing on {node.name}", tried=f"stat {AUDIT_LOG}")
     expect(
         info["mode"] == "0600" and info["uid"] == 0,
         f"{AUDIT_LOG} on {node.name} has mode {info['mode']}",
@@ -63,7 +68,7 @@ def test_audit_file(node: NodeView) -> None:
         expect(
             value.isdigit() and int(value) > 0,
             f"kube-apiserver on {node.name} runs without {flag.rstrip('=')}",
-            tried="to read its command line",
+            tried="read the process arguments",
             got=value or "the flag is not set",
         )
-    expect("--audit-policy-file" in found, "there is no audit policy", got=sorted(found))
+    expect("--audit-policy-file" in found, "no audit policy is configured", got=sorted(found))

@@ -52,7 +52,7 @@ def with_bgp(where: Where) -> Where:
 
 @check(
     "CNI-CALICO-READY",
-    "Felix has written the node's rules and routes, and says so",
+    "Felix reports that it is ready",
     component="calico-node",
     on=with_calico(cluster),
 )
@@ -63,7 +63,7 @@ def test_ready(node: NodeView) -> None:
 
 @check(
     "CNI-CALICO-NODE-ADDRESS",
-    "Calico knows each node by the address that its kubelet registered",
+    "Calico uses the node's InternalIP",
     component="calico-node",
     on=with_calico(per_family(cluster)),
 )
@@ -75,7 +75,7 @@ def test_node_address(node: NodeView, where: str, api: Api) -> None:
     wanted = node.topology.node(node.name).addresses[place]
     expect(
         found.partition("/")[0] == wanted,
-        f"Calico knows {node.name} as {found or 'nothing'}, its address is {wanted}",
+        f"Calico's address for {node.name} is {found or 'unset'}, not {wanted}",
         tried=f"GET nodes/{node.name}",
         got=found,
     )
@@ -83,7 +83,7 @@ def test_node_address(node: NodeView, where: str, api: Api) -> None:
 
 @check(
     "CNI-CALICO-POOL",
-    "the lab's pod range is Calico's pool, with the way between nodes that was asked for",
+    "Calico's IPPool matches the pod CIDR and the configured encapsulation",
     component="calico-node",
     on=with_calico(per_family(once)),
 )
@@ -92,11 +92,13 @@ def test_pool(where: str, lab: Lab, api: Api) -> None:
     family = family_of(topology, where)
     wanted = networks.by_family(topology.pod_cidr)[family]
     pools = {pool["spec"]["cidr"]: pool["spec"] for pool in api.items(f"{_OBJECTS}/ippools")}
-    expect(wanted in pools, f"Calico has no pool {wanted}", tried="GET ippools", got=sorted(pools))
+    expect(
+        wanted in pools, f"Calico has no IPPool {wanted}", tried="GET ippools", got=sorted(pools)
+    )
     pool, mode = pools[wanted], MODES[_routing(topology)]
     found = pool.get("vxlanMode", "Never")
-    expect(found == mode, f"pool {wanted} has VXLAN {found}, not {mode}", got=pool)
-    expect(pool.get("natOutgoing"), f"pods of {wanted} can't leave the cluster", got=pool)
+    expect(found == mode, f"IPPool {wanted} has vxlanMode {found}, not {mode}", got=pool)
+    expect(pool.get("natOutgoing"), f"IPPool {wanted} has natOutgoing disabled", got=pool)
 
 
 @check(
@@ -128,7 +130,7 @@ def test_vxlan(node: NodeView, where: str) -> None:
 
 @check(
     "CNI-CALICO-POD-MTU",
-    "pods get the MTU that the way between nodes leaves",
+    "the pod MTU allows for the encapsulation overhead",
     component="calico-node",
     on=with_calico(cluster),
     uses=["probes"],
@@ -150,7 +152,7 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
 
 @check(
     "CNI-CALICO-POD-ADDRESS",
-    "pods get addresses of the lab's range, out of a block that is their node's",
+    "pod IPs are in the pod CIDR and in an IPAM block of their node",
     component="calico-node",
     on=with_calico(per_family(cluster)),
     uses=["probes"],
@@ -166,7 +168,7 @@ def test_pod_address(node: NodeView, where: str, cluster: Cluster) -> None:
         owners = [b.get("affinity") for b in blocks if networks.inside(address, b["cidr"])]
         expect(
             owners == [f"host:{node.name}"],
-            f"{who}, out of a block of {', '.join(map(str, owners)) or 'nobody'}",
+            f"{who}, from an IPAM block of {', '.join(map(str, owners)) or 'no node'}",
             tried="GET ipamblocks",
             got=owners,
         )
@@ -179,13 +181,17 @@ def _pods_of(api: Api, name: str) -> list[Json]:
 
 @check(
     "CNI-CALICO-CONTROLLERS",
-    "calico-kube-controllers, which forgets the addresses of nodes that are gone, is at work",
+    "calico-kube-controllers is running and ready",
     component="calico-kube-controllers",
     on=with_calico(once),
 )
 def test_controllers(api: Api) -> None:
     pods = _pods_of(api, "calico-kube-controllers")
-    expect(len(pods) == 1, f"{len(pods)} calico-kube-controllers run, not 1", got=len(pods))
+    expect(
+        len(pods) == 1,
+        f"{len(pods)} calico-kube-controllers pods are running, expected 1",
+        got=len(pods),
+    )
     path = f"{_PODS}/{pods[0]['metadata']['name']}"
     # It ends with an error, and says which part, until all of its controllers are in step.
     api.execute(path, ["/usr/bin/check-status", "-r"])
@@ -193,13 +199,13 @@ def test_controllers(api: Api) -> None:
 
 @check(
     "CNI-CALICO-BGP",
-    "each node has a BGP session with every other one of the lab",
+    "the node has a BGP session with every other node",
     component="bird",
     on=with_calico(with_bgp(cluster)),
 )
 def test_bgp(node: NodeView, api: Api) -> None:
     pods = [p for p in _pods_of(api, "calico-node") if p["spec"]["nodeName"] == node.name]
-    expect(pods, f"no calico-node runs on {node.name}")
+    expect(pods, f"calico-node is not running on {node.name}")
     path = f"{_PODS}/{pods[0]['metadata']['name']}"
     said = api.execute(path, ["birdcl", "-s", "/var/run/calico/bird.ctl", "show", "protocols"])
     # Such as `Mesh_172_30_0_11`, or `Node_172_30_0_11_port_179` of a peer that somebody configured.

@@ -41,18 +41,18 @@ def with_cilium(where: Where) -> Where:
 
 @check(
     "CNI-CILIUM-READY",
-    "the agent has loaded the node's programs, and says so",
+    "the Cilium agent reports that it is healthy",
     component="cilium-agent",
     on=with_cilium(cluster),
 )
 def test_ready(node: NodeView) -> None:
     url = f"http://{node.loopback}:9879/healthz"
-    expect_ok(node["ready:cilium-agent"], url, f"Cilium's agent on {node.name}")
+    expect_ok(node["ready:cilium-agent"], url, f"the Cilium agent on {node.name}")
 
 
 @check(
     "CNI-CILIUM-NODE-ADDRESS",
-    "Cilium knows each node by the address that its kubelet registered",
+    "Cilium uses the node's InternalIP",
     component="cilium-agent",
     on=with_cilium(per_family(cluster)),
 )
@@ -63,7 +63,7 @@ def test_node_address(node: NodeView, where: str, api: Api) -> None:
     wanted = topology.node(node.name).addresses[topology.families.index(family)]
     expect(
         wanted in found,
-        f"Cilium knows {node.name} as {', '.join(found) or 'nothing'}, its address is {wanted}",
+        f"Cilium's address for {node.name} is {', '.join(found) or 'unset'}, not {wanted}",
         tried=f"GET ciliumnodes/{node.name}",
         got=said,
     )
@@ -71,7 +71,7 @@ def test_node_address(node: NodeView, where: str, api: Api) -> None:
 
 @check(
     "CNI-CILIUM-VXLAN",
-    "the VXLAN device is up on port 8472, and takes the way of each packet from Cilium's tables",
+    "the VXLAN device is up on port 8472 in external mode",
     component="cilium-agent",
     on=with_cilium(cluster),
 )
@@ -82,7 +82,7 @@ def test_vxlan(node: NodeView) -> None:
     expect("UP" in link["flags"], f"{name} on {node.name} is down", tried=tried, got=link["flags"])
     expect(
         data.get("port") == PORT and data.get("external"),
-        f"{name} on {node.name} has port {data.get('port')}, or one way for all packets",
+        f"{name} on {node.name} has the wrong port ({data.get('port')}) or is not in external mode",
         tried=tried,
         got=data,
     )
@@ -90,7 +90,7 @@ def test_vxlan(node: NodeView) -> None:
 
 @check(
     "CNI-CILIUM-POD-MTU",
-    "pods leave room for the VXLAN header in what they send to other nodes",
+    "the MTU of a pod's default route allows for the VXLAN header",
     component="cilium-agent",
     on=with_cilium(cluster),
     uses=["probes"],
@@ -106,7 +106,7 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     # Less where another card of the machine takes less: Cilium has one size for all.
     expect(
         len(found) == 1 and found[0] <= most,
-        f"a pod on {node.name} sends packets of {found or 'any size'}, not of {most} bytes",
+        f"a pod on {node.name} has route MTU {found or 'unset'}, expected at most {most}",
         tried=f"{command} in a pod",
         got=out or error,
     )
@@ -114,7 +114,7 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
 
 @check(
     "CNI-CILIUM-POD-ADDRESS",
-    "pods get addresses out of their node's podCIDR, and Cilium knows them by these",
+    "pod IPs are in the node's podCIDR and match their CiliumEndpoints",
     component="cilium-agent",
     on=with_cilium(per_family(cluster)),
     uses=["probes"],
@@ -142,10 +142,10 @@ def _expect_known(api: Api, name: str, address: str) -> None:
         return address in found
 
     try:
-        wait("Cilium knows the pod", known, seconds=KNOWN_SECONDS)
+        wait("the pod has a CiliumEndpoint", known, seconds=KNOWN_SECONDS)
     except WaitedInVain as error:
         raise CheckFailed(
-            f"Cilium knows pod {name} ({address}) as {', '.join(found) or 'nothing'}",
+            f"CiliumEndpoint of pod {name} ({address}) lists {', '.join(found) or 'no address'}",
             tried=f"GET ciliumendpoints in {NAMESPACE}",
             got=found,
         ) from error
@@ -153,7 +153,7 @@ def _expect_known(api: Api, name: str, address: str) -> None:
 
 @check(
     "CNI-CILIUM-OPERATOR",
-    "one master's operator, which forgets what is gone, holds the lease and renews it",
+    "one Cilium operator holds and renews the leader Lease",
     component="cilium-operator",
     on=with_cilium(once),
 )

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 @check(
     "KCM-HEALTHZ",
-    "answers /healthz on loopback",
+    "the controller manager's /healthz returns 200",
     component="kube-controller-manager",
     on=masters,
 )
@@ -38,7 +38,7 @@ def test_healthz(node: NodeView) -> None:
 
 @check(
     "KCM-METRICS",
-    "this instance turns anonymous requests for metrics away",
+    "/metrics is denied to anonymous clients",
     component="kube-controller-manager",
     on=masters,
 )
@@ -49,7 +49,7 @@ def test_metrics(node: NodeView) -> None:
 
 @check(
     "KCM-LEADER",
-    "one master's controller-manager holds the lease and renews it",
+    "one controller manager holds and renews the leader Lease",
     component="kube-controller-manager",
 )
 def test_leader(lab: Lab, api: Api) -> None:
@@ -66,7 +66,7 @@ def _of(cluster: Cluster, app: str) -> list[Json]:
 
 @check(
     "KCM-REPLICAS",
-    "a Deployment gets its replicas",
+    "the replicas of a Deployment are created",
     component="kube-controller-manager",
     on=once,
     uses=["replaced"],
@@ -82,7 +82,7 @@ def test_replicas(cluster: Cluster) -> None:
 
 @check(
     "KCM-REPLACEMENT",
-    "a pod of a Deployment that is deleted is replaced by a new one",
+    "a Deployment replaces a deleted pod",
     component="kube-controller-manager",
     on=with_pods(once),
     uses=["replaced"],
@@ -101,12 +101,12 @@ def test_replacement(cluster: Cluster) -> None:
         seconds=12,
     )
     owner = new["metadata"]["ownerReferences"][0]["kind"]
-    expect(owner == "ReplicaSet", f"the new pod belongs to a {owner}", got=owner)
+    expect(owner == "ReplicaSet", f"the new pod is owned by a {owner}, not a ReplicaSet", got=owner)
 
 
 @check(
     "KCM-CSR",
-    "an approved certificate request is signed by the cluster CA",
+    "an approved CertificateSigningRequest is signed by the cluster CA",
     component="kube-controller-manager",
     on=once,
     uses=["namespace"],
@@ -141,8 +141,8 @@ def test_csr(cluster: Cluster, lab: Lab) -> None:
     expect(
         cert_checks.signed_by(certificate, ca)
         and cert_checks.common_name(certificate) == NAMESPACE,
-        "the signed certificate is not the cluster CA's",
-        tried="a request for kubernetes.io/kube-apiserver-client",
+        "the issued certificate is not signed by the cluster CA",
+        tried="a CSR for signer kubernetes.io/kube-apiserver-client",
         got=certificate.issuer.rfc4514_string(),
     )
 
@@ -191,7 +191,7 @@ def test_namespace(cluster: Cluster) -> None:
 
 @check(
     "KCM-TOKEN",
-    "a service account token Secret is filled, and the API knows its bearer",
+    "a service account token Secret is populated with a valid token",
     component="kube-controller-manager",
     on=once,
     uses=["namespace"],
@@ -207,7 +207,7 @@ def test_token(cluster: Cluster) -> None:
     cluster.api.delete(f"{CORE}/secrets/token")  # an earlier try's
     cluster.api.create(f"{CORE}/secrets", body)
     token = wait(
-        "the token Secret is filled",
+        "the token Secret is populated",
         lambda: cluster.api.get(f"{CORE}/secrets/token").get("data", {}).get("token"),
         seconds=10,
     )
@@ -227,16 +227,18 @@ def test_token(cluster: Cluster) -> None:
 
     # Another API server may not have seen yet that the Secret is filled.
     try:
-        wait("the API knows the token", known, seconds=5)
+        wait("the API accepts the token", known, seconds=5)
     except WaitedInVain as error:
         raise CheckFailed(
-            "the API does not know the bearer of a fresh token", tried="POST tokenreviews", got=last
+            "the API does not accept a new service account token",
+            tried="POST tokenreviews",
+            got=last,
         ) from error
 
 
 @check(
     "KCM-GC",
-    "what belonged to a deleted object is collected",
+    "the dependents of a deleted object are garbage collected",
     component="kube-controller-manager",
     on=once,
     uses=["namespace"],
@@ -255,7 +257,7 @@ def test_gc(cluster: Cluster) -> None:
     cluster.api.create(f"{CORE}/configmaps", {**made, "metadata": owned})
     cluster.api.delete(f"{CORE}/configmaps/owner")
     wait(
-        "what belonged to a deleted object is collected",
+        "the dependents of a deleted object are garbage collected",
         lambda: cluster.api.find(f"{CORE}/configmaps/owned") is None,
         seconds=15,
     )

@@ -62,7 +62,7 @@ def _expect_answer(cluster: Cluster, pod: str, name: str, wanted: str, server: s
 
 @check(
     "DNS-SERVICE",
-    "a Service's name resolves from a pod on the node, short and in full",
+    "a pod on the node resolves a Service by short name and by FQDN",
     component="coredns",
     on=with_pods(per_family(cluster)),
     uses=["probes"],
@@ -73,12 +73,12 @@ def test_service(node: NodeView, where: str, cluster: Cluster) -> None:
     _expect_answer(cluster, pod, f"probe.{NAMESPACE}.svc.{domain}.", address)
     # The short name needs the search list that the kubelet writes.
     found = cluster.dial(pod, "probe", 80)
-    expect(found, f"the short name of a Service does not lead there from pod {pod}", got=found)
+    expect(found, f"pod {pod} cannot reach a Service by its short name", got=found)
 
 
 @check(
     "DNS-POD",
-    "a pod's own name below its headless Service resolves to its address",
+    "a pod's DNS name under a headless Service resolves to the pod IP",
     component="coredns",
     on=with_pods(per_family(cluster)),
     uses=["probes"],
@@ -92,7 +92,7 @@ def test_pod(node: NodeView, where: str, cluster: Cluster) -> None:
 
 @check(
     "DNS-API",
-    "kubernetes.default resolves to the API's Service address",
+    "kubernetes.default resolves to the ClusterIP of the API",
     component="coredns",
     on=with_pods(cluster),
     uses=["probes"],
@@ -105,7 +105,7 @@ def test_api(node: NodeView, cluster: Cluster) -> None:
 
 @check(
     "DNS-NODE",
-    "the DNS Service answers the node itself, over UDP",
+    "the node can query the DNS Service over UDP",
     component="coredns",
     on=with_pods(cluster),
     uses=["probes"],
@@ -115,7 +115,8 @@ def test_node(node: NodeView, cluster: Cluster) -> None:
     first = cluster.topology.cluster_nodes[0].name
     expect(
         answer.get("addresses") == [cluster.address(pod_on("probe", first))],
-        f"{cluster.topology.dns_address} gave {node.name} no right answer",
+        f"DNS server {cluster.topology.dns_address} did not return the expected record to "
+        f"{node.name}",
         tried=f"a query for probe-{first}.pods.{NAMESPACE} to {cluster.topology.dns_address}",
         got=answer.get("error") or answer,
     )
@@ -123,7 +124,7 @@ def test_node(node: NodeView, cluster: Cluster) -> None:
 
 @check(
     "DNS-UNKNOWN",
-    "a name that doesn't exist is denied at once",
+    "a nonexistent name returns NXDOMAIN without delay",
     component="coredns",
     on=with_pods(cluster),
     uses=["probes"],
@@ -143,7 +144,7 @@ def test_unknown(node: NodeView, cluster: Cluster) -> None:
         return "NXDOMAIN" in text and last[0][1] < QUICK_SECONDS
 
     wait(
-        f"{name} is denied within {QUICK_SECONDS:.0f} s",
+        f"{name} returns NXDOMAIN within {QUICK_SECONDS:.0f} s",
         denied,
         seconds=8,
         last=lambda: f"after {last[0][1]:.1f} s: {last[0][0]}" if last else "",
@@ -152,7 +153,7 @@ def test_unknown(node: NodeView, cluster: Cluster) -> None:
 
 @check(
     "DNS-RESOLV",
-    "pods get the cluster's DNS address and domain",
+    "pods are configured with the cluster DNS server and search domains",
     component="kubelet",
     on=with_pods(cluster),
     uses=["probes"],
@@ -166,7 +167,7 @@ def test_resolv(node: NodeView, cluster: Cluster) -> None:
     ):
         expect(
             wanted in out,
-            f"/etc/resolv.conf of a pod on {node.name} is without {wanted!r}",
+            f"/etc/resolv.conf of a pod on {node.name} does not contain {wanted!r}",
             tried="cat /etc/resolv.conf in a pod",
             got=out or error,
         )
@@ -174,7 +175,7 @@ def test_resolv(node: NodeView, cluster: Cluster) -> None:
 
 @check(
     "DNS-REPLICA",
-    "each CoreDNS pod answers by itself, and there are at least two, on different nodes",
+    "at least two CoreDNS pods run on different nodes, and each resolves names",
     component="coredns",
     on=with_pods(once),
     uses=["probes"],
@@ -184,7 +185,7 @@ def test_replica(cluster: Cluster, lab: Lab) -> None:
     names = [p["metadata"]["name"] for p in pods]
     expect(
         len(pods) > 1,
-        f"{len(pods)} CoreDNS pod is there, not 2",
+        f"expected at least 2 CoreDNS pods, found {len(pods)}",
         tried="GET pods k8s-app=kube-dns",
         got=names,
     )
@@ -203,7 +204,7 @@ def test_replica(cluster: Cluster, lab: Lab) -> None:
         node, address = pod["spec"].get("nodeName", ""), pod["status"].get("podIP", "")
         gone = f"pod {pod['metadata']['name']} is on {node}, which is off"
         expect(node not in off, gone, got=pod["status"].get("phase"), node=node)
-        expect(address, f"pod {pod['metadata']['name']} has no address", got=pod["status"])
+        expect(address, f"pod {pod['metadata']['name']} has no IP address", got=pod["status"])
         _expect_answer(cluster, client, name, cluster.topology.api_service_address, address)
 
 
@@ -213,7 +214,7 @@ def _replicas(api: Api) -> list[Json]:
 
 @check(
     "DNS-LOOP",
-    "CoreDNS looks out for forwarding loops, and found none",
+    "CoreDNS has loop detection enabled and found no forwarding loop",
     component="coredns",
     on=with_pods(once),
 )
@@ -221,7 +222,7 @@ def test_loop(api: Api, lab: Lab) -> None:
     del lab
     path = "/api/v1/namespaces/kube-system/configmaps/coredns"
     corefile = api.get(path)["data"]["Corefile"]
-    expect("loop" in corefile.split(), "CoreDNS runs without the plugin loop", got=corefile)
+    expect("loop" in corefile.split(), "the CoreDNS loop plugin is not enabled", got=corefile)
     for pod in _replicas(api):
         name = pod["metadata"]["name"]
         for status in pod["status"].get("containerStatuses", []):
@@ -229,10 +230,12 @@ def test_loop(api: Api, lab: Lab) -> None:
             waiting = status.get("state", {}).get("waiting", {}).get("reason", "")
             expect(
                 waiting != "CrashLoopBackOff" and "Loop" not in crash,
-                f"CoreDNS pod {name} keeps ending",
+                f"CoreDNS pod {name} keeps crashing",
                 tried=f"GET pods/{name} in kube-system",
                 got=crash or waiting,
             )
         text = api.text(f"/api/v1/namespaces/kube-system/pods/{name}/log?tailLines=50")
         looping = [line for line in text.splitlines() if "Loop (" in line]
-        expect(not looping, f"CoreDNS pod {name} asks itself", got="\n".join(looping))
+        expect(
+            not looping, f"CoreDNS pod {name} detected a forwarding loop", got="\n".join(looping)
+        )

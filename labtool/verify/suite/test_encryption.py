@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 @check(
     "APISERVER-ENCRYPTION-AT-REST",
-    "what etcd holds of a Secret is encrypted: its text is not there",
+    "Secrets are encrypted at rest in etcd",
     component="kube-apiserver",
     on=etcd_members,
     uses=["secret"],
@@ -30,13 +30,13 @@ def test_at_rest(node: NodeView, cluster: Cluster) -> None:
     job = etcdctl(cluster.topology, "etcdctl", "get", key, "-w", "json", seconds=4)
     done = cluster.look_from(node.node, "secret", job)
     tried = f"etcdctl get {key} on {node.name}"
-    expect(done["code"] == 0, "etcd gave no answer", tried=tried, got=done["err"])
+    expect(done["code"] == 0, "no response from etcd", tried=tried, got=done["err"])
     found = json.loads(done["out"]).get("kvs") or []
-    expect(found, "etcd does not hold the Secret that was just made", tried=tried, got=done["out"])
+    expect(found, "the test Secret was not found in etcd", tried=tried, got=done["out"])
     raw = base64.b64decode(found[0]["value"])
     expect(
         raw.startswith(b"k8s:enc:") and SECRET_TEXT.encode() not in raw,
-        "etcd holds a Secret that anyone who reads the disk can read",
+        "a Secret is stored unencrypted in etcd",
         tried=tried,
         got=repr(raw[:80]),
     )
@@ -44,7 +44,7 @@ def test_at_rest(node: NodeView, cluster: Cluster) -> None:
 
 @check(
     "APISERVER-ENCRYPTION-SAME",
-    "all masters encrypt with the same key",
+    "all control-plane nodes have the same encryption configuration",
     component="kube-apiserver",
 )
 def test_same_key(lab: Lab) -> None:
@@ -55,10 +55,10 @@ def test_same_key(lab: Lab) -> None:
             path, f"kube-apiserver on {node.name} runs without encryption at rest", node=node.name
         )
         info = node["files"].get(path)
-        expect(info, f"{node.name} has no {path}", tried=f"stat {path}", node=node.name)
+        expect(info, f"{path} is missing on {node.name}", tried=f"stat {path}", node=node.name)
         expect(
             info["mode"] == "0600",
-            f"{path} on {node.name} has mode {info['mode']}: it holds a key",
+            f"{path} on {node.name} has mode {info['mode']}, but contains an encryption key",
             tried=f"stat {path}",
             node=node.name,
         )
@@ -67,7 +67,7 @@ def test_same_key(lab: Lab) -> None:
     odd = [name for name, digest in digests.items() if digest != usual]
     expect(
         not odd,
-        f"the masters' encryption keys differ: {', '.join(odd)} from the others",
-        tried="sha256sum of the encryption configuration on each",
+        f"the encryption configuration on {', '.join(odd)} differs from the other nodes",
+        tried="sha256sum of the encryption configuration on each node",
         got="\n".join(f"{name} {digest[:16]}" for name, digest in digests.items()),
     )

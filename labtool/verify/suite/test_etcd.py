@@ -31,7 +31,7 @@ def status(node: NodeView) -> answers.Status:
 
 @check(
     "ETCD-HEALTH",
-    "this member answers what a quorum must agree to, whatever alarms there are",
+    "the etcd member serves linearizable reads",
     component="etcd",
     on=etcd_members,
 )
@@ -47,7 +47,7 @@ def test_health(node: NodeView) -> None:
 
 @check(
     "ETCD-MEMBERS",
-    "this member lists all as voting members, each at its fixed address, and nobody else",
+    "the member list contains exactly the expected voting members and URLs",
     component="etcd",
     on=etcd_members,
 )
@@ -68,21 +68,21 @@ def test_members(node: NodeView) -> None:
         **seen,
     )
     moved = [
-        f"{name} is {' '.join(found[name])} and not {' '.join(urls)}"
+        f"{name} has {' '.join(found[name])}, expected {' '.join(urls)}"
         for name, urls in wanted.items()
         if found[name] != urls
     ]
     # As after `etcdutl snapshot restore` without --initial-advertise-peer-urls.
     expect(
-        not moved, f"the member list on {node.name} has other addresses: {'; '.join(moved)}", **seen
+        not moved, f"the member list on {node.name} has unexpected URLs: {'; '.join(moved)}", **seen
     )
     learners = [str(m) for m in answers.members_of(node.json("etcd_members")) if m.learner]
-    expect(not learners, f"{', '.join(learners)} has no vote yet", tried="etcdctl member list")
+    expect(not learners, f"{', '.join(learners)} is still a learner", tried="etcdctl member list")
 
 
 @check(
     "ETCD-ODD",
-    "the number of members is odd, so that none is there in vain, or as even as the lab's nodes",
+    "the number of etcd members is odd, or matches the lab's topology",
     component="etcd",
 )
 def test_odd(lab: Lab) -> None:
@@ -90,7 +90,7 @@ def test_odd(lab: Lab) -> None:
     # `labtool node` warns of an even number, which is on the way to another odd one.
     expect(
         len(found) % 2 == 1 or len(found) == len(lab.topology.etcd_members),
-        f"etcd has {len(found)} members, which tolerates no more loss than {len(found) - 1}",
+        f"etcd has {len(found)} members, which tolerate no more failures than {len(found) - 1}",
         tried="etcdctl member list",
         got=", ".join(found),
     )
@@ -98,7 +98,7 @@ def test_odd(lab: Lab) -> None:
 
 @check(
     "ETCD-LEADER",
-    "all members follow one leader in one term",
+    "all etcd members agree on the leader and the Raft term",
     component="etcd",
 )
 def test_leader(lab: Lab) -> None:
@@ -106,22 +106,22 @@ def test_leader(lab: Lab) -> None:
     leaders = {name: s.leader for name, s in found.items()}
     expect(
         len(set(leaders.values())) == 1 and "0" not in leaders.values(),
-        "the members don't agree on one leader",
-        tried="etcdctl endpoint status on each",
+        "the etcd members disagree on the leader",
+        tried="etcdctl endpoint status on each member",
         got="\n".join(f"{name}: leader {leader}" for name, leader in leaders.items()),
     )
     terms = {name: s.term for name, s in found.items()}
     expect(
         len(set(terms.values())) == 1,
-        "the members are in different terms",
-        tried="etcdctl endpoint status on each",
+        "the etcd members are in different Raft terms",
+        tried="etcdctl endpoint status on each member",
         got="\n".join(f"{name}: term {term}" for name, term in terms.items()),
     )
 
 
 @check(
     "ETCD-VERSION",
-    "this member runs the pinned release",
+    "the etcd member runs the expected version",
     component="etcd",
     on=etcd_members,
 )
@@ -137,7 +137,7 @@ def test_version(node: NodeView) -> None:
 
 @check(
     "ETCD-ALARM",
-    "no member has raised an alarm (no space, corruption)",
+    "etcd has no active alarms (NOSPACE, CORRUPT)",
     component="etcd",
 )
 def test_alarm(lab: Lab) -> None:
@@ -146,14 +146,14 @@ def test_alarm(lab: Lab) -> None:
     answer = next((a for a in told if a["code"] == 0), told[0])
     expect(
         answer["code"] == 0,
-        "no member of etcd reports its alarms",
+        "failed to list alarms on any etcd member",
         tried="etcdctl alarm list",
         got=answer["err"],
     )
     alarms = json.loads(answer["out"]).get("alarms")
     expect(
         not alarms,
-        f"etcd has raised an alarm and refuses writes{CURE}labtool etcd alarm {lab.topology.name}",
+        f"etcd has raised an alarm and rejects writes{CURE}labtool etcd alarm {lab.topology.name}",
         tried="etcdctl alarm list",
         got=alarms,
     )
@@ -161,7 +161,7 @@ def test_alarm(lab: Lab) -> None:
 
 @check(
     "ETCD-HASH",
-    "all members hold the same data: HashKV of one revision is equal",
+    "all etcd members have the same HashKV at the same revision",
     component="etcd",
     on=once,
     uses=["secret"],
@@ -173,18 +173,18 @@ def test_hash(cluster: Cluster) -> None:
     job = etcdctl(cluster.topology, "sh", "-c", line, seconds=4)
     done = cluster.look_from(cluster.topology.etcd_members[0], "hash", job)
     tried = "etcdctl endpoint hashkv --cluster --rev REVISION"
-    expect(done["code"] == 0, "the members can't all be asked", tried=tried, got=done["err"])
+    expect(done["code"] == 0, "failed to query all etcd members", tried=tried, got=done["err"])
     hashes = parse_hashes(done["out"])
     count = len(cluster.topology.etcd_members)
     expect(
         len(hashes) == count,
-        f"{len(hashes)} of {count} members answered",
+        f"only {len(hashes)} of {count} etcd members responded",
         tried=tried,
         got=done["out"],
     )
     expect(
         len(set(hashes.values())) == 1,
-        "the members hold different data",
+        "the etcd members have different data",
         tried=tried,
         got="\n".join(f"{endpoint}: {value}" for endpoint, value in hashes.items()),
     )

@@ -13,14 +13,14 @@ from labtool.verify.probing.probe_job import ETCD_PKI
 DATA = "/var/lib/etcd"
 UNIT = "etcd.service"
 STRANGERS = {
-    "front_proxy": "a client with a certificate of the front-proxy CA",
-    "kubernetes": "a client with a certificate of the Kubernetes CA",
+    "front_proxy": "a client certificate from the front-proxy CA",
+    "kubernetes": "a client certificate from the Kubernetes CA",
 }
 
 
 @check(
     "ETCD-CLIENT-TLS",
-    "the client port serves its CA's clients only: not others, none without a certificate",
+    "the client port requires a certificate signed by the etcd CA",
     component="etcd",
     on=etcd_members,
 )
@@ -30,7 +30,7 @@ def test_client_tls(node: NodeView, lab: Lab) -> None:
 
 @check(
     "ETCD-PEER-TLS",
-    "the peer port serves its CA's members only: not others, none without a certificate",
+    "the peer port requires a certificate signed by the etcd CA",
     component="etcd",
     on=etcd_members,
 )
@@ -51,7 +51,7 @@ def _port(node: NodeView, lab: Lab, port: int, key: str, path: str) -> None:
 
 @check(
     "ETCD-SERVER-CERT",
-    "the client port's certificate is its CA's and names node, address and loopback",
+    "the server certificate is signed by the etcd CA and covers the node name, IP and loopback",
     component="etcd",
     on=etcd_members,
 )
@@ -62,7 +62,7 @@ def test_server_cert(node: NodeView) -> None:
 
 @check(
     "ETCD-PEER-CERT",
-    "the certificate served on the peer port is its CA's and names the node's address",
+    "the peer certificate is signed by the etcd CA and covers the node name and IP",
     component="etcd",
     on=etcd_members,
 )
@@ -75,7 +75,7 @@ def _served(node: NodeView, key: str, port: int, wanted: tuple[str, ...]) -> Non
     tried = f"a TLS handshake with {node.url_host}:{port}"
     expect(
         answer.get("certificate"),
-        f"etcd on {node.name} showed no certificate on port {port}",
+        f"etcd on {node.name} presented no certificate on port {port}",
         tried=tried,
         got=said(answer),
     )
@@ -90,7 +90,7 @@ def _served(node: NodeView, key: str, port: int, wanted: tuple[str, ...]) -> Non
     missing = cert_checks.missing(certificate, wanted)
     expect(
         not missing,
-        f"the certificate on port {port} of {node.name} lacks {', '.join(missing)}",
+        f"the certificate on port {port} of {node.name} has no SAN for {', '.join(missing)}",
         tried=tried,
         got=", ".join(sorted(cert_checks.names(certificate))),
     )
@@ -98,7 +98,7 @@ def _served(node: NodeView, key: str, port: int, wanted: tuple[str, ...]) -> Non
 
 @check(
     "ETCD-METRICS",
-    "metrics answer on loopback, and from nowhere else",
+    "etcd serves metrics only on the configured address (loopback by default)",
     component="etcd",
     on=etcd_members,
 )
@@ -110,7 +110,7 @@ def test_metrics(node: NodeView) -> None:
     outside = f"http://{node.url_host}:2381/metrics"
     expect(
         not is_ok(node["etcd_metrics_outside"]),
-        f"etcd on {node.name} serves metrics to the network",
+        f"etcd on {node.name} exposes metrics to the network",
         tried=f"GET {outside}",
         got=said(node["etcd_metrics_outside"]),
     )
@@ -118,13 +118,13 @@ def test_metrics(node: NodeView) -> None:
 
 @check(
     "ETCD-DATA",
-    "the data folder is root's alone",
+    "only root can access the etcd data directory",
     component="etcd",
     on=etcd_members,
 )
 def test_data(node: NodeView) -> None:
     info = node["files"].get(DATA)
-    expect(info, f"{node.name} has no {DATA}", tried=f"stat {DATA}")
+    expect(info, f"{DATA} is missing on {node.name}", tried=f"stat {DATA}")
     expect(
         info["mode"] == "0700" and info["uid"] == 0,
         f"{DATA} on {node.name} has mode {info['mode']} and owner {info['uid']}",
@@ -135,7 +135,7 @@ def test_data(node: NodeView) -> None:
 
 @check(
     "ETCD-UNIT",
-    "on a node of its own etcd runs from its unit, ready, and starts at boot",
+    "etcd.service is running and enabled on an external etcd node",
     component="etcd",
     on=etcd_nodes,
 )

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 @check(
     "OBJECTS-FAMILIES",
-    "a Service gets an address of both families where it requires or prefers them, and else of one",
+    "a Service gets ClusterIPs according to its ipFamilyPolicy",
     component="kube-apiserver",
     on=dual_stack(once),
     uses=["families"],
@@ -33,14 +33,15 @@ def test_families(cluster: Cluster) -> None:
         found = [networks.family(address) for address in addresses]
         expect(
             found == wanted,
-            f"Service {name} has an address of {', '.join(found)}, not of {', '.join(wanted)}",
+            f"Service {name} has IP families {', '.join(found)}, expected {', '.join(wanted)}",
             tried=f"GET services/{name}",
             got=", ".join(addresses),
         )
         strays = [a for a in addresses if not networks.inside(a, ranges[networks.family(a)])]
         expect(
             not strays,
-            f"Service {name} has {', '.join(strays)}, not of {cluster.topology.service_cidr}",
+            f"Service {name} has {', '.join(strays)}, which is not in "
+            f"{cluster.topology.service_cidr}",
             tried=f"GET services/{name}",
             got=", ".join(addresses),
         )

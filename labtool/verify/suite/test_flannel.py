@@ -48,7 +48,7 @@ def subnet_env(text: str) -> dict[str, str]:
 
 @check(
     "CNI-FLANNEL-CIDR",
-    "one plan of addresses: flannel's network, the node's podCIDR and what flanneld uses agree",
+    "Flannel's configuration and subnet match the pod CIDR and the node's podCIDR",
     component="flannel",
     on=with_flannel(per_family(cluster)),
 )
@@ -57,7 +57,7 @@ def test_cidr(node: NodeView, where: str, api: Api) -> None:
     words, wanted = WORDS[family], networks.by_family(node.topology.pod_cidr)[family]
     path = "/api/v1/namespaces/kube-flannel/configmaps/kube-flannel-cfg"
     network = json.loads(api.get(path)["data"]["net-conf.json"]).get(words.network)
-    what = f"flannel's {words.network} is {network}, the lab's {wanted}"
+    what = f"flannel's {words.network} is {network}, but the pod CIDR is {wanted}"
     expect(network == wanted, what, got=network)
     pod_cidr = pod_cidr_of(api, node, family)
     expect(
@@ -72,7 +72,7 @@ def test_cidr(node: NodeView, where: str, api: Api) -> None:
         env.get(words.env_network) == wanted and own == pod_cidr,
         f"flanneld on {node.name} uses {own} of {env.get(words.env_network)}, "
         f"not {pod_cidr} of {wanted}",
-        tried="to read /run/flannel/subnet.env",
+        tried="cat /run/flannel/subnet.env",
         got=env,
     )
 
@@ -100,8 +100,8 @@ def test_vxlan(node: NodeView, where: str) -> None:
     overhead = max(FLANNEL.headers[one] for one in node.topology.families)
     expect(
         link["mtu"] == below - overhead,
-        f"{name} on {node.name} has MTU {link['mtu']}; "
-        f"{device} has {below}, VXLAN takes {overhead}",
+        f"{name} on {node.name} has MTU {link['mtu']}; {device} has {below} and the VXLAN "
+        f"overhead is {overhead}",
         tried=tried,
         got=link["mtu"],
     )
@@ -109,7 +109,7 @@ def test_vxlan(node: NodeView, where: str) -> None:
 
 @check(
     "CNI-FLANNEL-POD-MTU",
-    "pods get the VXLAN device's MTU",
+    "pods have the MTU of the VXLAN device",
     component="flannel",
     on=with_flannel(cluster),
     uses=["probes"],
@@ -120,7 +120,7 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     wanted = str(node.json(f"vxlan:{family}")[0]["mtu"])
     expect(
         out.strip() == wanted,
-        f"a pod on {node.name} has MTU {out.strip()}, {FLANNEL.devices[family]} has {wanted}",
+        f"a pod on {node.name} has MTU {out.strip()}, but {FLANNEL.devices[family]} has {wanted}",
         tried="cat /sys/class/net/eth0/mtu in a pod",
         got=out or error,
     )
@@ -128,7 +128,7 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
 
 @check(
     "CNI-FLANNEL-POD-ADDRESS",
-    "pods get addresses out of their node's podCIDR",
+    "pod IPs are in the node's podCIDR",
     component="flannel",
     on=with_flannel(per_family(cluster)),
     uses=["probes"],

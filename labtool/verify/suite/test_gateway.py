@@ -65,13 +65,13 @@ def _led(cluster: Cluster, address: str, kind: str, *, tls: bool = False) -> Non
 
     for route in routes.ROUTES:
         url = f"{'https' if tls else 'http'}://{route.host(kind)}{route.path}"
-        what = f"{address} leads {url} to Service {route.service}"
+        what = f"{address} routes {url} to Service {route.service}"
         wait(what, partial(leads, route), seconds=SECONDS, last=lambda: last)
 
 
 @check(
     "GATEWAY-INGRESS",
-    "port 80 of each node leads requests of this host by an Ingress's hosts and paths",
+    "an Ingress routes HTTP requests by host and path on port 80 of the node",
     component="traefik",
     on=_from_here(per_family(_serving)),
     uses=["probes", "node-ports", "routes"],
@@ -83,7 +83,7 @@ def test_ingress(node: NodeView, where: str, cluster: Cluster) -> None:
 
 @check(
     "GATEWAY-TLS",
-    "port 443 does the same, with the certificate of the Ingress's Secret",
+    "an Ingress serves HTTPS on port 443 with the certificate from its Secret",
     component="traefik",
     on=_from_here(once),
     uses=["probes", "node-ports", "routes"],
@@ -94,7 +94,7 @@ def test_tls(cluster: Cluster) -> None:
 
 @check(
     "GATEWAY-CLASS",
-    "an Ingress that names no class gets the default one",
+    "an Ingress without a class gets the default IngressClass",
     component="kube-apiserver",
     on=with_add_on(GATEWAY, once),
     uses=["probes", "routes"],
@@ -114,7 +114,7 @@ def test_class(cluster: Cluster) -> None:
 
 @check(
     "GATEWAY-ROUTE",
-    "moved to a Gateway with HTTPRoutes, an Ingress's routes answer the same, over HTTP and HTTPS",
+    "a Gateway with HTTPRoutes routes HTTP and HTTPS requests by host and path",
     component="traefik",
     on=_from_here(once),
     uses=["probes", "node-ports", "routes"],

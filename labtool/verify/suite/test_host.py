@@ -24,7 +24,7 @@ RESOLV = "/etc/kubernetes/resolv.conf"
 
 @check(
     "HOST-HOSTNAME",
-    "the machine's host name is the node's name, and resolves to its fixed address",
+    "the hostname matches the node name and resolves to the node IP",
     component="kubelet",
     on=machines,
 )
@@ -32,12 +32,12 @@ def test_hostname(node: NodeView) -> None:
     name = node.output("hostname").strip()
     # kubeadm lowers the letters of a host name, and an inventory may give the node another one.
     wanted = node.node.own_name
-    expect(name == wanted, f"the host name is {name}, not {wanted}", tried="hostname", got=name)
+    expect(name == wanted, f"the hostname is {name}, not {wanted}", tried="hostname", got=name)
     for family, address in zip(node.topology.families, node.node.addresses, strict=True):
         found = node.output(f"own_address:{family}").split()
         expect(
             address in found,
-            f"{node.name} does not resolve to {address} on itself",
+            f"{node.name} does not resolve its own name to {address}",
             tried=f"getent ahostsv{family[-1]} {node.name}",
             got=" ".join(found[:1]),
         )
@@ -45,7 +45,7 @@ def test_hostname(node: NodeView) -> None:
 
 @check(
     "HOST-UNITS",
-    "systemd has no failed unit",
+    "systemd has no failed units",
     component="kubelet",
     on=machines,
 )
@@ -53,7 +53,7 @@ def test_units(node: NodeView) -> None:
     failed = [line.split()[0] for line in node.output("failed_units").splitlines() if line.strip()]
     expect(
         not failed,
-        f"failed on {node.name}: {', '.join(failed)}",
+        f"failed units on {node.name}: {', '.join(failed)}",
         tried="systemctl --failed",
         got="\n".join(failed),
     )
@@ -61,7 +61,7 @@ def test_units(node: NodeView) -> None:
 
 @check(
     "HOST-MACHINE-ID",
-    "every machine has a machine-id of its own",
+    "every node has a unique machine-id",
     component="kubelet",
 )
 def test_machine_id(lab: Lab) -> None:
@@ -72,8 +72,8 @@ def test_machine_id(lab: Lab) -> None:
         other = seen.setdefault(identity, node.name)
         expect(
             other == node.name,
-            f"{node.name} and {other} share one machine-id",
-            tried="to read /etc/machine-id",
+            f"{node.name} and {other} have the same machine-id",
+            tried="cat /etc/machine-id",
             got=identity,
             node=node.name,
         )
@@ -81,7 +81,7 @@ def test_machine_id(lab: Lab) -> None:
 
 @check(
     "HOST-TIME",
-    "its clock agrees with the one labtool runs by, within a second",
+    "the node's clock is within one second of this host's clock",
     component="etcd",
     on=machines,
 )
@@ -94,25 +94,25 @@ def test_time(node: NodeView) -> None:
     expect(
         abs(off) <= CLOCK_SECONDS,
         f"the clock of {node.name} is {abs(off):.1f} s {'behind' if off < 0 else 'ahead'}",
-        tried="to read its clock",
-        got=f"{now:.1f} to {end:.1f}, between {sent:.1f} and {received:.1f} here",
+        tried="read the node's clock",
+        got=f"node: {now:.1f} to {end:.1f}; this host: {sent:.1f} to {received:.1f}",
     )
 
 
 @check(
     "HOST-FORWARDING",
-    "the kernel forwards packets between pods and other nodes",
+    "IP forwarding is enabled",
     component="kube-proxy",
     on=cluster,
 )
 def test_forwarding(node: NodeView) -> None:
     for path in (FORWARD[family] for family in node.topology.families):
-        _expect_on(node, path, "this kernel has no such setting")
+        _expect_on(node, path, "the kernel has no IP forwarding sysctl")
 
 
 @check(
     "HOST-BRIDGE",
-    "traffic between pods of one node passes the Service rules too (bridge-nf-call)",
+    "iptables sees bridged traffic (bridge-nf-call)",
     component="kube-proxy",
     on=cluster,
 )
@@ -132,7 +132,7 @@ def _expect_on(node: NodeView, path: str, absent: str) -> None:
 
 @check(
     "HOST-IPV6",
-    "nothing on a machine of an IPv6-only lab talks over IPv4, whose address is the engine's alone",
+    "a node of an IPv6-only lab has no IPv4 connections",
     component="kubelet",
     on=lambda topology: machines(topology) if topology.families == (IPV6,) else (),
 )
@@ -140,7 +140,7 @@ def test_ipv6(node: NodeView) -> None:
     found = node.output("ipv4_connections").strip()
     expect(
         not found,
-        f"something on {node.name} talks over IPv4",
+        f"{node.name} has IPv4 connections",
         tried="ss -Hntp4 state established",
         got=found,
     )
@@ -157,7 +157,7 @@ def test_swap(node: NodeView) -> None:
     config = yaml.safe_load(node.text("/var/lib/kubelet/config.yaml"))
     expect(
         not swaps or config.get("failSwapOn") is False,
-        "swap is on and failSwapOn isn't false: the kubelet would not start again",
+        "swap is on and failSwapOn is not false, so the kubelet would fail to restart",
         tried="cat /proc/swaps",
         got="\n".join(swaps),
     )
@@ -174,7 +174,7 @@ def test_resolv(node: NodeView) -> None:
     path = str(config.get("resolvConf", "/etc/resolv.conf"))
     expect(
         path == RESOLV,
-        f"the kubelet gives pods {path}, not {RESOLV}",
+        f"the kubelet's resolvConf is {path}, not {RESOLV}",
         tried="resolvConf in /var/lib/kubelet/config.yaml",
         got=path,
     )
@@ -187,10 +187,12 @@ def test_resolv(node: NodeView) -> None:
         try:
             loopback = ipaddress.ip_address(server).is_loopback
         except ValueError as error:
-            raise CheckFailed(f"{server!r} in {RESOLV} is no address", got=server) from error
+            raise CheckFailed(
+                f"nameserver {server!r} in {RESOLV} is not an IP address", got=server
+            ) from error
         expect(
             not loopback,
-            f"{RESOLV} names {server}: CoreDNS would ask itself",
+            f"{RESOLV} lists nameserver {server}, which causes a CoreDNS forwarding loop",
             tried=f"cat {RESOLV}",
             got=server,
         )

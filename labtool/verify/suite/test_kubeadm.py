@@ -37,7 +37,7 @@ JOINING_ALONE = ("serverTLSBootstrap",)
 
 @check(
     "KUBEADM-CERTS",
-    "`kubeadm certs check-expiration` reads every certificate",
+    "`kubeadm certs check-expiration` finds every certificate",
     component="kube-apiserver",
     on=masters,
 )
@@ -53,7 +53,8 @@ def test_certs(node: NodeView) -> None:
     lost = [name for name in names if name not in listed]
     expect(
         not lost and "MISSING" not in text and "invalid" not in text.lower(),
-        f"kubeadm on {node.name} does not find {', '.join(lost) or 'every certificate valid'}",
+        f"kubeadm on {node.name} reports missing or invalid certificates: "
+        f"{', '.join(lost) or 'see its output'}",
         tried="kubeadm certs check-expiration",
         got=text,
     )
@@ -61,7 +62,7 @@ def test_certs(node: NodeView) -> None:
 
 @check(
     "KUBEADM-CONFIG",
-    "the ConfigMap kubeadm-config says of the cluster what is so",
+    "the kubeadm-config ConfigMap matches the cluster",
     component="kube-apiserver",
 )
 def test_config(api: Api, lab: Lab) -> None:
@@ -81,7 +82,7 @@ def test_config(api: Api, lab: Lab) -> None:
         got = found.get(name, found.get("networking", {}).get(name))
         expect(
             got == value,
-            f"kubeadm-config says {name} is {got}, and it is {value}",
+            f"{name} in kubeadm-config is {got}, expected {value}",
             tried="GET configmaps/kubeadm-config in kube-system",
             got=got,
         )
@@ -95,10 +96,10 @@ def _expect_etcd(topology: Topology, found: dict[str, Any]) -> None:
         holds = sorted(found.get("external", {}).get("endpoints", [])) == sorted(wanted)
     else:
         holds = "local" in found
-    where = ", ".join(wanted) if topology.etcd_external else "on the masters"
+    where = ", ".join(wanted) if topology.etcd_external else "local (stacked)"
     expect(
         holds,
-        f"kubeadm-config does not say that etcd is {where}",
+        f"etcd in kubeadm-config is not {where}",
         tried="GET configmaps/kubeadm-config in kube-system",
         got=found,
     )
@@ -106,7 +107,7 @@ def _expect_etcd(topology: Topology, found: dict[str, Any]) -> None:
 
 @check(
     "KUBEADM-KUBELET-CONFIG",
-    "the ConfigMap kubelet-config is what the kubelets run with",
+    "each kubelet's configuration file matches the kubelet-config ConfigMap",
     component="kubelet",
 )
 def test_kubelet_config(api: Api, lab: Lab) -> None:
@@ -117,7 +118,8 @@ def test_kubelet_config(api: Api, lab: Lab) -> None:
         odd = [key for key in shared if key not in JOINING_ALONE and own.get(key) != shared[key]]
         expect(
             not odd,
-            f"the kubelet's file on {node.name} differs from kubelet-config: {', '.join(odd)}",
+            f"the kubelet configuration on {node.name} differs from kubelet-config: "
+            f"{', '.join(odd)}",
             tried="GET configmaps/kubelet-config, and /var/lib/kubelet/config.yaml",
             got={key: own.get(key) for key in odd},
             node=node.name,
@@ -126,7 +128,7 @@ def test_kubelet_config(api: Api, lab: Lab) -> None:
 
 @check(
     "KUBEADM-CLUSTER-INFO",
-    "the ConfigMap cluster-info is open to all and leads to the API with its CA",
+    "the cluster-info ConfigMap is public and contains the API endpoint and the cluster CA",
     component="kube-apiserver",
     on=once,
     uses=["namespace"],
@@ -136,18 +138,20 @@ def test_cluster_info(lab: Lab, cluster: Cluster) -> None:
     answer = cluster.look_from(first, "info", web(f"https://{first.url_host}:6443{PUBLIC}"))
     expect(
         answer.get("status") == 200,  # noqa: PLR2004
-        "an anonymous client can't read cluster-info, so `kubeadm join` can't either",
+        "anonymous clients cannot read cluster-info, so `kubeadm join` would fail",
         tried=f"GET {PUBLIC} without a certificate",
         got=said(answer),
     )
     data = cluster.api.get(PUBLIC)["data"]
     found = yaml.safe_load(data["kubeconfig"])["clusters"][0]["cluster"]
     wanted = f"https://{lab.topology.endpoint}"
-    expect(found["server"] == wanted, "cluster-info leads elsewhere", got=found["server"])
+    expect(
+        found["server"] == wanted, "cluster-info has the wrong API endpoint", got=found["server"]
+    )
     ca = base64.b64decode(found["certificate-authority-data"]).decode().strip()
     expect(
         ca == lab.masters[0].text("/etc/kubernetes/pki/ca.crt").strip(),
-        "cluster-info holds another CA than the cluster's",
+        "cluster-info does not contain the cluster CA",
         tried=f"GET {PUBLIC}",
     )
 
@@ -169,7 +173,7 @@ def signature(token_id: str, secret: str, content: str) -> str:
 
 @check(
     "KUBEADM-TOKEN",
-    "a new bootstrap token signs cluster-info, and lets its bearer ask for a certificate",
+    "a new bootstrap token signs cluster-info and is allowed to create a CSR",
     component="kube-controller-manager",
     on=once,
     uses=["namespace"],
@@ -204,7 +208,7 @@ def test_token(cluster: Cluster) -> None:
         data = wait("cluster-info is signed with a new bootstrap token", signed, seconds=10)
         expect(
             data[f"jws-kubeconfig-{token_id}"] == signature(token_id, secret, data["kubeconfig"]),
-            "the signature of cluster-info does not verify",
+            "the signature of cluster-info is invalid",
             tried="an HMAC of cluster-info with a fresh token",
         )
     finally:
@@ -214,7 +218,7 @@ def test_token(cluster: Cluster) -> None:
 
 @check(
     "KUBEADM-RBAC",
-    "kubeadm's roles are there: administrators may all, joining nodes what they need",
+    "kubeadm's RBAC rules for administrators and joining nodes exist",
     component="kube-apiserver",
 )
 def test_rbac(api: Api) -> None:
@@ -233,7 +237,7 @@ def _may(api: Api, who: str, what: str, **more: str) -> None:
     answer = api.create(REVIEW, body)["status"]
     expect(
         answer.get("allowed"),
-        f"group {who} may not {what} {more.get('name', '')}".rstrip(),
+        f"group {who} is not allowed to {what} {more.get('name', '')}".rstrip(),
         tried=f"POST subjectaccessreviews for {who}",
         got=answer,
     )

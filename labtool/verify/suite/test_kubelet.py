@@ -40,7 +40,7 @@ def units(text: str) -> dict[str, dict[str, str]]:
 
 @check(
     "KUBELET-UNIT",
-    "the kubelet runs from its unit with kubeadm's drop-in, and starts at boot",
+    "kubelet.service is running and enabled, with kubeadm's drop-in",
     component="kubelet",
     on=cluster,
 )
@@ -51,7 +51,7 @@ def test_unit(node: NodeView) -> None:
     expect(state == "active", f"kubelet.service on {node.name} is {state}", tried=tried, got=unit)
     expect(
         unit.get("UnitFileState") == "enabled",
-        f"kubelet.service on {node.name} would not start at boot",
+        f"kubelet.service on {node.name} is disabled",
         tried=tried,
         got=unit,
     )
@@ -65,13 +65,13 @@ def test_unit(node: NodeView) -> None:
 
 @check(
     "KUBELET-FLAGS",
-    "the running kubelet reads /var/lib/kubelet/config.yaml and bootstraps over TLS",
+    "the kubelet runs with kubeadm's --config, --kubeconfig and --bootstrap-kubeconfig",
     component="kubelet",
     on=cluster,
 )
 def test_flags(node: NodeView) -> None:
     lines = node["processes"]["kubelet"]
-    expect(lines, f"no kubelet runs on {node.name}", tried="to look for its process")
+    expect(lines, f"kubelet is not running on {node.name}", tried="ps -A")
     for flag in (
         "--config=/var/lib/kubelet/config.yaml",
         "--kubeconfig=/etc/kubernetes/kubelet.conf",
@@ -80,16 +80,16 @@ def test_flags(node: NodeView) -> None:
         expect(
             flag in lines[0],
             f"the kubelet on {node.name} runs without {flag}",
-            tried="to read its command line",
+            tried="read the process arguments",
             got=" ".join(lines[0]),
         )
     path = "/var/lib/kubelet/kubeadm-flags.env"
-    expect(path in node["files"], f"{node.name} has no {path}", tried=f"stat {path}")
+    expect(path in node["files"], f"{path} is missing on {node.name}", tried=f"stat {path}")
 
 
 @check(
     "KUBELET-HEALTHZ",
-    "the kubelet answers /healthz on loopback",
+    "the kubelet's /healthz returns 200",
     component="kubelet",
     on=cluster,
 )
@@ -101,7 +101,7 @@ def test_healthz(node: NodeView) -> None:
 
 @check(
     "KUBELET-ANONYMOUS",
-    "the kubelet's API answers 401 to whoever has no certificate",
+    "the kubelet API returns 401 to anonymous clients",
     component="kubelet",
     on=cluster,
 )
@@ -114,7 +114,7 @@ def test_anonymous(node: NodeView) -> None:
 
 @check(
     "KUBELET-SERVING-CERT",
-    "the kubelet serves a certificate of the cluster CA, for its node's name and address",
+    "the kubelet serving certificate is signed by the cluster CA and covers the node name and IP",
     component="kubelet",
     on=cluster,
 )
@@ -131,7 +131,7 @@ def test_serving_cert(node: NodeView) -> None:
 
 @check(
     "KUBELET-ROTATION",
-    "the kubelet renews its client certificate by itself",
+    "kubelet client certificate rotation is enabled",
     component="kubelet",
     on=cluster,
 )
@@ -139,12 +139,16 @@ def test_rotation(node: NodeView) -> None:
     config = yaml.safe_load(node.text("/var/lib/kubelet/config.yaml"))
     expect(
         config.get("rotateCertificates") is True,
-        "rotateCertificates isn't true",
-        tried="to read /var/lib/kubelet/config.yaml",
+        "rotateCertificates is not enabled",
+        tried="cat /var/lib/kubelet/config.yaml",
         got=config.get("rotateCertificates"),
     )
     info = node["files"].get(KUBELET_CERT)
-    expect(info and info["link"], f"{KUBELET_CERT} is no link to the current one", got=info)
+    expect(
+        info and info["link"],
+        f"{KUBELET_CERT} is not a symlink to the current certificate",
+        got=info,
+    )
     certificate = cert_checks.load(node.output("client_cert"))
     expect(
         cert_checks.common_name(certificate) == f"system:node:{node.name}"
@@ -155,7 +159,7 @@ def test_rotation(node: NodeView) -> None:
     )
     expect(
         is_ok(node["own_node"]),
-        f"the API does not let {node.name} read its own Node with that certificate",
+        f"{node.name} cannot read its Node object with the kubelet client certificate",
         tried=f"GET /api/v1/nodes/{node.name} with {KUBELET_CERT}",
         got=said(node["own_node"]),
     )
@@ -163,7 +167,7 @@ def test_rotation(node: NodeView) -> None:
 
 @check(
     "KUBELET-CONFIG",
-    "the configuration the kubelet runs with is the lab's: DNS, domain, resolv.conf, anonymous off",
+    "the running kubelet has the expected DNS, cgroup, static pod and authentication settings",
     component="kubelet",
     on=cluster,
 )
@@ -185,12 +189,12 @@ def test_config(node: NodeView, api: Api) -> None:
             got=config.get(name),
         )
     anonymous = config["authentication"]["anonymous"]["enabled"]
-    expect(anonymous is False, "the kubelet runs with anonymous requests on", got=anonymous)
+    expect(anonymous is False, "the kubelet allows anonymous requests", got=anonymous)
 
 
 @check(
     "KUBELET-NODE",
-    "its Node is Ready, with the fixed address and this release",
+    "the Node is Ready and has the expected IP and version",
     component="kubelet",
     on=cluster,
 )
@@ -209,7 +213,7 @@ def test_node(node: NodeView, api: Api) -> None:
     addresses = [a["address"] for a in status["addresses"] if a["type"] == "InternalIP"]
     expect(
         addresses == list(node.node.addresses),
-        f"node {node.name} is known by {addresses}, not {', '.join(node.node.addresses)}",
+        f"node {node.name} has InternalIP {addresses}, not {', '.join(node.node.addresses)}",
         tried=f"GET /api/v1/nodes/{node.name}",
         got=status["addresses"],
     )
@@ -224,14 +228,14 @@ def test_node(node: NodeView, api: Api) -> None:
 
 @check(
     "KUBELET-LEASE",
-    "the kubelet's heartbeat, its Lease, is fresh",
+    "the kubelet renews its node Lease",
     component="kubelet",
     on=cluster,
 )
 def test_lease(node: NodeView, api: Api) -> None:
     path = f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node.name}"
     lease = wait(
-        f"a Lease {node.name} is in kube-node-lease",
+        f"Lease {node.name} exists in kube-node-lease",
         lambda: api.find(path),
         seconds=LEASE_MADE_SECONDS,
     )
@@ -247,7 +251,7 @@ def test_lease(node: NodeView, api: Api) -> None:
 
 @check(
     "KUBELET-STATIC-PODS",
-    "every manifest in /etc/kubernetes/manifests runs, and the API shows its mirror Ready",
+    "every control-plane static pod is running and its mirror pod is Ready",
     component="kubelet",
     on=masters,
 )
@@ -260,10 +264,10 @@ def test_static_pods(node: NodeView, api: Api) -> None:
     here = node.topology.components(node.node)
     for name in (c.name for c in here if c.runs_as is RunsAs.STATIC_POD):
         path = f"/etc/kubernetes/manifests/{name}.yaml"
-        expect(path in node["files"], f"{node.name} has no {path}", tried=f"stat {path}")
+        expect(path in node["files"], f"{path} is missing on {node.name}", tried=f"stat {path}")
         expect(
             name in running,
-            f"no container {name} runs on {node.name}",
+            f"container {name} is not running on {node.name}",
             tried="crictl ps",
             got=", ".join(sorted(running)),
         )
@@ -282,7 +286,7 @@ def _expect_mirror(api: Api, name: str) -> None:
         f"static pod {name} is Ready",
         ready,
         seconds=20,
-        last=lambda: json.dumps(seen.get("status", "the API doesn't have it"))[:600],
+        last=lambda: json.dumps(seen.get("status", "mirror pod not found"))[:600],
     )
     source = seen["metadata"]["annotations"].get("kubernetes.io/config.source")
-    expect(source == "file", f"pod {name} is no static pod", got=source)
+    expect(source == "file", f"pod {name} is not a static pod", got=source)

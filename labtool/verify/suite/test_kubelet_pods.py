@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 @check(
     "KUBELET-LOGS",
-    "the API reads a container's log from the kubelet, over verified TLS",
+    "`kubectl logs` works for a pod on the node",
     component="kubelet",
     on=with_pods(cluster),
     uses=["probes"],
@@ -32,7 +32,7 @@ def test_logs(node: NodeView, cluster: Cluster) -> None:
     # From its beginning: each request that other checks make adds a line.
     read = functools.partial(cluster.api.text, f"{CORE}/pods/{name}/log?limitBytes=1000")
     wait(
-        f"the log of pod {name} has its first lines",
+        f"pod {name} logs its startup message",
         lambda: "server" in read().lower(),
         seconds=LISTEN_SECONDS,
         last=read,
@@ -41,7 +41,7 @@ def test_logs(node: NodeView, cluster: Cluster) -> None:
 
 @check(
     "KUBELET-EXEC",
-    "the API runs a command in a container through the kubelet",
+    "`kubectl exec` works for a pod on the node",
     component="kubelet",
     on=with_pods(cluster),
     uses=["probes"],
@@ -52,7 +52,7 @@ def test_exec(node: NodeView, cluster: Cluster) -> None:
     out = cluster.api.execute(f"{CORE}/pods/{name}", ["cat", "/etc/hostname"])
     expect(
         out.strip() == name,
-        f"a command in pod {name} printed something else",
+        f"a command in pod {name} printed unexpected output",
         tried=f"kubectl exec {name} -- cat /etc/hostname",
         got=out,
     )
@@ -60,7 +60,7 @@ def test_exec(node: NodeView, cluster: Cluster) -> None:
 
 @check(
     "KUBELET-PORT-FORWARD",
-    "the API reaches a port of a pod through the kubelet, as `kubectl port-forward` does",
+    "`kubectl port-forward` works for a pod on the node",
     component="kubelet",
     on=with_pods(cluster),
     uses=["probes"],
@@ -78,7 +78,7 @@ def test_port_forward(node: NodeView, cluster: Cluster) -> None:
         time.sleep(STEP)
     expect(
         answer.startswith("HTTP/1.1 200") and answer.rstrip().endswith(name),
-        f"pod {name} did not answer over a forwarded port",
+        f"pod {name} did not respond on a forwarded port",
         tried=f"kubectl port-forward {name} {HTTP}, then GET /hostname",
         got=answer,
     )
@@ -86,7 +86,7 @@ def test_port_forward(node: NodeView, cluster: Cluster) -> None:
 
 @check(
     "KUBELET-LIVENESS",
-    "a container whose liveness probe fails is started again",
+    "a container is restarted when its liveness probe fails",
     component="kubelet",
     on=with_pods(once),
     uses=["liveness"],
@@ -98,14 +98,14 @@ def test_liveness(cluster: Cluster) -> None:
         return any(s["restartCount"] > 0 for s in states)
 
     wait(
-        "the container with the failing probe is started again",
+        "the container with the failing probe is restarted",
         restarted,
         seconds=25,
         last=lambda: cluster.condition("liveness"),
     )
     query = urllib.parse.urlencode({"fieldSelector": "involvedObject.name=liveness"})
     wait(
-        "an event says that the liveness probe failed",
+        "an event reports the failed liveness probe",
         lambda: any(
             "Liveness probe failed" in e.get("message", "")
             for e in cluster.api.items(f"{CORE}/events?{query}")
@@ -117,7 +117,7 @@ def test_liveness(cluster: Cluster) -> None:
 
 @check(
     "KUBELET-READINESS",
-    "a pod becomes ready when its readiness probe succeeds, and no earlier",
+    "a pod becomes Ready only after its readiness probe succeeds",
     component="kubelet",
     on=with_pods(once),
     uses=["gate"],
@@ -129,17 +129,17 @@ def test_readiness(cluster: Cluster) -> None:
         pod = cluster.pods().get(name)
         return pod if pod and pod["status"].get("phase") == "Running" else None
 
-    pod = wait(f"pod {name} runs", running, seconds=25, last=lambda: cluster.condition(name))
+    pod = wait(f"pod {name} is running", running, seconds=25, last=lambda: cluster.condition(name))
     expect(
         not is_ready(pod),
-        f"pod {name} is Ready though its readiness probe can't succeed yet",
+        f"pod {name} is Ready although its readiness probe cannot succeed yet",
         tried=f"GET pods/{name}",
         got=pod["status"]["conditions"],
     )
     cluster.api.execute(f"{CORE}/pods/{name}", ["touch", READY_FILE])
     try:
         wait(
-            f"pod {name} is ready once its readiness probe can succeed",
+            f"pod {name} passes its readiness probe",
             lambda: is_ready(cluster.pods()[name]),
             seconds=10,
             last=lambda: cluster.condition(name),

@@ -52,7 +52,7 @@ def timeouts(config: str) -> dict[str, float]:
 
 @check(
     "LB-UNIT",
-    "haproxy runs, and starts at boot",
+    "haproxy.service is running and enabled",
     component="haproxy",
     on=balancers,
 )
@@ -69,7 +69,7 @@ def test_unit(node: NodeView) -> None:
 
 @check(
     "LB-HTTPS",
-    "the API answers this machine at the address in the lab's kubeconfig, with the lab's CA",
+    "this host reaches the API with the lab's kubeconfig",
     component="haproxy",
 )
 def test_https(api: Api, lab: Lab) -> None:
@@ -85,7 +85,7 @@ def test_https(api: Api, lab: Lab) -> None:
 
 @check(
     "LB-BACKENDS",
-    "every master is in, by an HTTPS check that got 200",
+    "every control-plane node is an HAProxy backend and passes its health check",
     component="haproxy",
     on=balancers,
 )
@@ -94,21 +94,22 @@ def test_backends(node: NodeView) -> None:
     wanted = {m.name for m in node.topology.masters}
     expect(
         set(found) == wanted,
-        f"haproxy does not have exactly {', '.join(sorted(wanted))} behind it",
+        f"haproxy has the wrong backends, expected {', '.join(sorted(wanted))}",
         tried=f"GET http://{node.loopback}:8404/stats;csv",
-        got=", ".join(sorted(found)) or "nobody",
+        got=", ".join(sorted(found)) or "no backends",
     )
     for name, row in found.items():
         expect(
             row["status"] == "UP",
-            f"haproxy has taken {name} out: {row['check_status']} {row.get('last_chk', '')}",
+            f"haproxy marked backend {name} as down: {row['check_status']} "
+            f"{row.get('last_chk', '')}",
             tried=f"GET http://{node.loopback}:8404/stats;csv",
             got=f"{name}: {row['status']}",
             node=name,
         )
         expect(
             (row["check_status"], row.get("check_code")) in {("L7OK", "200"), ("* L7OK", "0")},
-            f"haproxy's check of {name} is no HTTP request that got 200",
+            f"haproxy's health check of {name} is not a successful HTTP check",
             tried=f"GET http://{node.loopback}:8404/stats;csv",
             got=f"{row['check_status']} {row.get('check_code')}",
             node=name,
@@ -117,7 +118,7 @@ def test_backends(node: NodeView) -> None:
 
 @check(
     "LB-SPREAD",
-    "new connections are spread over all masters",
+    "new connections are balanced across all control-plane nodes",
     component="haproxy",
     on=balancers,
 )
@@ -128,15 +129,15 @@ def test_spread(node: NodeView) -> None:
     idle = [name for name, count in took.items() if count < 1]
     expect(
         not idle,
-        f"of {asked} new connections {', '.join(idle)} got none",
-        tried=f"{asked} TLS connections to port 6443, then the statistics",
+        f"{', '.join(idle)} received none of {asked} new connections",
+        tried=f"open {asked} TLS connections to port 6443, then read the stats page",
         got=took,
     )
     # Any status is an answer: it was passed through to a master and back.
     failed = [a for a in node["spread"]["answers"][1:-1] if "status" not in a]
     expect(
         not failed,
-        f"{len(failed)} of {asked} connections through haproxy got no answer",
+        f"{len(failed)} of {asked} connections through haproxy got no response",
         tried=f"GET https://{node.loopback}:6443/livez on {node.name}",
         got=said(failed[0]) if failed else "",
     )
@@ -146,7 +147,7 @@ def _statistics(node: NodeView, which: int) -> str:
     answer = node["spread"]["answers"][which]
     expect(
         is_ok(answer),
-        "haproxy's statistics page does not answer on loopback",
+        "haproxy's stats page did not respond on loopback",
         tried=f"GET http://{node.loopback}:8404/stats;csv",
         got=said(answer),
     )
@@ -155,7 +156,7 @@ def _statistics(node: NodeView, which: int) -> str:
 
 @check(
     "LB-STATISTICS",
-    "the statistics page answers on loopback alone",
+    "the HAProxy stats page is served only on loopback",
     component="haproxy",
     on=balancers,
 )
@@ -163,7 +164,7 @@ def test_statistics(node: NodeView) -> None:
     _statistics(node, 0)
     expect(
         not is_ok(node["stats_outside"]),
-        "haproxy shows its statistics to the network",
+        "haproxy exposes its stats page to the network",
         tried=f"GET http://{node.url_host}:8404/stats",
         got=said(node["stats_outside"]),
     )
@@ -171,7 +172,7 @@ def test_statistics(node: NodeView) -> None:
 
 @check(
     "LB-TIMEOUTS",
-    "a silent watch or `logs -f` may last an hour",
+    "idle connections, such as watches and `kubectl logs -f`, stay open for an hour",
     component="haproxy",
     on=balancers,
 )
@@ -180,15 +181,15 @@ def test_timeouts(node: NodeView) -> None:
     short = [kind for kind in ("client", "server", "tunnel") if found.get(kind, 0) < HOUR]
     expect(
         not short,
-        f"haproxy ends silent streams early: timeout {', '.join(short)}",
-        tried=f"to read {HAPROXY}",
+        f"haproxy closes idle connections too early: timeout {', '.join(short)}",
+        tried=f"cat {HAPROXY}",
         got=found,
     )
 
 
 @check(
     "LB-CHECK",
-    "health is asked for as HTTPS GET /readyz, with the master's certificate verified",
+    "the health check requests /readyz over HTTPS and verifies the certificate",
     component="haproxy",
     on=balancers,
 )
@@ -197,7 +198,7 @@ def test_check(node: NodeView) -> None:
     for words in ("option httpchk", "uri /readyz", "check-ssl", "verify required"):
         expect(
             words in config,
-            f"haproxy's health check is without {words!r}",
-            tried=f"to read {HAPROXY}",
+            f"haproxy's health check is missing {words!r}",
+            tried=f"cat {HAPROXY}",
             got="\n".join(x.strip() for x in config.splitlines() if "check" in x),
         )

@@ -49,12 +49,12 @@ def _addresses(cluster: Cluster, name: str) -> list[str]:
         return [one["ip"] for one in seen.get("ingress", [])]  # type: ignore[attr-defined]
 
     cluster.made()
-    return wait(f"Service {name} gets an address", given, seconds=SECONDS, last=lambda: seen)
+    return wait(f"Service {name} gets an external IP", given, seconds=SECONDS, last=lambda: seen)
 
 
 @check(
     "METALLB-ADDRESS",
-    "a Service of type LoadBalancer gets the address that it asks for",
+    "a LoadBalancer Service gets the IP that it requests",
     component="metallb-controller",
     on=_here(once),
     uses=["outside"],
@@ -66,12 +66,12 @@ def test_address(cluster: Cluster) -> None:
     cluster.api.delete(f"{CORE}/services/{ASKING}")  # an earlier try's
     cluster.api.create(*asking(cluster.topology, wanted))
     found = _addresses(cluster, ASKING)
-    expect(set(found) == set(wanted), f"it got {found}, not {wanted}", got=found)
+    expect(set(found) == set(wanted), f"the Service got {found}, not {wanted}", got=found)
 
 
 @check(
     "METALLB-OUTSIDE",
-    "the address of a Service answers a client outside of the cluster",
+    "a LoadBalancer Service is reachable from outside the cluster",
     component="metallb-speaker",
     on=_here(per_family(once)),
     uses=["outside", "probes"],
@@ -81,12 +81,12 @@ def test_outside(where: str, cluster: Cluster) -> None:
     of_family = networks.of_families(_addresses(cluster, ANY), (family,))
     expect(of_family, f"Service {ANY} has no {family} address")
     found, _ = ask(of_family[0], 80, "/hostname")
-    expect(found.startswith("probe-"), f"{of_family[0]} led to something else", got=found)
+    expect(found.startswith("probe-"), f"{of_family[0]} reached the wrong backend", got=found)
 
 
 @check(
     "METALLB-ONE-NODE",
-    "one node alone says that it has the address of a Service",
+    "exactly one node announces a Service's external IP",
     component="metallb-speaker",
     on=_here(_several),
     uses=["outside", "probes"],
@@ -102,10 +102,10 @@ def test_one_node(cluster: Cluster) -> None:
         ]
         return {mac.lower() for look in looks for mac in _REPLY.findall(str(look))}
 
-    found = wait(f"a node says that it has {address}", answering, seconds=SECONDS)
+    found = wait(f"a node announces {address}", answering, seconds=SECONDS)
     expect(
         len(found) == 1,
-        f"{len(found)} nodes say that they have {address}",
+        f"{len(found)} nodes announce {address}",
         tried=f"arping {address} from two nodes",
         got=", ".join(sorted(found)),
     )

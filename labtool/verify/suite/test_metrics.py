@@ -52,14 +52,14 @@ def _longer(api: Api) -> int:
 
 @check(
     "METRICS-NODE",
-    "metrics-server knows what each node uses, as of the last minute",
+    "metrics-server has recent CPU and memory metrics for the node",
     component="metrics-server",
     on=with_add_on(METRICS, cluster),
 )
 def test_node(node: NodeView, api: Api) -> None:
     path, longer = f"nodes/{node.name}", _longer(api)
     found = wait(
-        f"metrics-server knows what {node.name} uses",
+        f"metrics-server has metrics for {node.name}",
         lambda: _usage(api, path),
         seconds=SECONDS + longer,
     )
@@ -67,13 +67,13 @@ def test_node(node: NodeView, api: Api) -> None:
     age = (dt.datetime.now(dt.UTC) - moment).total_seconds()
     expect(
         age < OLD_SECONDS + longer,
-        f"what metrics-server knows of {node.name} is {age:.0f} s old",
+        f"metrics-server's metrics for {node.name} are {age:.0f} s old",
         tried=f"GET {_GROUP}/{path}",
         got=found["timestamp"],
     )
     expect(
         all(re.match(r"[1-9]", usage[name]) for name in ("cpu", "memory")),
-        f"{node.name} uses nothing, says metrics-server",
+        f"metrics-server reports zero usage for {node.name}",
         tried=f"GET {_GROUP}/{path}",
         got=usage,
     )
@@ -81,7 +81,7 @@ def test_node(node: NodeView, api: Api) -> None:
 
 @check(
     "METRICS-POD",
-    "metrics-server knows what a new pod on each node uses",
+    "metrics-server has metrics for a new pod on the node",
     component="metrics-server",
     on=with_add_on(METRICS, cluster),
     uses=["probes"],
@@ -91,36 +91,36 @@ def test_pod(node: NodeView, cluster: Cluster) -> None:
     cluster.ready(name)
     path = f"namespaces/{NAMESPACE}/pods/{name}"
     found = wait(
-        f"metrics-server knows what pod {name} uses",
+        f"metrics-server has metrics for pod {name}",
         lambda: _usage(cluster.api, path),
         seconds=SECONDS + _longer(cluster.api),
     )
     names = [container["name"] for container in found["containers"]]
-    expect(names == ["main"], f"pod {name} has other containers there", got=names)
+    expect(names == ["main"], f"the metrics for pod {name} list unexpected containers", got=names)
 
 
 @check(
     "METRICS-TLS",
-    "metrics-server asks kubelets by TLS with the cluster's CA, and takes no other certificate",
+    "metrics-server verifies kubelet certificates against the cluster CA",
     component="metrics-server",
     on=with_add_on(METRICS, once),
 )
 def test_tls(api: Api) -> None:
     flags = _flags(api)
-    expect(flags, "no metrics-server runs", tried=f"GET {_PODS}")
+    expect(flags, "metrics-server is not running", tried=f"GET {_PODS}")
     trusted = [flag for flag in flags if flag.startswith("--kubelet-certificate-authority=")]
     careless = [flag for flag in flags if "insecure" in flag and not flag.endswith("=false")]
     expect(
         trusted and not careless,
-        "metrics-server takes any certificate for a kubelet's",
-        tried="its flags",
+        "metrics-server does not verify kubelet certificates",
+        tried="read the container arguments",
         got=" ".join(flags),
     )
 
 
 @check(
     "METRICS-AUTOSCALER",
-    "an autoscaler adds a pod where one is busy, and removes one where two are idle",
+    "a HorizontalPodAutoscaler scales a busy Deployment up and an idle one down",
     component="kube-controller-manager",
     on=with_add_on(METRICS, once),
     uses=["autoscaling"],
@@ -145,4 +145,4 @@ def test_autoscaler(cluster: Cluster) -> None:
         return "; ".join([f"replicas {seen}", *said])
 
     seconds = SCALE_SECONDS + _longer(cluster.api)
-    wait("autoscalers change how many pods run", scaled, seconds=seconds, last=last)
+    wait("the autoscalers scale their Deployments", scaled, seconds=seconds, last=last)

@@ -30,7 +30,7 @@ SHOWN = "30m:5s"
 def _pod(api: Api) -> Json:
     """The pod that serves the page."""
     found = [pod for pod in api.items(f"{_BASE}/pods") if is_ready(pod)]
-    expect(found, "VictoriaMetrics doesn't run", tried=f"GET {_BASE}/pods")
+    expect(found, "VictoriaMetrics is not running", tried=f"GET {_BASE}/pods")
     return found[0]
 
 
@@ -40,7 +40,7 @@ def _get(api: Api, path: str) -> str:
     pod = f"{_BASE}/pods/{_pod(api)['metadata']['name']}"
     head, _, body = api.forward(pod, PORT, request).partition("\r\n\r\n")
     status = head.partition("\r\n")[0]
-    expect(" 200 " in status, f"VictoriaMetrics answers {status}", tried=f"GET {path}", got=body)
+    expect(" 200 " in status, f"VictoriaMetrics returned {status}", tried=f"GET {path}", got=body)
     return body
 
 
@@ -52,14 +52,16 @@ def _ask(api: Api, expression: str) -> dict[str, float]:
 
 
 def _await_values(api: Api, what: str, asked: str) -> dict[str, float]:
-    return wait(what, lambda: _ask(api, asked), seconds=SECONDS, last=lambda: f"nothing: {asked}")
+    return wait(
+        what, lambda: _ask(api, asked), seconds=SECONDS, last=lambda: f"no data for {asked}"
+    )
 
 
 def _expect_known(api: Api, node: str, job: str, *histograms: str) -> None:
     """Expect it to have got metrics just now, and the slowest hundredth to follow from them."""
     up = f'up{{job="{job}",node="{node}"}}'
     wait(
-        f"VictoriaMetrics gets the metrics of {job} on {node}",
+        f"VictoriaMetrics scrapes {job} on {node}",
         lambda: _ask(api, up).get(node),
         seconds=SECONDS,
         last=lambda: f"{up} is {_ask(api, up).get(node, 'unknown')}",
@@ -67,13 +69,13 @@ def _expect_known(api: Api, node: str, job: str, *histograms: str) -> None:
     for histogram in histograms:
         rate = f'rate({histogram}_bucket{{node="{node}"}}[1m])'
         asked = f"histogram_quantile(0.99, sum({rate}) by (node, le))"
-        found = _await_values(api, f"{histogram} of {node} is known", asked)
-        expect(found[node] > 0, f"{histogram} of {node} says nothing", tried=asked, got=found)
+        found = _await_values(api, f"{histogram} has samples for {node}", asked)
+        expect(found[node] > 0, f"{histogram} is zero for {node}", tried=asked, got=found)
 
 
 @check(
     "MONITORING-APISERVER",
-    "VictoriaMetrics knows the slowest hundredth of each API server's requests, of the last minute",
+    "VictoriaMetrics has the API server's p99 request latency for the last minute",
     component=_COMPONENT,
     on=with_add_on(MONITORING, masters),
 )
@@ -83,7 +85,7 @@ def test_api_server(node: NodeView, api: Api) -> None:
 
 @check(
     "MONITORING-ETCD",
-    "VictoriaMetrics knows the slowest hundredth of each member's writes, of the last minute",
+    "VictoriaMetrics has the etcd member's p99 disk latency for the last minute",
     component=_COMPONENT,
     on=with_add_on(MONITORING, etcd_members),
 )
@@ -94,23 +96,23 @@ def test_etcd(node: NodeView, api: Api) -> None:
 
 @check(
     "MONITORING-PAGE",
-    "the page is served, and each of its graphs has something to show",
+    "the dashboard is served and every graph has data",
     component=_COMPONENT,
     on=with_add_on(MONITORING, once),
 )
 def test_page(api: Api) -> None:
-    expect("<script" in _get(api, "/vmui/"), "there is no page at /vmui/")
+    expect("<script" in _get(api, "/vmui/"), "no dashboard is served at /vmui/")
     page = json.loads(api.get(f"{_BASE}/configmaps/victoria-metrics")["data"]["latency.json"])
     for panel in (panel for row in page["rows"] for panel in row["panels"]):
         for asked in panel["expr"]:
-            what = f"the graph {panel['title']!r} has something to show"
+            what = f"graph {panel['title']!r} has data"
             # As many points as the page asks for: that takes more memory than the newest one.
             _await_values(api, what, f"last_over_time(({asked})[{SHOWN}])")
 
 
 @check(
     "MONITORING-PRIVATE",
-    "no pod reaches VictoriaMetrics, which has a key for etcd",
+    "pods cannot reach VictoriaMetrics, which has an etcd client key",
     component=_COMPONENT,
     on=with_add_on(MONITORING, once),
     uses=["probes"],
@@ -121,4 +123,4 @@ def test_private(cluster: Cluster) -> None:
     line = f"curl -s -m 3 http://{address}:{PORT}/health; echo $?"
     said = cluster.shell(probe, line)[0].strip()
     # curl's word for a connection that was refused.
-    expect(said == "7", f"pod {probe} reaches VictoriaMetrics", tried=line, got=said)
+    expect(said == "7", f"pod {probe} can reach VictoriaMetrics", tried=line, got=said)

@@ -44,7 +44,7 @@ def _target(where: str) -> str:
 
 @check(
     "CNI-TCP",
-    "a pod reaches a pod of the other node over TCP",
+    "a pod reaches a pod on another node over TCP",
     component=POD_NETWORK,
     on=with_pods(per_family(ordered_pairs)),
     uses=["probes"],
@@ -52,12 +52,16 @@ def _target(where: str) -> str:
 def test_tcp(where: str, cluster: Cluster) -> None:
     pod, address = _ends(where, cluster)
     found = cluster.dial(pod, address, HTTP)
-    expect(found == [_target(where)], f"{address} answered as {found}", got=found)
+    expect(
+        found == [_target(where)],
+        f"a request to {address} reached the wrong pod: {found}",
+        got=found,
+    )
 
 
 @check(
     "CNI-UDP",
-    "a pod reaches a pod of the other node over UDP",
+    "a pod reaches a pod on another node over UDP",
     component=POD_NETWORK,
     on=with_pods(per_family(ordered_pairs)),
     uses=["probes"],
@@ -65,12 +69,16 @@ def test_tcp(where: str, cluster: Cluster) -> None:
 def test_udp(where: str, cluster: Cluster) -> None:
     pod, address = _ends(where, cluster)
     found = cluster.dial(pod, address, UDP, protocol="udp")
-    expect(found == [_target(where)], f"{address} answered as {found}", got=found)
+    expect(
+        found == [_target(where)],
+        f"a request to {address} reached the wrong pod: {found}",
+        got=found,
+    )
 
 
 @check(
     "CNI-FULL-SIZE",
-    "packets as large as the pods' MTU pass between the nodes, and so does a long answer",
+    "MTU-sized packets and large responses pass between the nodes",
     component=POD_NETWORK,
     on=with_pods(per_family(ordered_pairs)),
     uses=["probes"],
@@ -84,14 +92,14 @@ def test_full_size(where: str, cluster: Cluster) -> None:
     found = cluster.dial(pod, address, UDP, protocol="udp", request=f"echo {word}")
     expect(
         found == [word],
-        f"a UDP packet of {mtu} bytes came back changed",
+        f"a UDP packet of {mtu} bytes was corrupted",
         tried=f"UDP from pod {pod} to {host_port(address, UDP)}",
         got=f"{len(found[0]) if found else 0} bytes",
     )
     answer = cluster.dial(pod, address, HTTP, request=f"shell?cmd=seq+-s,+{NUMBERS}")
     expect(
         f",{NUMBERS}" in answer[0],
-        "a long answer over TCP is not whole",
+        "a large TCP response was truncated",
         tried=f"HTTP from pod {pod} to {host_port(address, HTTP)}",
         got=f"{len(answer[0])} bytes",
     )
@@ -99,7 +107,7 @@ def test_full_size(where: str, cluster: Cluster) -> None:
 
 @check(
     "CNI-SAME-NODE",
-    "a pod reaches another pod of the same node",
+    "a pod reaches another pod on the same node",
     component=POD_NETWORK,
     on=with_pods(per_family(cluster)),
     uses=["probes"],
@@ -107,12 +115,16 @@ def test_full_size(where: str, cluster: Cluster) -> None:
 def test_same_node(node: NodeView, where: str, cluster: Cluster) -> None:
     address = cluster.address(pod_on("peer", node.name), family_of(node.topology, where))
     found = cluster.dial(pod_on("probe", node.name), address, HTTP)
-    expect(found == [pod_on("peer", node.name)], f"{address} answered as {found}", got=found)
+    expect(
+        found == [pod_on("peer", node.name)],
+        f"a request to {address} reached the wrong pod: {found}",
+        got=found,
+    )
 
 
 @check(
     "CNI-NODE",
-    "the node itself reaches pods on every node",
+    "the node reaches pods on every node",
     component=POD_NETWORK,
     on=with_pods(per_family(cluster)),
     uses=["probes"],
@@ -128,7 +140,7 @@ def test_from_node(node: NodeView, where: str, cluster: Cluster) -> None:
 
 @check(
     "CNI-SOURCE",
-    "a pod sees the real address of the pod that asks it, on another node too",
+    "pod-to-pod traffic between nodes keeps its source IP",
     component=POD_NETWORK,
     on=with_pods(per_family(ordered_pairs)),
     uses=["probes"],
@@ -140,7 +152,7 @@ def test_source(where: str, cluster: Cluster) -> None:
     seen = found[0].rpartition(":")[0].strip("[]")
     expect(
         seen == wanted,
-        f"pod {pod} ({wanted}) is seen as {seen}: its address was translated",
+        f"the source IP of pod {pod} ({wanted}) was translated to {seen}",
         tried=f"HTTP from pod {pod} to {host_port(address, HTTP)}/clientip",
         got=found[0],
     )

@@ -18,7 +18,7 @@ def _without(topology: Topology) -> tuple[str, ...]:
 
 @check(
     "CNI-INSTALLED",
-    "somebody has installed a pod network, and all nodes are Ready",
+    "a CNI plugin is installed and all nodes are Ready",
     component="kubelet",
     on=_without,
 )
@@ -31,8 +31,8 @@ def test_installed(api: Api) -> None:
     }
     expect(
         not lacking,
-        f"the lab was made without a pod network (cni: none), and {', '.join(sorted(lacking))} "
-        "wait for one: install it, and pods can start",
+        f"nodes are NotReady ({', '.join(sorted(lacking))}): the lab was created without a pod "
+        "network; install a CNI plugin",
         tried="GET nodes",
         got="; ".join(sorted(set(lacking.values()))),
     )

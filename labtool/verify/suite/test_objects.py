@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 @check(
     "OBJECTS-POD",
-    "a pod is scheduled, started, and gone after it is deleted",
+    "a pod can be scheduled, started and deleted",
     component="kubelet",
     on=with_pods(once),
     uses=["scheduled"],
@@ -30,12 +30,12 @@ if TYPE_CHECKING:
 def test_pod(cluster: Cluster) -> None:
     cluster.ready("affine")
     cluster.api.delete(f"{CORE}/pods/affine")
-    wait("a deleted pod is gone", lambda: "affine" not in cluster.pods(), seconds=10)
+    wait("the deleted pod terminates", lambda: "affine" not in cluster.pods(), seconds=10)
 
 
 @check(
     "OBJECTS-SERVICE",
-    "a Service gets an address of the service range and lists its ready pods",
+    "a Service's EndpointSlices list its ready pods",
     component="kube-controller-manager",
     on=with_pods(once),
     uses=["probes"],
@@ -62,7 +62,7 @@ def test_service(cluster: Cluster) -> None:
 
 @check(
     "OBJECTS-CONFIGMAP",
-    "a ConfigMap reaches a pod as a variable and as a file, and a change reaches the file",
+    "a pod reads a ConfigMap from an environment variable and a volume, and sees updates",
     component="kubelet",
     on=with_pods(once),
     uses=["config"],
@@ -81,12 +81,12 @@ def test_config_map(cluster: Cluster) -> None:
         last[:] = list(cluster.shell("config", "sleep 0.5; cat /config/key"))
         return last[0].strip() == changed
 
-    wait("a change of the ConfigMap reaches the file", arrived, seconds=15, last=lambda: last)
+    wait("the ConfigMap volume is updated", arrived, seconds=15, last=lambda: last)
 
 
 @check(
     "OBJECTS-SECRET",
-    "a Secret reaches a pod as a variable and as a file that only its owner can read",
+    "a pod reads a Secret from an environment variable and a tmpfs volume with mode 0400",
     component="kubelet",
     on=with_pods(once),
     uses=["config"],
@@ -96,12 +96,16 @@ def test_secret(cluster: Cluster) -> None:
     mode = cluster.shell("config", "stat -L -c %a /secret/key")[0].strip()
     expect(mode == "400", f"the Secret's file has mode {mode}, not 400", got=mode)
     kind = cluster.shell("config", "grep ' /secret ' /proc/mounts")[0]
-    expect(kind.startswith("tmpfs"), "the Secret lies on a disk", tried="/proc/mounts", got=kind)
+    expect(
+        kind.startswith("tmpfs"), "the Secret volume is not a tmpfs", tried="/proc/mounts", got=kind
+    )
 
 
 def _given(cluster: Cluster, variable: str, path: str, wanted: str) -> None:
     line = f'printf %s "${variable}"'
     seen = cluster.shell("config", line)[0]
-    expect(seen == wanted, f"the variable {variable} holds something else", tried=line, got=seen)
+    expect(
+        seen == wanted, f"environment variable {variable} has the wrong value", tried=line, got=seen
+    )
     text = cluster.shell("config", f"cat {path}")[0]
-    expect(text == wanted, f"the file {path} holds something else", tried=f"cat {path}", got=text)
+    expect(text == wanted, f"file {path} has the wrong content", tried=f"cat {path}", got=text)

@@ -50,13 +50,13 @@ def ask(address: str, port: int, path: str) -> tuple[str, str]:
         finally:
             connection.close()
 
-    what = f"this host gets an answer of http://{host_port(address, port)}{path}"
+    what = f"this host gets a response from http://{host_port(address, port)}{path}"
     return wait(what, answered, seconds=SECONDS, last=lambda: last)
 
 
 @check(
     "PROXY-OUTSIDE",
-    "a NodePort answers a client outside of the cluster, on each node",
+    "a NodePort on the node is reachable from outside the cluster",
     component="kube-proxy",
     on=_from_here(cluster),
     uses=["probes", "node-ports"],
@@ -66,7 +66,7 @@ def test_node_port(node: NodeView, where: str, cluster: Cluster) -> None:
     found, _ = _ask(node, where, port, "/hostname")
     expect(
         found.startswith("probe-"),
-        f"NodePort {port} of {node.name} led to something else",
+        f"NodePort {port} on {node.name} reached the wrong backend",
         tried=f"GET :{port}/hostname",
         got=found,
     )
@@ -74,7 +74,7 @@ def test_node_port(node: NodeView, where: str, cluster: Cluster) -> None:
 
 @check(
     "PROXY-OUTSIDE-SOURCE",
-    "with externalTrafficPolicy Local a pod sees the real address of a client outside",
+    "externalTrafficPolicy: Local preserves the client's source IP",
     component="kube-proxy",
     on=_from_here(cluster),
     uses=["probes", "node-ports"],
@@ -85,7 +85,7 @@ def test_source(node: NodeView, where: str, cluster: Cluster) -> None:
     seen = found.rpartition(":")[0].strip("[]")
     expect(
         seen == here,
-        f"a pod on {node.name} sees this host ({here}) as {seen}: its address was translated",
+        f"the source IP of this host ({here}) was translated to {seen} on {node.name}",
         tried=f"GET :{port}/clientip",
         got=found,
     )

@@ -67,7 +67,7 @@ def _by_shell(node: NodeView, *argv: str) -> str:
 
 @check(
     "PKI-KEY-MODES",
-    "every private key belongs to root and nobody else can read it",
+    "every private key is owned by root and has mode 0600",
     component="kubelet",
     on=key_holders,
 )
@@ -77,19 +77,20 @@ def test_key_modes(node: NodeView) -> None:
         for path, info in _files(node).items()
         if info["kind"] == "file" and (path.endswith((".key", ".pem")) or "encryption" in path)
     }
-    expect(keys, f"{node.name} has no private key at all", tried=f"to list {PKI}")
+    expect(keys, f"no private keys found on {node.name}", tried=f"ls {PKI}")
     wrong = {p: i for p, i in keys.items() if i["mode"] != "0600" or i["uid"] != 0}
     expect(
         not wrong,
-        f"a private key is not 0600 and root's: {', '.join(wrong)}{_closes(node, wrong)}",
-        tried="stat of every private key",
+        "private keys must be owned by root with mode 0600: "
+        f"{', '.join(wrong)}{_closes(node, wrong)}",
+        tried="stat each private key",
         got="\n".join(f"{i['mode']} uid {i['uid']} {p}" for p, i in wrong.items()),
     )
 
 
 @check(
     "PKI-KUBECONFIG-MODES",
-    "every kubeconfig in /etc/kubernetes belongs to root and nobody else can read it",
+    "kubeadm's kubeconfig files are owned by root and have mode 0600",
     component="kubelet",
     on=cluster,
 )
@@ -98,11 +99,12 @@ def test_kubeconfig_modes(node: NodeView) -> None:
         path: info for path, info in _files(node).items()
         if re.fullmatch(r"/etc/kubernetes/(?!resolv)[\w-]+\.conf", path)
     }  # fmt: skip
-    expect(found, "there is no kubeconfig in /etc/kubernetes", tried="ls /etc/kubernetes/*.conf")
+    expect(found, "no kubeconfig found in /etc/kubernetes", tried="ls /etc/kubernetes/*.conf")
     wrong = {p: i for p, i in found.items() if i["mode"] != "0600" or i["uid"] != 0}
     expect(
         not wrong,
-        f"a kubeconfig is not 0600 and root's: {', '.join(wrong)}{_closes(node, wrong)}",
+        "kubeconfigs must be owned by root with mode 0600: "
+        f"{', '.join(wrong)}{_closes(node, wrong)}",
         tried="stat /etc/kubernetes/*.conf",
         got="\n".join(f"{i['mode']} uid {i['uid']} {p}" for p, i in wrong.items()),
     )
@@ -110,7 +112,7 @@ def test_kubeconfig_modes(node: NodeView) -> None:
 
 @check(
     "PKI-CHAIN",
-    "every certificate in /etc/kubernetes/pki is signed by its CA and has its name",
+    "every certificate in /etc/kubernetes/pki has the expected issuer and common name",
     component="kube-apiserver",
     on=lambda topology: (*masters(topology), *etcd_nodes(topology)),
 )
@@ -128,7 +130,7 @@ def test_chain(node: NodeView) -> None:
         wanted = name or node.name
         expect(
             cert_checks.common_name(certificate) == wanted,
-            f"{path} is for {cert_checks.common_name(certificate)!r}, not {wanted!r}",
+            f"{path} has common name {cert_checks.common_name(certificate)!r}, not {wanted!r}",
             tried=f"openssl x509 -subject -in {path}",
             got=certificate.subject.rfc4514_string(),
         )
@@ -136,7 +138,7 @@ def test_chain(node: NodeView) -> None:
 
 @check(
     "PKI-PAIRS",
-    "every certificate has the key that belongs to it",
+    "every certificate matches its private key",
     component="kube-apiserver",
     on=key_holders,
 )
@@ -145,21 +147,21 @@ def test_pairs(node: NodeView) -> None:
     wanted = len(leaves(node)) or 1
     expect(
         len(pairs) >= wanted,
-        f"{node.name} has {len(pairs)} certificates with a key, not {wanted}",
+        f"{node.name} has {len(pairs)} certificate and key pairs, expected {wanted}",
         got="\n".join(pairs),
     )
     wrong = {path: why for path, why in pairs.items() if why}
     expect(
         not wrong,
-        f"certificate and key don't belong together: {', '.join(wrong)}",
-        tried="to load each pair",
+        f"certificate and key do not match: {', '.join(wrong)}",
+        tried="load each certificate with its key",
         got="\n".join(f"{p}: {why}" for p, why in wrong.items()),
     )
 
 
 @check(
     "PKI-EXPIRY",
-    f"every certificate is valid now and for {DAYS} days more",
+    f"every certificate is valid for at least {DAYS} more days",
     component="kube-apiserver",
     on=key_holders,
 )
@@ -185,7 +187,7 @@ def test_expiry(node: NodeView) -> None:
 
 @check(
     "PKI-KUBECONFIGS",
-    "each kubeconfig of the control plane holds the right user, signed by the cluster CA",
+    "each control-plane kubeconfig has its user's certificate, signed by the cluster CA",
     component="kube-controller-manager",
     on=masters,
 )
@@ -195,7 +197,7 @@ def test_kubeconfigs(node: NodeView) -> None:
         path = f"/etc/kubernetes/{name}.conf"
         config = node["kubeconfigs"].get(path)
         if config is None:
-            raise CheckFailed(f"{node.name} has no {path}", tried=f"to read {path}")
+            raise CheckFailed(f"{path} is missing on {node.name}", tried=f"cat {path}")
         pem = base64.b64decode(config["client-certificate-data"]).decode()
         certificate = cert_checks.load(pem)
         expect(
@@ -207,7 +209,7 @@ def test_kubeconfigs(node: NodeView) -> None:
         expect(
             got == (user, group),
             f"{path} is for user {got[0]!r} in group {got[1]!r}",
-            tried=f"to read the certificate in {path}",
+            tried=f"read the client certificate in {path}",
             got=certificate.subject.rfc4514_string(),
         )
 
@@ -227,7 +229,7 @@ def test_one_ca(lab: Lab) -> None:
 
 @check(
     "PKI-SERVICE-ACCOUNT",
-    "all masters sign and verify service account tokens with the same key pair",
+    "all control-plane nodes have the same service account key pair",
     component="kube-apiserver",
 )
 def test_service_account(lab: Lab) -> None:
@@ -242,8 +244,8 @@ def _same(digests: dict[str, str], path: str) -> None:
     odd = [name for name, digest in digests.items() if digest != first or digest == "none"]
     expect(
         not odd,
-        f"{path} is not the same everywhere: {', '.join(odd)} differs",
-        tried=f"sha256sum {path} on each",
+        f"{path} differs on {', '.join(odd)}",
+        tried=f"sha256sum {path} on each node",
         got="\n".join(f"{name} {digest[:16]}" for name, digest in digests.items()),
         node=odd[0] if odd else "",
     )
@@ -251,7 +253,7 @@ def _same(digests: dict[str, str], path: str) -> None:
 
 @check(
     "PKI-CA-KEYS",
-    "no key of a CA or of the control plane lies on a worker or a node of etcd's own",
+    "workers and external etcd nodes have no CA or control-plane keys",
     component="kubelet",
     on=lambda topology: (*workers(topology), *etcd_nodes(topology)),
 )
@@ -260,4 +262,4 @@ def test_ca_keys(node: NodeView) -> None:
     found = {p for p in node["files"] if p.startswith(PKI) and p.endswith(".key")}
     keys = sorted(found - own)
     cure = _by_shell(node, "rm", *keys)
-    expect(not keys, f"{node.name} holds {', '.join(keys)}{cure}", tried=f"ls {PKI}")
+    expect(not keys, f"{node.name} must not have {', '.join(keys)}{cure}", tried=f"ls {PKI}")

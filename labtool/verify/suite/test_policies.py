@@ -74,7 +74,7 @@ def _expect(
     except WaitedInVain as error:
         through = [f"{client} reaches {way}, which no rule allows" for way in ways
                    if way in seen - wanted]  # fmt: skip
-        held = [f"{client} does not reach {way}, which a rule allows" for way in ways
+        held = [f"{client} cannot reach {way}, which a rule allows" for way in ways
                 if way in wanted - seen]  # fmt: skip
         raise CheckFailed(
             [*through, *held][0],
@@ -99,7 +99,7 @@ def _expect_gate(where: str, cluster: Cluster, gate: Gate) -> None:
 
 @check(
     "NETPOL-PORT",
-    "a pod that a policy selects is closed, but for the port that a rule opens",
+    "a NetworkPolicy allows ingress only on the listed ports",
     component=POLICY_ENFORCER,
     on=with_policies(per_family(cluster)),
     uses=["probes", "policies"],
@@ -110,7 +110,7 @@ def test_port(where: str, cluster: Cluster) -> None:
 
 @check(
     "NETPOL-POD",
-    "a rule for pods by their labels lets these in and no others",
+    "a podSelector rule allows ingress only from matching pods",
     component=POLICY_ENFORCER,
     on=with_policies(per_family(cluster)),
     uses=["probes", "policies"],
@@ -121,7 +121,7 @@ def test_pod(where: str, cluster: Cluster) -> None:
 
 @check(
     "NETPOL-NAMESPACE",
-    "a rule for a namespace lets its pods in and no others",
+    "a namespaceSelector rule allows ingress only from matching namespaces",
     component=POLICY_ENFORCER,
     on=with_policies(per_family(cluster)),
     uses=["probes", "policies"],
@@ -132,7 +132,7 @@ def test_namespace(where: str, cluster: Cluster) -> None:
 
 @check(
     "NETPOL-CIDR",
-    "a rule for a range of addresses lets these in, but for those that it excepts",
+    "an ipBlock rule allows ingress from its CIDR and blocks its exceptions",
     component=POLICY_ENFORCER,
     on=with_policies(per_family(cluster)),
     uses=["probes", "policies"],
@@ -143,7 +143,7 @@ def test_cidr(where: str, cluster: Cluster) -> None:
 
 @check(
     "NETPOL-EGRESS",
-    "a pod with rules for what it may call reaches that and nothing else",
+    "an egress rule allows only the listed destinations",
     component=POLICY_ENFORCER,
     on=with_policies(per_family(cluster)),
     uses=["probes", "policies"],
@@ -163,7 +163,7 @@ def test_egress(where: str, cluster: Cluster) -> None:
 
 @check(
     "NETPOL-PROBE",
-    "the kubelet's probes reach a pod that a policy closes to all others",
+    "kubelet probes reach a pod whose policy denies all ingress",
     component=POLICY_ENFORCER,
     on=with_policies(once),
     uses=["policies"],
@@ -174,7 +174,7 @@ def test_probe(cluster: Cluster) -> None:
 
 @check(
     "NETPOL-REMOVED",
-    "traffic passes when a policy is removed, and is held again when it is back",
+    "deleting a NetworkPolicy allows traffic, and recreating it blocks traffic again",
     component=POLICY_ENFORCER,
     on=with_policies(once),
     uses=["probes", "policies"],

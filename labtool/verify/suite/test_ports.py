@@ -124,7 +124,7 @@ def each_port(topology: Topology) -> tuple[str, ...]:
 
 @check(
     "PORTS-KNOWN",
-    "nothing but its users' pods listens that the component table doesn't have, nor elsewhere",
+    "only known components and user workloads listen on the node",
     component="docker-dns",
     on=machines,
     looks={"pod_processes": command("sh", "-c", _POD_PROCESSES)},
@@ -147,7 +147,7 @@ def _listing(listeners: Iterable[Listener]) -> str:
 
 @check(
     "PORTS-OPEN",
-    "the port is open on the table's addresses, held by its component, with TLS as in the table",
+    "the component listens on the port with the expected addresses and TLS settings",
     component="kubelet",
     on=each_port,
 )
@@ -167,15 +167,15 @@ def _listens(view: NodeView, component: Component, port: Port) -> None:
     what = f"{component.name} ({port.purpose})"
     expect(
         any(matches(x, component, port) for x in listeners),
-        f"{what} does not listen on {port.protocol} {number} of {name}",
+        f"{what} is not listening on {port.protocol} port {number} on {name}",
         tried="ss -lntuwp",
-        got=_listing(listeners) or "nobody listens there",
+        got=_listing(listeners) or "no listener",
     )
     wrong = [x for x in listeners if x.address not in allowed(port, view.topology, view.node)]
     expect(
         not wrong,
-        f"{what} listens on the wrong address of {name}: {_listing(wrong)}",
-        tried=f"ss -lntuwp; the table says {port.bind.value}",
+        f"{what} listens on the wrong address on {name}: {_listing(wrong)}",
+        tried=f"ss -lntuwp (expected: {port.bind.value})",
         got=_listing(wrong),
     )
     if port.protocol == "tcp":
@@ -187,12 +187,17 @@ def _speaks(view: NodeView, port: Port, what: str) -> None:
     answer = view[f"port:{port.number}"]
     tried = f"a connection to port {port.number} on {view.name}"
     expect(
-        answer["connected"], f"{what} takes no connection on {view.name}", tried=tried, got=answer
+        answer["connected"],
+        f"{what} is not accepting connections on {view.name}",
+        tried=tried,
+        got=answer,
     )
     if bool(answer["tls"]) != port.tls:
         spoken = "TLS" if answer["tls"] else "plain text"
         raise CheckFailed(
-            f"{what} speaks {spoken} on {view.name}", tried=f"{tried}, first with TLS", got=answer
+            f"{what} unexpectedly uses {spoken} on {view.name}",
+            tried=f"{tried}, first with TLS",
+            got=answer,
         )
     expect(
         not port.client_certificate or not answer["status"] or answer["status"] >= ERRORS,

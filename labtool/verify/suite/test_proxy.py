@@ -31,7 +31,7 @@ BALANCE_TRIES = 8
 
 @check(
     "PROXY-MODE",
-    "kube-proxy runs in the mode that was asked for",
+    "kube-proxy runs in the configured mode",
     component="kube-proxy",
     on=cluster,
 )
@@ -46,7 +46,7 @@ def test_mode(node: NodeView) -> None:
 
 @check(
     "PROXY-HEALTHZ",
-    "kube-proxy says that its rules are up to date",
+    "kube-proxy reports that its rules are up to date",
     component="kube-proxy",
     on=cluster,
 )
@@ -58,7 +58,7 @@ def test_healthz(node: NodeView) -> None:
 
 @check(
     "PROXY-NODE",
-    "a ClusterIP answers from the node itself",
+    "a ClusterIP is reachable from the node",
     component="kube-proxy",
     on=with_pods(per_family(cluster)),
     uses=["probes"],
@@ -73,7 +73,7 @@ def test_from_node(node: NodeView, where: str, cluster: Cluster) -> None:
 
 @check(
     "PROXY-POD",
-    "a ClusterIP answers from a pod on the node, over TCP and UDP",
+    "a ClusterIP is reachable from a pod on the node over TCP and UDP",
     component="kube-proxy",
     on=with_pods(per_family(cluster)),
     uses=["probes"],
@@ -87,7 +87,7 @@ def test_from_pod(node: NodeView, where: str, cluster: Cluster) -> None:
 
 @check(
     "PROXY-SAME-NODE",
-    "a Service answers a pod whose only endpoint is another pod of the same node",
+    "internalTrafficPolicy: Local routes to an endpoint on the same node",
     component="kube-proxy",
     on=with_pods(per_family(cluster)),
     uses=["probes"],
@@ -98,7 +98,7 @@ def test_same_node(node: NodeView, where: str, cluster: Cluster) -> None:
     found = _soon(lambda: cluster.dial(pod_on("probe", node.name), address, 80))
     expect(
         found == [pod_on("peer", node.name)],
-        f"a Service with internalTrafficPolicy Local led from {node.name} to {found}",
+        f"a Service with internalTrafficPolicy Local routed from {node.name} to {found}",
         tried=f"HTTP from pod probe-{node.name} to {address}:80",
         got=found,
     )
@@ -119,7 +119,7 @@ def test_hairpin(node: NodeView, where: str, cluster: Cluster) -> None:
 
 @check(
     "PROXY-SOURCE",
-    "a pod sees the real address of the pod that asks it through a Service",
+    "pod traffic through a ClusterIP keeps its source IP",
     component="kube-proxy",
     on=with_pods(per_family(cluster)),
     uses=["probes"],
@@ -131,7 +131,7 @@ def test_source(node: NodeView, where: str, cluster: Cluster) -> None:
     seen, wanted = found[0].rpartition(":")[0].strip("[]"), cluster.address(pod, family)
     expect(
         seen == wanted,
-        f"pod {pod} ({wanted}) is seen as {seen} through a Service: its address was translated",
+        f"the source IP of pod {pod} ({wanted}) was translated to {seen} by a Service",
         tried=f"HTTP from pod {pod} to {host_port(address, 80)}/clientip",
         got=found[0],
     )
@@ -139,7 +139,7 @@ def test_source(node: NodeView, where: str, cluster: Cluster) -> None:
 
 @check(
     "PROXY-NODE-PORT",
-    "a NodePort answers on this node's address, asked from each node",
+    "a NodePort on the node is reachable from every node",
     component="kube-proxy",
     on=with_pods(per_family(cluster)),
     uses=["probes", "node-ports"],
@@ -156,7 +156,7 @@ def test_node_port(node: NodeView, where: str, cluster: Cluster) -> None:
 
 @check(
     "PROXY-AFFINITY",
-    "with session affinity one client always gets the same pod",
+    "session affinity sends a client to the same pod every time",
     component="kube-proxy",
     on=with_pods(per_family(cluster)),
     uses=["probes"],
@@ -171,7 +171,7 @@ def test_affinity(node: NodeView, where: str, cluster: Cluster) -> None:
     found = cluster.dial(pod, address, 80, tries=STICKY_TRIES)
     expect(
         len(set(found)) == 1,
-        f"a client on {node.name} was sent to {len(set(found))} pods in spite of session affinity",
+        f"a client on {node.name} was sent to {len(set(found))} pods despite session affinity",
         tried=f"{STICKY_TRIES} connections to {address}:80",
         got=", ".join(found),
     )
@@ -179,7 +179,7 @@ def test_affinity(node: NodeView, where: str, cluster: Cluster) -> None:
 
 @check(
     "PROXY-BALANCE",
-    "without session affinity connections are spread over all pods",
+    "a Service without session affinity balances connections across all pods",
     component="kube-proxy",
     on=with_pods(per_family(cluster)),
     uses=["probes"],
@@ -203,13 +203,15 @@ def test_balance(node: NodeView, where: str, cluster: Cluster) -> None:
         f"connections from {node.name} reach every pod of a Service",
         all_seen,
         seconds=6,
-        last=lambda: f"{BALANCE_TRIES} connections a time to {address}:80 reached {sorted(seen)}",
+        last=lambda: (
+            f"batches of {BALANCE_TRIES} connections to {address}:80 reached {sorted(seen)}"
+        ),
     )
 
 
 @check(
     "PROXY-ENDPOINTS",
-    "a Service leads to a pod while that is ready, and not before or after",
+    "a Service routes to a pod only while the pod is Ready",
     component="kube-proxy",
     on=with_pods(once),
     uses=["gate", "probes"],
@@ -222,7 +224,7 @@ def test_endpoints(cluster: Cluster) -> None:
         try:
             return bool(cluster.dial(client, address, 80, once=True))
         except CheckFailed as error:
-            if "no answer over" not in error.what:
+            if "no response over" not in error.what:
                 raise
             return False
 
@@ -230,17 +232,17 @@ def test_endpoints(cluster: Cluster) -> None:
     cluster.ready(client)
     expect(
         not answers(),
-        "a Service led to a pod that was not ready",
+        "a Service routed to a pod that was not ready",
         tried=f"HTTP from pod {client} to {address}:80",
-        got="an answer",
+        got="a response",
     )
     cluster.api.execute(f"{CORE}/pods/gate", ["touch", READY_FILE])
     try:
-        wait("a Service leads to a pod that became ready", answers, seconds=10)
+        wait("a Service routes to a pod that became ready", answers, seconds=10)
     finally:
         # With -f, since a stream that broke is begun again, and the file may be gone by then.
         cluster.api.execute(f"{CORE}/pods/gate", ["rm", "-f", READY_FILE])
-    wait("a Service no longer leads to a pod that is not ready", lambda: not answers(), seconds=10)
+    wait("a Service stops routing to a pod that is not ready", lambda: not answers(), seconds=10)
 
 
 def _gate_runs(cluster: Cluster) -> None:
@@ -248,7 +250,7 @@ def _gate_runs(cluster: Cluster) -> None:
         pod = cluster.pods().get("gate")
         return bool(pod and pod["status"].get("phase") == "Running")
 
-    wait("pod gate runs", running, seconds=25, last=lambda: cluster.condition("gate"))
+    wait("pod gate is running", running, seconds=25, last=lambda: cluster.condition("gate"))
 
 
 def _soon(dial: Callable[[], list[str]]) -> list[str]:
@@ -259,13 +261,13 @@ def _soon(dial: Callable[[], list[str]]) -> list[str]:
         try:
             return dial()
         except CheckFailed as error:
-            if "no answer over" not in error.what:
+            if "no response over" not in error.what:
                 raise
             last[:] = [error]
             return None
 
     try:
-        return wait("the Service answers", attempt, seconds=8)
+        return wait("the Service responds", attempt, seconds=8)
     except WaitedInVain:
         if last:
             raise last[0] from None

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 @check(
     "OBJECTS-RESOURCEQUOTA",
-    "a ResourceQuota counts what is there",
+    "a ResourceQuota tracks usage",
     component="kube-controller-manager",
     on=once,
     uses=["limits"],
@@ -34,20 +34,20 @@ def test_quota(cluster: Cluster) -> None:
         status = cluster.api.get(f"{base}/resourcequotas/quota").get("status", {})
         return str(status.get("used", {}).get("count/configmaps", ""))
 
-    first = wait("the ResourceQuota counts", used, seconds=15)
+    first = wait("the ResourceQuota reports usage", used, seconds=15)
     body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta(f"counted-{first}")}
     cluster.api.create(f"{base}/configmaps", body)
     wait(
-        "the ResourceQuota counts one more",
+        "the ResourceQuota counts a new ConfigMap",
         lambda: int(used()) > int(first),
         seconds=10,
-        last=lambda: f"{used()}, before {first}",
+        last=lambda: f"{used()} (previously {first})",
     )
 
 
 @check(
     "OBJECTS-LIMITRANGE",
-    "a LimitRange bounds whole pods too, not only containers",
+    "a LimitRange enforces per-pod limits",
     component="kube-apiserver",
     on=once,
     uses=["limits"],
@@ -67,10 +67,10 @@ def test_limit_range(cluster: Cluster) -> None:
         return ""
 
     # The API server knows a new LimitRange after a moment.
-    said = wait("a pod above the LimitRange is refused", refusal, seconds=6)
+    said = wait("a pod above the LimitRange is rejected", refusal, seconds=6)
     expect(
         "maximum memory usage per Pod" in said,
-        "a pod of three containers above the LimitRange's maximum was refused for another reason",
-        tried=f"POST a pod of 180Mi into {LIMITS}, whose maximum is 128Mi",
+        "a pod above the LimitRange's per-pod maximum was rejected for another reason",
+        tried=f"create a pod with a 180Mi limit in {LIMITS} (maximum: 128Mi)",
         got=said,
     )

@@ -21,7 +21,7 @@ _POD_CGROUPS = "find /sys/fs/cgroup -maxdepth 3 -type d -name 'kubepods*' | head
 
 @check(
     "RUNTIME-CRI",
-    "the CRI socket answers: runtime and network are ready",
+    "the CRI reports RuntimeReady and NetworkReady",
     component="containerd",
     on=cluster,
 )
@@ -33,7 +33,7 @@ def test_cri(node: NodeView) -> None:
         state = states.get(name, {})
         expect(
             state.get("status") is True,
-            f"containerd on {node.name} says {name} is not so",
+            f"containerd on {node.name} reports {name}=false",
             tried="crictl info",
             got=state.get("message") or state,
         )
@@ -41,7 +41,7 @@ def test_cri(node: NodeView) -> None:
 
 @check(
     "RUNTIME-VERSION",
-    "containerd is the pinned release",
+    "containerd has the expected version",
     component="containerd",
     on=cluster,
 )
@@ -59,7 +59,7 @@ def test_version(node: NodeView) -> None:
 
 @check(
     "RUNTIME-CGROUP-DRIVER",
-    "containerd, the kubelet and the cgroups on disk agree on the cgroup driver",
+    "containerd, the kubelet and the pod cgroups use the same cgroup driver",
     component="containerd",
     on=cluster,
     looks={"pod_cgroups": command("sh", "-c", _POD_CGROUPS)},
@@ -74,7 +74,8 @@ def test_cgroup_driver(node: NodeView) -> None:
     in_use = "systemd" if groups[0].endswith(".slice") else "cgroupfs"
     expect(
         kubelet == runtime == in_use,
-        f"kubelet uses {kubelet}, containerd {runtime}, and the cgroups are {in_use}'s",
+        f"cgroup driver mismatch: kubelet uses {kubelet}, containerd {runtime}, pod cgroups "
+        f"{in_use}",
         tried="cgroupDriver, crictl info, find /sys/fs/cgroup -name 'kubepods*'",
         got="\n".join(groups),
     )
@@ -82,7 +83,7 @@ def test_cgroup_driver(node: NodeView) -> None:
 
 @check(
     "RUNTIME-RUNC",
-    "runc is the default runtime, the pinned release, with seccomp",
+    "runc is the default runtime, has the expected version and supports seccomp",
     component="containerd",
     on=cluster,
     looks={"runc": command("runc", "--version")},
@@ -103,7 +104,7 @@ def test_runc(node: NodeView) -> None:
 
 @check(
     "RUNTIME-SANDBOX",
-    "the sandbox image is on the node and is the one containerd uses",
+    "the sandbox image is present and configured in containerd",
     component="containerd",
     on=cluster,
     looks={"cri_images": command("crictl", "images", "-o", "json")},
@@ -115,15 +116,15 @@ def test_sandbox(node: NodeView) -> None:
     config = node.text("/etc/containerd/config.toml")
     expect(
         f'sandbox = "{wanted}"' in config,
-        f"containerd is not told to use {wanted}",
-        tried="to read /etc/containerd/config.toml",
-        got=next((x.strip() for x in config.splitlines() if "sandbox" in x), "no sandbox line"),
+        f"containerd is not configured to use {wanted}",
+        tried="cat /etc/containerd/config.toml",
+        got=next((x.strip() for x in config.splitlines() if "sandbox" in x), "no sandbox setting"),
     )
 
 
 @check(
     "RUNTIME-CONTAINER",
-    "a new container is started by this runtime, with a seccomp filter",
+    "containerd starts a new container with a seccomp filter",
     component="containerd",
     on=with_pods(cluster),
     uses=["probes"],
@@ -140,7 +141,7 @@ def test_container(node: NodeView, cluster: Cluster) -> None:
     out, error = cluster.shell(name, "grep ^Seccomp: /proc/self/status")
     expect(
         out.split() == ["Seccomp:", "2"],
-        f"a container on {node.name} that asks for the runtime's seccomp filter has none",
+        f"a container on {node.name} with the RuntimeDefault seccomp profile has no seccomp filter",
         tried="grep Seccomp /proc/self/status in a pod",
         got=out or error,
     )

@@ -38,11 +38,12 @@ def expect_leader(lab: Lab, api: Api, name: str) -> None:
         return held_by if held_by in masters and fresh else ""
 
     try:
-        wait(f"a master leads as {name}", holder, seconds=TAKEOVER_SECONDS)
+        wait(f"{name} elects a leader", holder, seconds=TAKEOVER_SECONDS)
     except WaitedInVain as error:
-        who = _machine(last) or "nobody"
+        who = _machine(last) or "none"
         raise CheckFailed(
-            f"no {name} leads: the lease is {who}'s, renewed at {last.get('renewTime', 'no time')}",
+            f"{name} has no leader (Lease holder: {who}, last renewed: "
+            f"{last.get('renewTime', 'never')})",
             tried=f"GET leases/{name} in kube-system",
             got=last,
             node=who if who in masters else "",
@@ -62,7 +63,7 @@ def _age(stamp: str) -> float:
 
 @check(
     "SCHEDULER-HEALTHZ",
-    "answers /healthz on loopback",
+    "the scheduler's /healthz returns 200",
     component="kube-scheduler",
     on=masters,
 )
@@ -73,7 +74,7 @@ def test_healthz(node: NodeView) -> None:
 
 @check(
     "SCHEDULER-METRICS",
-    "this instance turns anonymous requests for metrics away",
+    "/metrics is denied to anonymous clients",
     component="kube-scheduler",
     on=masters,
 )
@@ -84,7 +85,7 @@ def test_metrics(node: NodeView) -> None:
 
 @check(
     "SCHEDULER-LEADER",
-    "one master's scheduler holds the lease and renews it",
+    "one scheduler holds and renews the leader Lease",
     component="kube-scheduler",
 )
 def test_leader(lab: Lab, api: Api) -> None:
@@ -104,7 +105,7 @@ def _why_nowhere(pod: dict[str, Any] | None) -> str:
 
 @check(
     "SCHEDULER-POD",
-    "a new pod gets a node",
+    "a new pod is scheduled",
     component="kube-scheduler",
     # Without a network no node is Ready, and none takes a pod that doesn't insist.
     on=with_pods(once),
@@ -113,7 +114,7 @@ def _why_nowhere(pod: dict[str, Any] | None) -> str:
 def test_pod(cluster: Cluster) -> None:
     try:
         name = wait(
-            "a new pod gets a node from the scheduler",
+            "the scheduler assigns a node to a new pod",
             lambda: _scheduled(cluster.pods().get("plain")),
             seconds=12,
             last=lambda: cluster.condition("plain"),
@@ -121,20 +122,25 @@ def test_pod(cluster: Cluster) -> None:
     except WaitedInVain as error:
         if said := _why_nowhere(cluster.pods().get("plain")):
             raise CheckFailed(
-                f"the scheduler finds no node for a plain pod: {said.partition(' preemption')[0]}"
-                f"{CURE}labtool kubectl {cluster.topology.name} -- describe nodes",
+                "a pod without constraints is unschedulable: "
+                f"{said.partition(' preemption')[0]}{CURE}labtool kubectl {cluster.topology.name} "
+                "-- describe nodes",
                 tried=error.tried,
                 got=error.got,
             ) from error
         raise
     pod = cluster.api.get(f"{CORE}/pods/plain")
     scheduler = pod["spec"]["schedulerName"]
-    expect(scheduler == "default-scheduler", f"{scheduler} put the pod on {name}", got=scheduler)
+    expect(
+        scheduler == "default-scheduler",
+        f"the pod was assigned to {name} by {scheduler}, not default-scheduler",
+        got=scheduler,
+    )
 
 
 @check(
     "SCHEDULER-AFFINITY",
-    "a pod with required node affinity gets just that node",
+    "a pod with required node affinity is scheduled on the matching node",
     component="kube-scheduler",
     on=once,
     uses=["scheduled"],
@@ -142,31 +148,31 @@ def test_pod(cluster: Cluster) -> None:
 def test_affinity(cluster: Cluster) -> None:
     wanted = cluster.topology.cluster_nodes[-1].name
     found = wait(
-        f"the pod that wants {wanted} gets a node",
+        f"the pod with affinity for {wanted} is scheduled",
         lambda: _scheduled(cluster.pods().get("affine")),
         seconds=12,
         last=lambda: cluster.condition("affine"),
     )
-    expect(found == wanted, f"a pod that must be on {wanted} was put on {found}", got=found)
+    expect(found == wanted, f"a pod with affinity for {wanted} was scheduled on {found}", got=found)
 
 
 @check(
     "SCHEDULER-NOWHERE",
-    "a pod that fits no node stays pending, and says why",
+    "an unschedulable pod stays Pending and reports the reason",
     component="kube-scheduler",
     on=once,
     uses=["scheduled"],
 )
 def test_nowhere(cluster: Cluster) -> None:
     said = wait(
-        "the scheduler says why a pod fits nowhere",
+        "the scheduler marks a pod as unschedulable",
         lambda: _why_nowhere(cluster.pods().get("nowhere")),
         seconds=12,
         last=lambda: cluster.condition("nowhere"),
     )
     expect(
         "affinity" in said,
-        "the scheduler gives another reason than the one there is",
-        tried="a pod whose node affinity no node meets",
+        "the scheduler reports the wrong reason for an unschedulable pod",
+        tried="create a pod whose node affinity matches no node",
         got=said,
     )

@@ -29,7 +29,7 @@ def _server(node: NodeView) -> str:
     found = _release(r'"gitVersion": *"([^"]*)"', said)
     if not found:
         raise CheckFailed(
-            f"kube-apiserver on {node.name} does not say its release",
+            f"kube-apiserver on {node.name} did not report its version",
             tried="GET /version",
             got=answer.get("error") or said,
             node=node.name,
@@ -48,7 +48,7 @@ def _of_metrics(node: NodeView, key: str, who: str) -> str:
     found = _release(r'git_version="([^"]*)"', said)
     if not found:
         raise CheckFailed(
-            f"{who} on {node.name} does not say its release",
+            f"{who} on {node.name} did not report its version",
             tried="GET /metrics, kubernetes_build_info",
             got=answer.get("error") or said,
         )
@@ -59,24 +59,24 @@ def _kubelet(node: NodeView) -> str:
     """The release of the very program that runs, whatever lies in its place by now."""
     said = node.output("kubelet_version")
     found = skew.release_in(said)
-    expect(found, f"the kubelet on {node.name} does not say its release", got=said)
+    expect(found, f"the kubelet on {node.name} did not report its version", got=said)
     return found
 
 
 @check(
     "SKEW-APISERVERS",
-    "the API servers are within one minor of each other",
+    "the API servers are within one minor version of each other",
     component="kube-apiserver",
 )
 def test_api_servers(lab: Lab) -> None:
     servers = _servers(lab)
     wrong = skew.api_servers(servers)
-    expect(not wrong, wrong, tried="GET /version of each instance", got=servers)
+    expect(not wrong, wrong, tried="GET /version from each API server", got=servers)
 
 
 @check(
     "SKEW-KUBELET",
-    "the kubelet is no newer than the API servers it talks to, and at most three minors older",
+    "the kubelet is no newer than the API servers and at most three minor versions older",
     component="kubelet",
     on=cluster,
 )
@@ -90,8 +90,7 @@ def test_kubelet(node: NodeView, lab: Lab) -> None:
 
 @check(
     "SKEW-PROXY",
-    "kube-proxy is no newer than any API server, at most three minors older, and as near to its "
-    "kubelet",
+    "kube-proxy is within the supported version skew of the API servers and the kubelet",
     component="kube-proxy",
     on=cluster,
 )
@@ -99,12 +98,12 @@ def test_proxy(node: NodeView, lab: Lab) -> None:
     found = _of_metrics(node, "proxy_build", "kube-proxy")
     beside = _kubelet(node)
     wrong = skew.kube_proxy(found, beside, _servers(lab))
-    expect(not wrong, f"{node.name}: {wrong}", tried="GET /metrics of each", got=found)
+    expect(not wrong, f"{node.name}: {wrong}", tried="GET /metrics from kube-proxy", got=found)
 
 
 @check(
     "SKEW-KCM",
-    "the controller manager is as its API server, or one minor older",
+    "the controller manager matches its API server or is one minor version older",
     component="kube-controller-manager",
     on=masters,
 )
@@ -114,7 +113,7 @@ def test_controller_manager(node: NodeView) -> None:
 
 @check(
     "SKEW-SCHEDULER",
-    "the scheduler is as its API server, or one minor older",
+    "the scheduler matches its API server or is one minor version older",
     component="kube-scheduler",
     on=masters,
 )
@@ -130,7 +129,7 @@ def _expect_controller(node: NodeView, name: str, key: str) -> None:
 
 @check(
     "SKEW-KUBECTL",
-    "kubectl on this master is within one minor of every API server",
+    "kubectl on the node is within one minor version of every API server",
     component="kube-apiserver",
     on=masters,
 )

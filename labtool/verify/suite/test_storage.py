@@ -31,7 +31,7 @@ FOLDER_SECONDS = 30
 def _write(cluster: Cluster, pod: str) -> None:
     """Have a pod write into its volume."""
     _, error = cluster.shell(pod, f"echo {NONCE} >{_FILE}")
-    expect(not error, f"pod {pod} can't write to its volume", tried=f"echo >{_FILE}", got=error)
+    expect(not error, f"pod {pod} cannot write to its volume", tried=f"echo >{_FILE}", got=error)
 
 
 def _volume(cluster: Cluster, claim: str) -> tuple[Json, str, str]:
@@ -56,7 +56,7 @@ def _written(cluster: Cluster, node: str, folder: str) -> str:
 
 @check(
     "STORAGE-DEFAULT",
-    "a claim that names no class gets the default one",
+    "a PVC without a class gets the default StorageClass",
     component=_COMPONENT,
     on=with_add_on(STORAGE, once),
     uses=["volumes"],
@@ -68,7 +68,7 @@ def test_default(cluster: Cluster) -> None:
     wanted = default_class(cluster.api, STORAGE_GROUP)
     expect(
         kind and kind == wanted,
-        f"a claim that names no class gets {kind or 'none'}, not {wanted or DEFAULT}",
+        f"a PVC without a class got {kind or 'none'}, not {wanted or DEFAULT}",
         tried=f"GET {path}",
         got=kind,
     )
@@ -76,7 +76,7 @@ def test_default(cluster: Cluster) -> None:
 
 @check(
     "STORAGE-WAITS",
-    "a claim that no pod uses waits for one, so that its volume will be where that runs",
+    "an unused PVC waits for its first consumer",
     component=_COMPONENT,
     on=with_add_on(STORAGE, once),
     uses=["volumes"],
@@ -89,18 +89,18 @@ def test_waits(cluster: Cluster) -> None:
         def reasons(path: str = path) -> list[str]:
             return [event["reason"] for event in cluster.api.items(path)]
 
-        wait(f"something is said of claim {name}", reasons, seconds=SECONDS)
+        wait(f"PVC {name} has an event", reasons, seconds=SECONDS)
         expect(
             set(reasons()) == {"WaitForFirstConsumer"},
-            f"a claim of class {kind} doesn't wait for its first pod",
-            tried=f"the events of claim {name}",
+            f"a PVC of class {kind} does not wait for its first consumer",
+            tried=f"list the events of PVC {name}",
             got=reasons(),
         )
 
 
 @check(
     "STORAGE-NODE",
-    "a pod on each node gets a volume there, and what it writes is on the node's disk",
+    "a pod gets a local volume, and its data is stored on the node",
     component=_COMPONENT,
     on=with_add_on(STORAGE, cluster),
     uses=["volumes"],
@@ -114,8 +114,8 @@ def test_node(node: NodeView, cluster: Cluster) -> None:
     found = _written(cluster, where, folder)
     expect(
         found == NONCE,
-        f"what pod {name} writes isn't on {node.name}",
-        tried=f"to read it in {folder}",
+        f"the data written by pod {name} was not found on {node.name}",
+        tried=f"read the file in {folder}",
         got=found,
         node=node.name,
     )
@@ -123,7 +123,7 @@ def test_node(node: NodeView, cluster: Cluster) -> None:
 
 @check(
     "STORAGE-KEPT",
-    "a StatefulSet's pod that dies finds its data again",
+    "a StatefulSet pod keeps its data when it is recreated",
     component=_COMPONENT,
     on=with_add_on(STORAGE, once),
     uses=["volumes"],
@@ -138,11 +138,11 @@ def test_kept(cluster: Cluster) -> None:
         now = cluster.pods().get(pod)
         return bool(now and now["metadata"]["uid"] != uid and is_ready(now))
 
-    wait("a pod of the StatefulSet comes back", back, seconds=SECONDS)
+    wait("the StatefulSet pod is recreated", back, seconds=SECONDS)
     found, error = cluster.shell(pod, f"cat {_FILE}")
     expect(
         found.strip() == NONCE,
-        "the StatefulSet's pod lost its data when it died",
+        "the StatefulSet pod lost its data when it was recreated",
         tried=f"cat {_FILE}",
         got=found or error,
     )
@@ -161,7 +161,7 @@ def _used_up(cluster: Cluster, name: str) -> tuple[str, str, str]:
 def _await_end(cluster: Cluster, volume: str) -> None:
     path = f"{VOLUMES}/{volume}"
     wait(
-        "the volume of a deleted claim is gone",
+        "the volume of a deleted PVC is removed",
         lambda: cluster.api.find(path) is None,
         seconds=FOLDER_SECONDS,
         last=lambda: (cluster.api.find(path) or {}).get("status"),
@@ -170,7 +170,7 @@ def _await_end(cluster: Cluster, volume: str) -> None:
 
 @check(
     "STORAGE-DELETED",
-    "a deleted claim leaves nothing on the node",
+    "deleting a PVC removes its data from the node",
     component=_COMPONENT,
     on=with_add_on(STORAGE, once),
     uses=["volumes"],
@@ -181,7 +181,7 @@ def test_deleted(cluster: Cluster) -> None:
     left = _run_on(cluster, node, "find", folder)
     expect(
         not left,
-        f"the folder of a deleted claim is still on {node}",
+        f"the directory of a deleted PVC still exists on {node}",
         tried=f"find {folder}",
         got=left,
         node=node,
@@ -190,7 +190,7 @@ def test_deleted(cluster: Cluster) -> None:
 
 @check(
     "STORAGE-RETAINED",
-    f"what was written to a volume of class {RETAINS} outlives its claim",
+    f"a volume of class {RETAINS} keeps its data after the PVC is deleted",
     component=_COMPONENT,
     on=with_add_on(STORAGE, once),
     uses=["volumes"],
@@ -202,13 +202,13 @@ def test_retained(cluster: Cluster) -> None:
     def phase() -> str:
         return str((cluster.api.find(path) or {"status": {"phase": "gone"}})["status"]["phase"])
 
-    wait("a deleted claim releases its volume", lambda: phase() != "Bound", seconds=SECONDS)
+    wait("a deleted PVC releases its volume", lambda: phase() != "Bound", seconds=SECONDS)
     # When one that was to go, and was released later, is gone, this one would be gone as well.
     _await_end(cluster, _used_up(cluster, "deleted-after")[0])
     expect(
         phase() == "Released" and _written(cluster, node, folder) == NONCE,
-        f"what was written to a volume of class {RETAINS} went with its claim",
-        tried=f"to read it in {folder} on {node}",
+        f"a volume of class {RETAINS} lost its data when the PVC was deleted",
+        tried=f"read the file in {folder} on {node}",
         got=f"the volume is {phase()}",
         node=node,
     )

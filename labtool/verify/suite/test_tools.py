@@ -21,7 +21,7 @@ def _with_our_shell(topology: Topology) -> tuple[str, ...]:
 
 @check(
     "TOOLS-HELM",
-    "helm renders a chart from a folder on the node",
+    "helm renders a local chart on the node",
     component="kubelet",
     on=with_add_on(TOOLS, cluster),
 )
@@ -29,8 +29,8 @@ def test_helm(node: NodeView) -> None:
     done = node["tools:helm"]
     expect(
         done["code"] == 0 and "rendered-map" in done["out"],
-        f"helm on {node.name} renders no chart",
-        tried="helm template rendered FOLDER",
+        f"helm on {node.name} failed to render a chart",
+        tried="helm template rendered DIR",
         got=done["err"] or done["out"],
     )
 
@@ -45,7 +45,7 @@ def test_yq(node: NodeView) -> None:
     done = node["tools:yq"]
     expect(
         done["out"].strip() == "3",
-        f"yq on {node.name} doesn't find a value",
+        f"yq on {node.name} failed to read a value",
         tried="echo '{a: {b: 3}}' | yq .a.b",
         got=done["err"] or done["out"],
     )
@@ -53,7 +53,7 @@ def test_yq(node: NodeView) -> None:
 
 @check(
     "TOOLS-TAB",
-    "Tab completes helm, yq and k in a shell on the node",
+    "Bash completion works for helm, yq and k on the node",
     component="kubelet",
     on=with_add_on(TOOLS, _with_our_shell),
 )
@@ -63,7 +63,7 @@ def test_tab(node: NodeView) -> None:
     missing = [one for one in COMPLETED if one not in lines]
     expect(
         not missing,
-        f"Tab on {node.name} doesn't lead to: {', '.join(missing)}",
-        tried="the completion functions of Bash",
+        f"Bash completion on {node.name} does not offer: {', '.join(missing)}",
+        tried="call the Bash completion functions",
         got="\n".join([done["out"], done["err"]]),
     )

@@ -39,7 +39,7 @@ def _named(views: Sequence[NodeView]) -> str:
 
 @check(
     "LB-KEEPALIVED",
-    "keepalived runs, and starts at boot",
+    "keepalived.service is running and enabled",
     component="keepalived",
     on=paired(balancers),
 )
@@ -56,7 +56,7 @@ def test_keepalived(node: NodeView) -> None:
 
 @check(
     "LB-ADDRESS",
-    "exactly one balancer has the virtual address",
+    "exactly one load balancer has the virtual IP",
     component="keepalived",
     on=paired(once),
 )
@@ -64,8 +64,9 @@ def test_address(lab: Lab) -> None:
     holders = _holders(lab)
     expect(
         len(holders) == 1,
-        f"{_named(holders)} of the balancers has {lab.topology.virtual_address}, not exactly one",
-        tried="ip address show on each",
+        f"exactly one load balancer must have the virtual IP {lab.topology.virtual_address}, "
+        f"found {_named(holders)}",
+        tried="ip address show on each load balancer",
         got="\n".join(
             f"{n.name}: {', '.join(sorted(addresses(lab.nodes[n.name].output('addresses'))))}"
             for n in lab.topology.balancers
@@ -75,20 +76,20 @@ def test_address(lab: Lab) -> None:
 
 @check(
     "LB-VRRP",
-    "this balancer sees the advertisements of the one that has the address, and no others",
+    "the load balancer sees VRRP advertisements only from the owner of the virtual IP",
     component="keepalived",
     on=paired(balancers),
 )
 def test_vrrp(where: str, lab: Lab) -> None:
     said = lab.nodes[where]["advertisements"]
-    tried = f"tcpdump -c 4 ip proto 112 on {where}, for 5 s at most"
+    tried = f"tcpdump -c 4 ip proto 112 on {where} for up to 5 s"
     seen = advertisements(said["out"])
-    expect(seen, f"no advertisements of VRRP reach {where}", tried=tried, got=said["err"])
+    expect(seen, f"no VRRP advertisements reach {where}", tried=tried, got=said["err"])
     pair = [n.address for n in lab.topology.balancers]
     ways = {(one, other) for one in pair for other in pair if one != other}
     expect(
         len(seen) == 1 and seen <= ways,
-        f"{where} sees advertisements other than from one balancer to the other",
+        f"{where} sees unexpected VRRP advertisements",
         tried=tried,
         got=said["out"],
     )
@@ -96,7 +97,7 @@ def test_vrrp(where: str, lab: Lab) -> None:
 
 @check(
     "LB-TRACK",
-    "haproxy's health is tracked by a program that succeeds, and that doesn't run as root",
+    "keepalived's HAProxy health check succeeds and runs as a non-root user",
     component="keepalived",
     on=paired(balancers),
 )
@@ -106,8 +107,8 @@ def test_track(node: NodeView) -> None:
     for words in wanted:
         expect(
             words in config,
-            f"keepalived on {node.name} is not told {words.strip()!r}",
-            tried=f"to read {KEEPALIVED}",
+            f"the keepalived configuration on {node.name} is missing {words.strip()!r}",
+            tried=f"cat {KEEPALIVED}",
             got="\n".join(x.strip() for x in config.splitlines() if "script" in x),
         )
     node.output("tracked")
@@ -115,10 +116,10 @@ def test_track(node: NodeView) -> None:
 
 @check(
     "LB-ENDPOINT",
-    "the API answers this node at the virtual address",
+    "the node reaches the API through the virtual IP",
     component="keepalived",
     on=paired(cluster),
 )
 def test_endpoint(node: NodeView) -> None:
     url = f"https://{node.topology.endpoint}/readyz"
-    expect_ok(node["endpoint"], url, f"the API at the virtual address, from {node.name}")
+    expect_ok(node["endpoint"], url, f"the API at the virtual IP, from {node.name},")

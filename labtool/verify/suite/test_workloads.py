@@ -37,7 +37,7 @@ def _pods_of(cluster: Cluster, app: str) -> list[Json]:
 
 @check(
     "OBJECTS-DEPLOYMENT",
-    "a changed Deployment replaces its pods one by one, and none is missing meanwhile",
+    "a rolling update replaces a Deployment's pods without losing availability",
     component=COMPONENT,
     on=with_pods(once),
     uses=["deployment"],
@@ -67,12 +67,12 @@ def test_deployment(cluster: Cluster) -> None:
     wait("a changed Deployment is rolled out", lambda: rolled_out(generation), seconds=SECONDS)
     expect(
         min(least) >= 2,  # noqa: PLR2004
-        "a pod was missing while the Deployment was rolled out",
-        tried="availableReplicas, again and again",
+        "a replica was unavailable during the rolling update",
+        tried="poll availableReplicas",
         got=least,
     )
     wait(
-        "the old pods of the Deployment are gone",
+        "the Deployment's old pods are deleted",
         lambda: not first & {p["metadata"]["uid"] for p in _pods_of(cluster, "web")},
         seconds=10,
     )
@@ -80,7 +80,7 @@ def test_deployment(cluster: Cluster) -> None:
 
 @check(
     "OBJECTS-STATEFULSET",
-    "a StatefulSet makes its pods in order, and gives one that dies its name back",
+    "a StatefulSet creates pods in order and recreates a deleted pod with the same name",
     component=COMPONENT,
     on=with_pods(once),
     uses=["stateful"],
@@ -91,9 +91,9 @@ def test_stateful_set(cluster: Cluster) -> None:
     ready = next(c for c in first["status"]["conditions"] if c["type"] == "Ready")
     expect(
         ready["lastTransitionTime"] <= began,
-        "ordered-1 was made before ordered-0 was ready",
+        "ordered-1 was created before ordered-0 was ready",
         tried="GET both pods",
-        got=f"ordered-0 ready {ready['lastTransitionTime']}, ordered-1 made {began}",
+        got=f"ordered-0 ready {ready['lastTransitionTime']}, ordered-1 created {began}",
     )
     uid = first["metadata"]["uid"]
     cluster.api.delete(f"{CORE}/pods/ordered-0")
@@ -102,12 +102,12 @@ def test_stateful_set(cluster: Cluster) -> None:
         pod = cluster.pods().get("ordered-0")
         return pod if pod and pod["metadata"]["uid"] != uid and is_ready(pod) else None
 
-    wait("a pod of the StatefulSet comes back under its name", back, seconds=SECONDS)
+    wait("the StatefulSet pod is recreated with the same name", back, seconds=SECONDS)
 
 
 @check(
     "OBJECTS-STATEFULSET-DNS",
-    "each pod of a StatefulSet has a DNS name that follows it",
+    "a StatefulSet pod has a stable DNS name",
     component="coredns",
     on=with_pods(once),
     uses=["stateful", "probes"],
@@ -151,7 +151,7 @@ def test_daemon_set(cluster: Cluster) -> None:
 
 @check(
     "OBJECTS-JOB",
-    "a Job runs its program to the end, and keeps what it printed",
+    "a Job runs to completion and its logs are available",
     component=COMPONENT,
     on=with_pods(once),
     uses=["job"],
@@ -164,9 +164,9 @@ def test_job(cluster: Cluster) -> None:
         if p["metadata"].get("labels", {}).get("job-name") == "job"
     ]  # fmt: skip
     if not pods:
-        raise CheckFailed("the Job is complete and has no pod", tried="GET pods job-name=job")
+        raise CheckFailed("the Job is complete but has no pod", tried="GET pods job-name=job")
     text = cluster.api.text(f"{CORE}/pods/{pods[0]['metadata']['name']}/log")
-    expect(text.strip() == "done", "the Job's program printed something else", got=text)
+    expect(text.strip() == "done", "the Job printed unexpected output", got=text)
 
 
 def _complete(cluster: Cluster, name: str) -> None:
@@ -180,7 +180,7 @@ def _complete(cluster: Cluster, name: str) -> None:
 
 @check(
     "OBJECTS-CRONJOB",
-    "a CronJob that is due makes a Job",
+    "a CronJob creates a Job when it is due",
     component=COMPONENT,
     on=with_pods(once),
     uses=["cronjob"],
@@ -198,7 +198,7 @@ def test_cron_job(cluster: Cluster) -> None:
         return items[0]["metadata"]["name"] if items else ""
 
     name = wait(
-        "the CronJob makes a Job",
+        "the CronJob creates a Job",
         job,
         seconds=12,
         last=lambda: cluster.api.get(path).get("status"),

@@ -19,9 +19,11 @@ BATCH = Batch(
                 Step("lb2", _DEAF, "pass", f"soon 10 '{_HAS}'", f"soon 10 '! {_HAS}'"),
             ),
             {
-                "LB-ADDRESS": "lb1 and lb2 of the balancers has .*, not exactly one",
-                "LB-VRRP[lb1]": "lb1 sees advertisements other than from one balancer",
-                "LB-VRRP[lb2]": "lb2 sees advertisements other than from one balancer",
+                "LB-ADDRESS": (
+                    "exactly one load balancer must have the virtual IP .*, found lb1 and lb2"
+                ),
+                "LB-VRRP[lb1]": "lb1 sees unexpected VRRP advertisements",
+                "LB-VRRP[lb2]": "lb2 sees unexpected VRRP advertisements",
             },
         ),
         Break(
@@ -36,12 +38,16 @@ BATCH = Batch(
                     "lb1", f"edit {_CONFIG} 's/script_user .*/script_user root/'", f"back {_CONFIG}"
                 ),
             ),
-            {"LB-TRACK[lb1]": "keepalived on lb1 is not told 'script_user haproxy'"},
+            {
+                "LB-TRACK[lb1]": (
+                    "the keepalived configuration on lb1 is missing 'script_user haproxy'"
+                )
+            },
         ),
         Break(
             "a node doesn't get to the address",
             (Step("m2", 'drop "output: ip daddr $VIRTUAL reject"', "pass"),),
-            {"LB-ENDPOINT[m2]": "the API at the virtual address, from m2 did not answer"},
+            {"LB-ENDPOINT[m2]": "the API at the virtual IP, from m2 did not return 200,"},
         ),
     ),
     only=("LB",),

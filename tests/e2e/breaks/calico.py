@@ -32,7 +32,7 @@ CALICO = Batch(
                     healed="soon 60 'curl -sf http://127.0.0.1:9099/readiness'",
                 ),
             ),
-            {"CNI-CALICO-READY[m1]": "Felix on m1 did not answer"},
+            {"CNI-CALICO-READY[m1]": "Felix on m1 did not return 200"},
         ),
         Break(
             "Calico takes another address for the node's",
@@ -45,7 +45,7 @@ CALICO = Batch(
                     f"kc annotate node w1 --overwrite {_ANNOTATION}=$W1/24",
                 ),
             ),
-            {"CNI-CALICO-NODE-ADDRESS[w1]": r"knows w1 as 192\.0\.2\.7/24, its address is"},
+            {"CNI-CALICO-NODE-ADDRESS[w1]": r"address for w1 is 192\.0\.2\.7/24, not"},
             also=("CNI-CALICO-POD-MTU[w1]",),
             why="the API server's packets for pods of w1 go to the wrong address",
         ),
@@ -58,7 +58,7 @@ CALICO = Batch(
                     _POOL + """ '{"spec":{"vxlanMode":"Always"}}'""",
                 ),
             ),
-            {"CNI-CALICO-POOL": "has VXLAN CrossSubnet, not Always"},
+            {"CNI-CALICO-POOL": "has vxlanMode CrossSubnet, not Always"},
         ),
         Break(
             "the network below has another MTU than Calico thinks",
@@ -95,7 +95,7 @@ CALICO = Batch(
                     "--timeout=$((90 * PACE))s",
                 ),
             ),
-            {"CNI-CALICO-CONTROLLERS": "0 calico-kube-controllers run, not 1"},
+            {"CNI-CALICO-CONTROLLERS": "0 calico-kube-controllers pods are running, expected 1"},
         ),
     ),
     only=("CNI-CALICO",),
@@ -128,7 +128,7 @@ NONE = Batch(
         Break(
             "nothing: it is how such a lab begins",
             (),
-            {"CNI-INSTALLED": r"without a pod network \(cni: none\), and m1 wait for one"},
+            {"CNI-INSTALLED": "NotReady .m1.: the lab was created without a pod network"},
         ),
     ),
 )

@@ -50,7 +50,7 @@ AGENTS = Batch(
                     healed="soon 60 'curl -sf http://127.0.0.1:9879/healthz'",
                 ),
             ),
-            {"CNI-CILIUM-READY[m1]": "Cilium's agent on m1 did not answer"},
+            {"CNI-CILIUM-READY[m1]": "the Cilium agent on m1 did not return 200"},
         ),
         Break(
             "the way between nodes is down",
@@ -70,7 +70,7 @@ AGENTS = Batch(
         Break(
             "agents may not tell of pods",
             (Step("m1", _writes("nothing"), _writes("ciliumendpoints")),),
-            {"CNI-CILIUM-POD-ADDRESS[m1]": r"Cilium knows pod \S+ \(\S+\) as nothing"},
+            {"CNI-CILIUM-POD-ADDRESS[m1]": r"CiliumEndpoint of pod \S+ \(\S+\) lists no address"},
             also=("CNI-CILIUM-POD-ADDRESS",),
             why="agents of other nodes may not either",
         ),
@@ -86,7 +86,7 @@ AGENTS = Batch(
                     healed="soon 90 'fresh cilium-operator-resource-lock nobody'",
                 ),
             ),
-            {"CNI-CILIUM-OPERATOR": "no cilium-operator-resource-lock leads"},
+            {"CNI-CILIUM-OPERATOR": "cilium-operator-resource-lock has no leader"},
         ),
     ),
     only=("CNI-CILIUM",),
@@ -98,7 +98,7 @@ ADDRESS = Batch(
         Break(
             "Cilium takes another address for the node's",
             (Step("m1", _address("192.0.2.7"), _address("$W1")),),
-            {"CNI-CILIUM-NODE-ADDRESS[w1]": r"knows w1 as 192\.0\.2\.7, its address is"},
+            {"CNI-CILIUM-NODE-ADDRESS[w1]": r"address for w1 is 192\.0\.2\.7, not"},
         ),
     ),
     only=("V-CNI-CILIUM-NODE-ADDRESS",),
@@ -110,7 +110,11 @@ MTU = Batch(
         Break(
             "pods are told another MTU than the way between nodes has",
             (Step("m1", _mtu('"1600"'), _mtu("null"), wait=_AGENT_READY, healed=_AGENT_READY),),
-            {"CNI-CILIUM-POD-MTU[w1]": r"a pod on w1 sends packets of \[1550\], not of 1450"},
+            {
+                "CNI-CILIUM-POD-MTU[w1]": (
+                    r"a pod on w1 has route MTU \[1550\], expected at most 1450"
+                )
+            },
         ),
     ),
     only=("V-CNI-CILIUM-POD-MTU",),

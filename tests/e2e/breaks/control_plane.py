@@ -12,35 +12,41 @@ _CRYPT = "$PKI/encryption-config.yaml"
 _FLAGS = {
     "anonymous requests are on": (
         "s|--authentication-config=.*|--anonymous-auth=true|",
-        {"APISERVER-ANONYMOUS[m1]": "kube-apiserver on m1 should answer .* with 401 at .*secrets"},
+        {"APISERVER-ANONYMOUS[m1]": "kube-apiserver on m1 did not reject .* with 401 at .*secrets"},
     ),
     "NodeRestriction is off": (
         "/--enable-admission-plugins=/d",
         {
             "APISERVER-ADMISSION-PLUGINS[m1]": "kube-apiserver on m1 runs without NodeRestriction",
-            "APISERVER-ADMISSION-NODE[m1]": "the kubelet of m1 may set a reserved label on itself",
+            "APISERVER-ADMISSION-NODE[m1]": (
+                "the kubelet on m1 is allowed to set a reserved label on itself"
+            ),
         },
     ),
     "it asks another machine's member of etcd": (
         "s|--etcd-servers=.*|--etcd-servers=https://$M2:2379|",
-        {"APISERVER-ETCD[m1]": "kube-apiserver on m1 asks other members of etcd than https://127"},
+        {
+            "APISERVER-ETCD[m1]": (
+                "kube-apiserver on m1 has the wrong --etcd-servers .expected https://127"
+            )
+        },
     ),
     "no audit": (
         "/--audit-log-path=/d; /--audit-policy-file=/d; /--audit-log-maxage=/d",
         {
-            "APISERVER-AUDIT-LOG[m1]": "the audit log of m1 has no line of a call just made",
+            "APISERVER-AUDIT-LOG[m1]": "the audit log on m1 has no entry for the test request",
             "APISERVER-AUDIT-FILE[m1]": "kube-apiserver on m1 runs without --audit-log-maxage",
         },
     ),
     "another front proxy": (
         "s|--requestheader-allowed-names=.*|--requestheader-allowed-names=nobody|",
-        {"APISERVER-FRONT-PROXY[m1]": "on m1 does not believe X-Remote-User of the front proxy"},
+        {"APISERVER-FRONT-PROXY[m1]": "on m1 does not trust X-Remote-User from the front proxy"},
     ),
     "deaf on loopback": (
         "s|--secure-port=.*|&\\n    - --bind-address=$ADDRESS|",
         {
-            "APISERVER-TLS[m1]": "kube-apiserver on m1 speaks no TLS on 127.0.0.1",
-            "PORTS-OPEN[m1:6443]": "Kubernetes API.* listens on the wrong address of m1",
+            "APISERVER-TLS[m1]": "kube-apiserver on m1 uses no TLS on 127.0.0.1",
+            "PORTS-OPEN[m1:6443]": "Kubernetes API.* listens on the wrong address on m1",
             "PORTS-KNOWN[m1]": r"unknown listener on m1: kube-apiserver on tcp \S+:6443",
         },
     ),
@@ -59,7 +65,7 @@ edit {API} {seds} "$(remount kube-apiserver | head -1)" "$(remount kube-apiserve
 _SERVES = "curl -sf --cacert $PKI/ca.crt https://$ADDRESS:6443/readyz"
 API_SERVES = f"soon 120 '{_SERVES}'"
 _FAR = ("m1>m3", "m2>m3", "m3>m1", "m3>m2")
-_SILENT = "no answer"
+_SILENT = "no response"
 
 API_SERVER = Batch(
     "api server",
@@ -74,7 +80,7 @@ API_SERVER = Batch(
                     "API=$M2 kc delete clusterrolebinding labtool-break",
                 ),
             ),
-            {"APISERVER-METRICS[m1]": "kube-apiserver on m1 should answer an anonymous client"},
+            {"APISERVER-METRICS[m1]": "kube-apiserver on m1 did not reject an anonymous client"},
         ),
         Break(
             "Secrets are stored as they are",
@@ -89,10 +95,10 @@ API_SERVER = Batch(
             {
                 **each(
                     "APISERVER-ENCRYPTION-AT-REST",
-                    "etcd holds a Secret that anyone who reads the disk can read",
+                    "a Secret is stored unencrypted in etcd",
                     MASTERS,
                 ),
-                "APISERVER-ENCRYPTION-SAME": "encryption keys differ: m1 from the others",
+                "APISERVER-ENCRYPTION-SAME": "encryption configuration on m1 differs",
             },
         ),
         Break(
@@ -121,7 +127,7 @@ API_SERVER = Batch(
                     "back /etc/haproxy/haproxy.cfg; systemctl restart haproxy",
                 ),
             ),
-            {"LB-BACKENDS[lb1]": "haproxy does not have exactly m1, m2, m3 behind it"},
+            {"LB-BACKENDS[lb1]": "haproxy has the wrong backends, expected m1, m2, m3"},
         ),
         Break(
             "one node's VXLAN is blocked",
@@ -136,7 +142,7 @@ API_SERVER = Batch(
             {
                 **pairs("CNI-TCP", _SILENT, *_FAR),
                 **pairs("CNI-UDP", _SILENT, *_FAR),
-                **each("CNI-NODE", "pod probe-m., from {}, did not answer", MASTERS),
+                **each("CNI-NODE", "pod probe-m., from {}, did not return 200", MASTERS),
                 "APISERVER-POD-PROXY[m3]": _SILENT,
             },
         ),
@@ -188,10 +194,10 @@ OPEN = Batch(
             ),
             {
                 "ETCD-VERSION[m1]": r"etcd on m1 is \d\S+, not \d",
-                "ETCD-CLIENT-TLS[m1]": "etcd on m1 let a client without a certificate in",
-                "ETCD-PEER-TLS[m1]": "etcd on m1 let a client with a .* of the Kubernetes CA in",
-                "ETCD-METRICS[m1]": "etcd on m1 serves metrics to the network",
-                "PORTS-OPEN[m1:2381]": "etcd .* listens on the wrong address of m1",
+                "ETCD-CLIENT-TLS[m1]": "etcd on m1 accepted a client without a certificate at",
+                "ETCD-PEER-TLS[m1]": ("etcd on m1 accepted a client certificate from the Kubernetes CA at"),
+                "ETCD-METRICS[m1]": "etcd on m1 exposes metrics to the network",
+                "PORTS-OPEN[m1:2381]": "etcd .* listens on the wrong address on m1",
                 "PORTS-KNOWN[m1]": r"unknown listener on m1: etcd on tcp \S+:2381",
             },
         ),
@@ -212,8 +218,8 @@ OPEN = Batch(
                 ),
             ),
             {
-                "SCHEDULER-METRICS[m1]": "kube-scheduler on m1 should answer an anonymous client",
-                "KCM-METRICS[m1]": "kube-controller-manager on m1 should answer an anonymous",
+                "SCHEDULER-METRICS[m1]": "kube-scheduler on m1 did not reject an anonymous client",
+                "KCM-METRICS[m1]": "kube-controller-manager on m1 did not reject an anonymous",
             },
         ),
         *(
@@ -231,10 +237,10 @@ OPEN = Batch(
                     ),
                 ),
                 {
-                    f"{check}-HEALTHZ[{node}]": f"{name} on {node} did not answer",
-                    f"{check}-METRICS[{node}]": f"{name} on {node} should answer an anonymous",
-                    f"PORTS-OPEN[{node}:{port}]": f"{name} .* does not listen on tcp {port} of",
-                    f"KUBELET-STATIC-PODS[{node}]": f"{node} has no .*/{name}.yaml",
+                    f"{check}-HEALTHZ[{node}]": f"{name} on {node} did not return 200",
+                    f"{check}-METRICS[{node}]": f"{name} on {node} did not reject an anonymous",
+                    f"PORTS-OPEN[{node}:{port}]": (f"{name} .* is not listening on tcp port {port} on"),
+                    f"KUBELET-STATIC-PODS[{node}]": f".*/{name}.yaml is missing on {node}",
                 },
             )
             for name, check, node, port in (
@@ -276,17 +282,17 @@ CUT_OFF = Batch(
             ),
             {
                 "ETCD-HEALTH[m3]": "the etcd member on m3 is not healthy",
-                "ETCD-LEADER": "the members don't agree on one leader",
+                "ETCD-LEADER": "the etcd members disagree on the leader",
                 "ETCD-MEMBERS[m3]": "etcdctl failed on m3",
                 "ETCD-METRICS[m3]": "etcd on m3 has no leader",
-                "APISERVER-READYZ[m3]": r"kube-apiserver on m3 is not well: .*",
-                "APISERVER-LIVEZ[m3]": r"kube-apiserver on m3 is not well: .*",
-                "APISERVER-ANONYMOUS[m3]": "kube-apiserver on m3 did not answer",
-                "APISERVER-AUDIT-LOG[m3]": "did not answer the call that is looked for",
-                "APISERVER-ADMISSION-NODE[m3]": "with m3's certificate, the API did not answer",
-                "KUBELET-ROTATION[m3]": "does not let m3 read its own Node",
-                "LB-BACKENDS[lb1]": "haproxy has taken m3 out",
-                "LB-SPREAD[lb1]": r"new connections m3 got none",
+                "APISERVER-READYZ[m3]": "kube-apiserver on m3 is unhealthy: .*",
+                "APISERVER-LIVEZ[m3]": "kube-apiserver on m3 is unhealthy: .*",
+                "APISERVER-ANONYMOUS[m3]": "kube-apiserver on m3 did not return 200",
+                "APISERVER-AUDIT-LOG[m3]": "did not respond to the test request",
+                "APISERVER-ADMISSION-NODE[m3]": "with m3's certificate, the API did not return 200",
+                "KUBELET-ROTATION[m3]": "m3 cannot read its Node",
+                "LB-BACKENDS[lb1]": "haproxy marked backend m3 as down",
+                "LB-SPREAD[lb1]": "m3 received none",
             },
             also=("APISERVER-METRICS[m3]",),
             why="among them is the size of etcd's data, for which it asks etcd",

@@ -12,7 +12,7 @@ _POLICY = ("MutatingAdmissionPolicy labtool-break", "")
 
 CULPRITS: dict[str, dict[str, tuple[str, str]]] = {
     "files": {
-        "another host name": ("host name", "lb1"),
+        "another host name": ("hostname", "lb1"),
         "a failed unit": ("labtool-break.service", "lb1"),
         "two machines with one machine-id": ("machine-id", "m3 and lb1"),
         "a clock that is a minute late": ("clock", "lb1"),
@@ -39,7 +39,7 @@ CULPRITS: dict[str, dict[str, tuple[str, str]]] = {
         "etcd's data for all to read": ("etcd", "m2"),
         "a member of etcd that nobody knows": ("etcd.*member", ""),
         "an audit log for all to read": ("audit.log", "m3"),
-        "a key of one's own for Secrets": ("encryption key", "m3"),
+        "a key of one's own for Secrets": ("encryption configuration", "m3"),
         "flannel's network is not the cluster's": ("flannel", ""),
         "CoreDNS without its plugin against loops": ("CoreDNS", ""),
         "kubeadm-config tells of another release": ("kubeadm-config", ""),

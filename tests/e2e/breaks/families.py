@@ -22,7 +22,7 @@ NETWORK = Batch(
                     "pass",
                 ),
             ),
-            pairs("CNI-SOURCE", "its address was translated", "m1>w1:ipv6"),
+            pairs("CNI-SOURCE", "source IP of pod .* was translated", "m1>w1:ipv6"),
         ),
         Break(
             "a node's IPv6 pods are shut off from the other node",
@@ -35,17 +35,17 @@ NETWORK = Batch(
                 ),
             ),
             {
-                "CNI-TCP[w1>m1:ipv6]": "no answer over http|in time",
-                "CNI-UDP[w1>m1:ipv6]": "no answer over udp|in time",
-                "CNI-FULL-SIZE[w1>m1:ipv6]": "no answer over udp|in time",
-                "CNI-SOURCE[w1>m1:ipv6]": "no answer over http|in time",
-                "CNI-NODE[w1:ipv6]": "pod probe-m1, from w1, did not answer",
+                "CNI-TCP[w1>m1:ipv6]": "no response over http|request timed out",
+                "CNI-UDP[w1>m1:ipv6]": "no response over udp|request timed out",
+                "CNI-FULL-SIZE[w1>m1:ipv6]": "no response over udp|request timed out",
+                "CNI-SOURCE[w1>m1:ipv6]": "no response over http|request timed out",
+                "CNI-NODE[w1:ipv6]": "pod probe-m1, from w1, did not return 200",
             },
         ),
         Break(
             "IPv6 pods of one node are kept apart",
             (Step("w1", "FAMILY=ip6 drop 'forward: iifname cni0 oifname cni0 drop'", "pass"),),
-            {"CNI-SAME-NODE[w1:ipv6]": "no answer .*probe-w1|in time"},
+            {"CNI-SAME-NODE[w1:ipv6]": "no response .*probe-w1|request timed out"},
         ),
         Break(
             "the network below has another MTU than flannel thinks",
@@ -97,7 +97,7 @@ SERVICES = Batch(
             for name, expects in (
                 (
                     "families-preferred",
-                    {"OBJECTS-FAMILIES": "preferred has an address of ipv4, not of ipv4, ipv6"},
+                    {"OBJECTS-FAMILIES": "preferred has IP families ipv4, expected ipv4, ipv6"},
                 ),
                 ("probe", each("DNS-SERVICE", "has no ipv6 address", ("m1:ipv6", "w1:ipv6"))),
                 ("pods", each("DNS-POD", "resolves in pod", ("m1:ipv6", "w1:ipv6"))),
@@ -149,7 +149,7 @@ ONLY_IPV6 = Batch(
                 ),
             ),
             {
-                "HOST-IPV6[m1]": "something on m1 talks over IPv4",
+                "HOST-IPV6[m1]": "m1 has IPv4 connections",
                 "PORTS-KNOWN[m1]": "unknown listener on m1: python3 on tcp 127.0.0.1:4444",
             },
         ),

@@ -41,7 +41,7 @@ _MACHINES = (
     Break(
         "another host name",
         (Step("lb1", "hostname other", "hostname lb1"),),
-        {"HOST-HOSTNAME[lb1]": "the host name is other, not lb1"},
+        {"HOST-HOSTNAME[lb1]": "the hostname is other, not lb1"},
     ),
     Break(
         "a failed unit",
@@ -53,7 +53,7 @@ _MACHINES = (
                 wait="soon 10 systemctl is-failed labtool-break",
             ),
         ),
-        {"HOST-UNITS[lb1]": "failed on lb1: labtool-break.service"},
+        {"HOST-UNITS[lb1]": "failed units on lb1: labtool-break.service"},
     ),
     Break(
         "two machines with one machine-id",
@@ -65,7 +65,7 @@ _MACHINES = (
             )
             for node in ("lb1", "m3")
         ),
-        {"HOST-MACHINE-ID": "m3 and lb1 share one machine-id"},
+        {"HOST-MACHINE-ID": "m3 and lb1 have the same machine-id"},
     ),
     Break(
         # The node's clock is this machine's own, so the program that reads it is deceived.
@@ -77,7 +77,7 @@ _MACHINES = (
         "swap, and a kubelet that doesn't bear it",
         (Step("m2", _SWAP, "umount /proc/swaps; back /var/lib/kubelet/config.yaml"),),
         {
-            "HOST-SWAP[m2]": "swap is on and failSwapOn isn't false",
+            "HOST-SWAP[m2]": "swap is on and failSwapOn is not false",
             "KUBEADM-KUBELET-CONFIG": "on m2 differs from kubelet-config: failSwapOn",
         },
     ),
@@ -91,7 +91,11 @@ _MACHINES = (
                 "back /etc/kubernetes/resolv.conf",
             ),
         ),
-        {"HOST-RESOLV[m1]": "resolv.conf names 127.0.0.53: CoreDNS would ask itself"},
+        {
+            "HOST-RESOLV[m1]": (
+                "resolv.conf lists nameserver 127.0.0.53, which causes a CoreDNS forwarding loop"
+            )
+        },
     ),
     Break(
         "a foreign listener",
@@ -111,12 +115,12 @@ _KEYS = (
     Break(
         "a private key that all can read",
         (Step("m1", "chmod 644 $PKI/apiserver.key", "chmod 600 $PKI/apiserver.key"),),
-        {"PKI-KEY-MODES[m1]": "private key is not 0600 and root's: .*/pki/apiserver.key"},
+        {"PKI-KEY-MODES[m1]": "owned by root with mode 0600: .*/pki/apiserver.key"},
     ),
     Break(
         "a kubeconfig that all can read",
         (Step("m2", f"chmod 644 {_ADMIN}", f"chmod 600 {_ADMIN}"),),
-        {"PKI-KUBECONFIG-MODES[m2]": "not 0600 and root's: /etc/kubernetes/admin.conf"},
+        {"PKI-KUBECONFIG-MODES[m2]": "owned by root with mode 0600: /etc/kubernetes/admin.conf"},
     ),
     Break(
         "a certificate with another name",
@@ -127,7 +131,7 @@ _KEYS = (
                 f"back {_ETCD_CLIENT}.crt",
             ),
         ),
-        {"PKI-CHAIN[m1]": "apiserver-etcd-client.crt is for 'nobody'"},
+        {"PKI-CHAIN[m1]": "apiserver-etcd-client.crt has common name 'nobody'"},
     ),
     Break(
         "a certificate that ends tomorrow",
@@ -149,7 +153,7 @@ _KEYS = (
                 "back $PKI/front-proxy-ca.key",
             ),
         ),
-        {"PKI-PAIRS[m2]": "don't belong together: /etc/kubernetes/pki/front-proxy-ca.crt"},
+        {"PKI-PAIRS[m2]": "do not match: /etc/kubernetes/pki/front-proxy-ca.crt"},
     ),
     Break(
         "a kubeconfig of another user",
@@ -173,8 +177,8 @@ _KEYS = (
             ),
         ),
         {
-            "PKI-KUBECONFIGS[m3]": "m3 has no /etc/kubernetes/super-admin.conf",
-            "KUBEADM-CERTS[m3]": "kubeadm on m3 does not find",
+            "PKI-KUBECONFIGS[m3]": "/etc/kubernetes/super-admin.conf is missing on m3",
+            "KUBEADM-CERTS[m3]": "kubeadm on m3 reports missing",
         },
     ),
     Break(
@@ -186,7 +190,7 @@ _KEYS = (
                 "back $PKI/front-proxy-ca.crt",
             ),
         ),
-        {"PKI-ONE-CA": "front-proxy-ca.crt is not the same everywhere: m3 differs"},
+        {"PKI-ONE-CA": "front-proxy-ca.crt differs on m3"},
     ),
     Break(
         "one more key that one master believes tokens of",
@@ -198,7 +202,7 @@ _KEYS = (
                 "back $PKI/sa.pub",
             ),
         ),
-        {"PKI-SERVICE-ACCOUNT": "sa.pub is not the same everywhere: m2 differs"},
+        {"PKI-SERVICE-ACCOUNT": "sa.pub differs on m2"},
     ),
     Break(
         "an API certificate without one of its names",
@@ -211,7 +215,7 @@ _KEYS = (
                 healed=f"soon 90 '{_SERVED} | grep -q DNS:kubernetes.default,'",
             ),
         ),
-        {"APISERVER-CERT[m1]": "kube-apiserver on m1 lacks kubernetes.default$"},
+        {"APISERVER-CERT[m1]": "kube-apiserver on m1 has no SAN for kubernetes.default$"},
     ),
     Break(
         "etcd certificates without one of their names",
@@ -226,8 +230,8 @@ _KEYS = (
             ),
         ),
         {
-            "ETCD-SERVER-CERT[m3]": "on port 2379 of m3 lacks localhost",
-            "ETCD-PEER-CERT[m3]": "on port 2380 of m3 lacks m3",
+            "ETCD-SERVER-CERT[m3]": "on port 2379 of m3 has no SAN for localhost",
+            "ETCD-PEER-CERT[m3]": "on port 2380 of m3 has no SAN for m3",
         },
     ),
     Break(
@@ -240,7 +244,11 @@ _KEYS = (
                 'ln -sf "$(cat /root/linked)" /var/lib/kubelet/pki/kubelet-client-current.pem',
             ),
         ),
-        {"KUBELET-ROTATION[m3]": "kubelet-client-current.pem is no link to the current one"},
+        {
+            "KUBELET-ROTATION[m3]": (
+                "kubelet-client-current.pem is not a symlink to the current certificate"
+            )
+        },
     ),
 )
 _COMPONENTS = (
@@ -260,14 +268,14 @@ _COMPONENTS = (
             ),
         ),
         {
-            "LB-TIMEOUTS[lb1]": "ends silent streams early: timeout server$",
-            "LB-CHECK[lb1]": "health check is without 'verify required'",
+            "LB-TIMEOUTS[lb1]": "closes idle connections too early: timeout server$",
+            "LB-CHECK[lb1]": "health check is missing 'verify required'",
         },
     ),
     Break(
         "a kubelet that wouldn't come back after a reboot",
         (Step("m1", "systemctl disable -q kubelet", "systemctl enable -q kubelet"),),
-        {"KUBELET-UNIT[m1]": "kubelet.service on m1 would not start at boot"},
+        {"KUBELET-UNIT[m1]": "kubelet.service on m1 is disabled"},
     ),
     Break(
         "a kubelet and a runtime with different cgroup drivers",
@@ -291,7 +299,7 @@ _COMPONENTS = (
                 "back /etc/containerd/config.toml",
             ),
         ),
-        {"RUNTIME-SANDBOX[m1]": "containerd is not told to use .*pause"},
+        {"RUNTIME-SANDBOX[m1]": "containerd is not configured to use .*pause"},
     ),
     Break(
         "etcd's data for all to read",
@@ -334,7 +342,11 @@ _COMPONENTS = (
                 "back $PKI/encryption-config.yaml",
             ),
         ),
-        {"APISERVER-ENCRYPTION-SAME": "the masters' encryption keys differ: m3 from the others"},
+        {
+            "APISERVER-ENCRYPTION-SAME": (
+                "the encryption configuration on m3 differs from the other nodes"
+            )
+        },
     ),
 )
 _OBJECTS = (
@@ -356,7 +368,7 @@ _OBJECTS = (
     Break(
         "CoreDNS without its plugin against loops",
         (Step("m1", _map("kube-system", "coredns", "/^ *loop$/d"), REAPPLY),),
-        {"DNS-LOOP": "CoreDNS runs without the plugin loop"},
+        {"DNS-LOOP": "the CoreDNS loop plugin is not enabled"},
     ),
     Break(
         "kubeadm-config tells of another release",
@@ -371,7 +383,7 @@ _OBJECTS = (
                 REAPPLY,
             ),
         ),
-        {"KUBEADM-CONFIG": "kubeadm-config says kubernetesVersion is v1.9.0, and it is v"},
+        {"KUBEADM-CONFIG": "kubernetesVersion in kubeadm-config is v1.9.0, expected v"},
     ),
     Break(
         "cluster-info closed to those who want to join",
@@ -382,17 +394,21 @@ _OBJECTS = (
                 REAPPLY,
             ),
         ),
-        {"KUBEADM-CLUSTER-INFO": "an anonymous client can't read cluster-info"},
+        {"KUBEADM-CLUSTER-INFO": "anonymous clients cannot read cluster-info"},
     ),
     Break(
         "a bootstrap token that is good for nothing",
         (Step("m1", "kc delete clusterrolebinding kubeadm:kubelet-bootstrap", REAPPLY),),
-        {"KUBEADM-TOKEN": "group system:bootstrappers:.* may not create certificatesigning"},
+        {
+            "KUBEADM-TOKEN": (
+                "group system:bootstrappers:.* is not allowed to create certificatesigning"
+            )
+        },
     ),
     Break(
         "nodes that may not look at nodes when they join",
         (Step("m1", "kc delete clusterrolebinding kubeadm:get-nodes", REAPPLY),),
-        {"KUBEADM-RBAC": "default-node-token may not get nodes"},
+        {"KUBEADM-RBAC": "default-node-token is not allowed to get nodes"},
     ),
 )
 BATCH = Batch("files", (*_MACHINES, *_KEYS, *_COMPONENTS, *_OBJECTS))
@@ -410,7 +426,7 @@ WORKER = Batch(
                     f"rm {_STRAY}",
                 ),
             ),
-            {"PKI-CA-KEYS[w1]": "w1 holds /etc/kubernetes/pki/front-proxy-ca.key"},
+            {"PKI-CA-KEYS[w1]": "w1 must not have /etc/kubernetes/pki/front-proxy-ca.key"},
         ),
     ),
     only=("PKI", "HOST", "PORTS"),

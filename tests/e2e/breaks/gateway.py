@@ -25,14 +25,16 @@ BATCH = Batch(
                 ),
             ),
             {
-                "GATEWAY-INGRESS[w1]": "in vain: .* leads http://one.ingress.example/hostname to",
-                "GATEWAY-TLS": "in vain: .* leads https://one.ingress.example/hostname to",
+                "GATEWAY-INGRESS[w1]": (
+                    "waiting until .* routes http://one.ingress.example/hostname to"
+                ),
+                "GATEWAY-TLS": "waiting until .* routes https://one.ingress.example/hostname to",
             },
         ),
         Break(
             "no class for Gateways",
             (Step("m1", "kc delete gatewayclass traefik", REAPPLY),),
-            {"GATEWAY-ROUTE": "in vain: .* leads http://one.gateway.example/hostname to"},
+            {"GATEWAY-ROUTE": "waiting until .* routes http://one.gateway.example/hostname to"},
         ),
         Break(
             "no default class for Ingresses",

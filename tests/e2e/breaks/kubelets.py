@@ -67,8 +67,10 @@ FLAGS = Batch(
             (Step("m1", _flag("--cluster-domain=other.local"), _undo_flags()),),
             {
                 "KUBELET-CONFIG[m1]": "on m1 runs with clusterDomain=other.local, not",
-                "DNS-RESOLV[m1]": "resolv.conf of a pod on m1 is without '.*labtool-verify.svc",
-                "DNS-SERVICE[m1]": "no answer over http from pod probe-m1 to probe:80",
+                "DNS-RESOLV[m1]": (
+                    "resolv.conf of a pod on m1 does not contain '.*labtool-verify.svc"
+                ),
+                "DNS-SERVICE[m1]": "no response over http from pod probe-m1 to probe:80",
             },
         ),
         Break(
@@ -99,8 +101,10 @@ FLAGS = Batch(
             "anonymous requests are on",
             (Step("m2", _flag("--anonymous-auth=true"), _undo_flags()),),
             {
-                "KUBELET-ANONYMOUS[m2]": "kubelet on m2 should answer an anonymous client with 401",
-                "KUBELET-CONFIG[m2]": "runs with anonymous requests on",
+                "KUBELET-ANONYMOUS[m2]": (
+                    "kubelet on m2 did not reject an anonymous client with 401"
+                ),
+                "KUBELET-CONFIG[m2]": "allows anonymous requests",
             },
         ),
         Break(
@@ -120,15 +124,19 @@ FLAGS = Batch(
             (Step("m2", _RUNC, "back /usr/local/bin/runc"),),
             {
                 "RUNTIME-RUNC[m2]": "runc was built without seccomp",
-                "RUNTIME-CONTAINER[m2]": "on m2 that asks for .* seccomp filter has none",
+                "RUNTIME-CONTAINER[m2]": (
+                    "on m2 with the RuntimeDefault seccomp profile has no seccomp filter"
+                ),
             },
         ),
         Break(
             "the kubelet doesn't say how it is",
             (Step("m3", _flag("--healthz-port=0"), _undo_flags()),),
             {
-                "KUBELET-HEALTHZ[m3]": "kubelet on m3 did not answer",
-                "PORTS-OPEN[m3:10248]": r"kubelet \(health\) does not listen on tcp 10248 of m3",
+                "KUBELET-HEALTHZ[m3]": "kubelet on m3 did not return 200",
+                "PORTS-OPEN[m3:10248]": (
+                    r"kubelet \(health\) is not listening on tcp port 10248 on m3"
+                ),
             },
         ),
         Break(
@@ -141,9 +149,11 @@ FLAGS = Batch(
                 ),
             ),
             {
-                "KUBELET-EXEC[m3]": "a command in a pod failed|no stream to a pod through exec",
-                "KUBELET-PORT-FORWARD[m3]": "no stream to a pod through portforward",
-                "PORTS-OPEN[m3:10010]": "containerd .* takes no connection on m3",
+                "KUBELET-EXEC[m3]": (
+                    "a command in a pod failed|failed to open the exec stream to a pod"
+                ),
+                "KUBELET-PORT-FORWARD[m3]": "failed to open the portforward stream to a pod",
+                "PORTS-OPEN[m3:10010]": "containerd .* is not accepting connections on m3",
             },
         ),
         Break(
@@ -157,9 +167,9 @@ FLAGS = Batch(
                 ),
             ),
             {
-                "LB-SPREAD[lb1]": r"of \d+ new connections m3 got none",
-                "LB-STATISTICS[lb1]": "haproxy shows its statistics to the network",
-                "PORTS-OPEN[lb1:8404]": "statistics page.* listens on the wrong address of lb1",
+                "LB-SPREAD[lb1]": r"m3 received none of \d+ new connections",
+                "LB-STATISTICS[lb1]": "haproxy exposes its stats page to the network",
+                "PORTS-OPEN[lb1:8404]": "statistics page.* listens on the wrong address on lb1",
                 "PORTS-KNOWN[lb1]": "haproxy on tcp 0.0.0.0:8404",
             },
         ),
@@ -192,14 +202,14 @@ STOPPED = Batch(
             ),
             {
                 "KUBELET-UNIT[m3]": "kubelet.service on m3 is inactive",
-                "KUBELET-FLAGS[m3]": "no kubelet runs on m3",
-                "KUBELET-HEALTHZ[m3]": "kubelet on m3 did not answer",
-                "KUBELET-ANONYMOUS[m3]": "kubelet on m3 should answer an anonymous client",
+                "KUBELET-FLAGS[m3]": "kubelet is not running on m3",
+                "KUBELET-HEALTHZ[m3]": "kubelet on m3 did not return 200",
+                "KUBELET-ANONYMOUS[m3]": "kubelet on m3 did not reject an anonymous client",
                 "KUBELET-SERVING-CERT[m3]": "certificate on m3 is not valid for",
                 "KUBELET-CONFIG[m3]": "/api/v1/nodes/m3/proxy/configz",
                 "KUBELET-LEASE[m3]": r"the last heartbeat of m3 is \d+ s old",
-                "PORTS-OPEN[m3:10250]": r"kubelet \(.*\) does not listen on tcp 10250 of m3",
-                "PORTS-OPEN[m3:10248]": r"kubelet \(.*\) does not listen on tcp 10248 of m3",
+                "PORTS-OPEN[m3:10250]": r"kubelet \(.*\) is not listening on tcp port 10250 on m3",
+                "PORTS-OPEN[m3:10248]": r"kubelet \(.*\) is not listening on tcp port 10248 on m3",
             },
             also=("KUBELET-NODE[m3]", "KUBELET-STATIC-PODS[m3]"),
             why="after 40 s without a heartbeat the node is no longer Ready, nor are its pods",
@@ -216,7 +226,7 @@ STOPPED = Batch(
                 ),
             ),
             {
-                "RUNTIME-CRI[m2]": "containerd on m2 says NetworkReady is not so",
+                "RUNTIME-CRI[m2]": "containerd on m2 reports NetworkReady=false",
                 "KUBELET-NODE[m2]": "node m2 is not Ready",
             },
             also=("KUBELET-STATIC-PODS[m2]",),

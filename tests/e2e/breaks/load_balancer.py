@@ -31,12 +31,12 @@ BATCH = Batch(
                     REAPPLY,
                 ),
             ),
-            {"METALLB-ADDRESS": "in vain: Service outside-asking gets an address"},
+            {"METALLB-ADDRESS": "waiting until Service outside-asking gets an external IP"},
         ),
         Break(
             "nobody outside gets to a Service",
             (Step("m1", _UNHEARD, "pass"), Step("w1", _UNHEARD, "pass")),
-            {"METALLB-OUTSIDE": "this host gets an answer of http://.*/hostname"},
+            {"METALLB-OUTSIDE": "this host gets a response from http://.*/hostname"},
         ),
         Break(
             "the speaker of w1 is cut off from the other",
@@ -52,7 +52,7 @@ BATCH = Batch(
                 ),
                 Step("m1", "", healed=_ANEW),
             ),
-            {"METALLB-ONE-NODE": "2 nodes say that they have"},
+            {"METALLB-ONE-NODE": "2 nodes announce"},
         ),
     ),
     only=("METALLB",),

@@ -24,14 +24,14 @@ BATCH = Batch(
                     f"rm {_CA_KEY}",
                 ),
             ),
-            {"PKI-CA-KEYS[e2]": f"e2 holds {_CA_KEY}"},
+            {"PKI-CA-KEYS[e2]": f"e2 must not have {_CA_KEY}"},
             also=("PKI-PAIRS[e2]",),
             why="it is not the key of the CA's certificate beside it",
         ),
         Break(
             "a key that others can read",
             (Step("e3", f"chmod 644 {_PEER_KEY}", f"chmod 600 {_PEER_KEY}"),),
-            {"PKI-KEY-MODES[e3]": "not 0600 and root's: .*peer.key"},
+            {"PKI-KEY-MODES[e3]": "owned by root with mode 0600: .*peer.key"},
         ),
         Break(
             "data that others can list",

@@ -25,7 +25,7 @@ BATCH = Batch(
                     healed=_ROLLED_OUT,
                 ),
             ),
-            {"METRICS-TLS": "takes any certificate for a kubelet's"},
+            {"METRICS-TLS": "does not verify kubelet certificates"},
         ),
         Break(
             "the kubelet of w1 tells nobody what is used",
@@ -39,8 +39,8 @@ BATCH = Batch(
                 ),
             ),
             {
-                "METRICS-NODE[w1]": "in vain: metrics-server knows what w1 uses",
-                "METRICS-POD[w1]": "in vain: metrics-server knows what pod probe-w1 uses",
+                "METRICS-NODE[w1]": "waiting until metrics-server has metrics for w1",
+                "METRICS-POD[w1]": "waiting until metrics-server has metrics for pod probe-w1",
             },
         ),
         Break(
@@ -53,7 +53,7 @@ BATCH = Batch(
                     "--serviceaccount=kube-system:horizontal-pod-autoscaler",
                 ),
             ),
-            {"METRICS-AUTOSCALER": "in vain: autoscalers change how many pods run"},
+            {"METRICS-AUTOSCALER": "waiting until the autoscalers scale their Deployments"},
         ),
     ),
     only=("METRICS",),

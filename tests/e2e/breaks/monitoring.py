@@ -19,15 +19,15 @@ BATCH = Batch(
         Break(
             "VictoriaMetrics may not read the metrics of API servers",
             (Step("m1", "kc delete clusterrolebinding victoria-metrics", REAPPLY),),
-            {"MONITORING-APISERVER[m1]": "in vain: VictoriaMetrics gets the metrics of kube-api"},
+            {"MONITORING-APISERVER[m1]": "waiting until VictoriaMetrics scrapes kube-api"},
         ),
         Break(
             "VictoriaMetrics trusts another CA than etcd's, and listens to everybody",
             (Step("m1", _CHANGED, REAPPLY, wait=_ROLLED_OUT, healed=_ROLLED_OUT),),
             {
-                "MONITORING-ETCD[m1]": "in vain: VictoriaMetrics gets the metrics of etcd on m1",
-                "MONITORING-PAGE": "in vain: the graph '.*' has something to show",
-                "MONITORING-PRIVATE": "reaches VictoriaMetrics",
+                "MONITORING-ETCD[m1]": "waiting until VictoriaMetrics scrapes etcd on m1",
+                "MONITORING-PAGE": "waiting until graph '.*' has data",
+                "MONITORING-PRIVATE": "can reach VictoriaMetrics",
             },
         ),
     ),

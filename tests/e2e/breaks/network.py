@@ -20,14 +20,14 @@ PODS = Batch(
                     "pass",
                 ),
             ),
-            pairs("CNI-SOURCE", "its address was translated", "m1>m2", "m1>m3"),
+            pairs("CNI-SOURCE", "source IP of pod .* was translated", "m1>m2", "m1>m3"),
         ),
         Break(
             "pods get a smaller MTU than there is",
             (Step("m1", f"edit {_ENV} s/FLANNEL_MTU=.*/FLANNEL_MTU=1400/", f"back {_ENV}"),),
             {
-                "CNI-FLANNEL-POD-MTU[m1]": "a pod on m1 has MTU 1400, flannel.1 has",
-                "CNI-FULL-SIZE[m2>m1]": "no answer over udp",
+                "CNI-FLANNEL-POD-MTU[m1]": "a pod on m1 has MTU 1400, but flannel.1 has",
+                "CNI-FULL-SIZE[m2>m1]": "no response over udp",
             },
         ),
         Break(
@@ -41,10 +41,10 @@ PODS = Batch(
             ),
             {
                 "KUBELET-LOGS[m1]": "/pods/probe-m1/log",
-                "KUBELET-EXEC[m1]": "no stream to a pod through exec",
-                "KUBELET-PORT-FORWARD[m1]": "no stream to a pod through portforward",
+                "KUBELET-EXEC[m1]": "failed to open the exec stream to a pod",
+                "KUBELET-PORT-FORWARD[m1]": "failed to open the portforward stream to a pod",
                 "KUBELET-CONFIG[m1]": "/nodes/m1/proxy/configz",
-                "KUBELET-ANONYMOUS[m1]": "kubelet on m1 should answer an anonymous client",
+                "KUBELET-ANONYMOUS[m1]": "kubelet on m1 did not reject an anonymous client",
                 "KUBELET-SERVING-CERT[m1]": "certificate on m1 is not valid for",
             },
         ),
@@ -56,19 +56,19 @@ PODS = Batch(
         Break(
             "pods of one node are kept apart",
             (Step("m2", "drop 'forward: iifname cni0 oifname cni0 drop'", "pass"),),
-            {"CNI-SAME-NODE[m2]": "no answer .*probe-m2"},
+            {"CNI-SAME-NODE[m2]": "no response .*probe-m2"},
         ),
         Break(
             "the kubelet's probes are dropped",
             (Step("m3", "drop 'output: tcp dport 8000 drop'", "pass"),),
-            {"NETPOL-PROBE": "pod isolated is ready"},
+            {"NETPOL-PROBE": "pod isolated is not Ready"},
         ),
         Break(
             "large packets are lost on their way",
             (Step("m3", "drop 'forward: meta l4proto udp meta length > 1300 drop'", "pass"),),
             pairs(
                 "CNI-FULL-SIZE",
-                "no answer .*udp|in time",
+                "no response .*udp|request timed out",
                 "m1>m3",
                 "m2>m3",
                 "m3>m1",
@@ -91,12 +91,14 @@ FROZEN = (
     "NODE", "POD", "SAME-NODE", "SOURCE", "HAIRPIN", "NODE-PORT", "OUTSIDE", "OUTSIDE-SOURCE",
     "AFFINITY", "BALANCE",
 )  # fmt: skip
-NO_ANSWER = "no(t)? answer|in time|in vain: this host gets an answer"
+NO_ANSWER = (
+    "no response|did not return 200|request timed out|waiting until this host gets a response"
+)
 # The engine's bridge has it, and this host comes from there.
 _HOST = "HOST=$(ip route show default | cut -d' ' -f3)"
 # Of the node whose packets ask nobody.
 _RULES = tuple(f"NETPOL-{kind}[m1]" for kind in ("PORT", "POD", "NAMESPACE", "CIDR", "EGRESS"))
-_LATE = "resolves in pod probe-{}|in time"
+_LATE = "resolves in pod probe-{}|request timed out"
 
 SERVICES = Batch(
     "services",
@@ -111,8 +113,10 @@ SERVICES = Batch(
                 ),
             ),
             {
-                "PROXY-HAIRPIN[m1]": "no answer .*peer-m1|in time",
-                "PROXY-BALANCE[m1]": "connections from m1 reach every pod|no answer|in time",
+                "PROXY-HAIRPIN[m1]": "no response .*peer-m1|request timed out",
+                "PROXY-BALANCE[m1]": (
+                    "connections from m1 reach every pod|no response|request timed out"
+                ),
             },
             also=("PROXY-POD[m1]", "PROXY-AFFINITY[m1]"),
             why="where a Service leads the pod to itself, one time in three",
@@ -142,8 +146,8 @@ SERVICES = Batch(
             ),
             {
                 "HOST-BRIDGE[m2]": "bridge-nf-call-iptables is 0, not 1",
-                "PROXY-SAME-NODE[m2]": "no answer .*probe-m2|in time",
-                "PROXY-SOURCE[m2]": "no answer .*probe-m2|in time",
+                "PROXY-SAME-NODE[m2]": "no response .*probe-m2|request timed out",
+                "PROXY-SOURCE[m2]": "no response .*probe-m2|request timed out",
             },
         ),
         Break(
@@ -157,8 +161,8 @@ SERVICES = Batch(
                 ),
             ),
             {
-                "PROXY-OUTSIDE[m1]": "this host gets an answer of http://.*/hostname",
-                "PROXY-OUTSIDE-SOURCE[m1]": "this host gets an answer of http://.*/clientip",
+                "PROXY-OUTSIDE[m1]": "this host gets a response from http://.*/hostname",
+                "PROXY-OUTSIDE-SOURCE[m1]": "this host gets a response from http://.*/clientip",
             },
         ),
         Break(
@@ -177,8 +181,8 @@ SERVICES = Batch(
                 ),
             ),
             {
-                "PROXY-SOURCE[m1]": "through a Service: its address was translated",
-                "PROXY-OUTSIDE-SOURCE[m2]": "sees this host .*: its address was translated",
+                "PROXY-SOURCE[m1]": "was translated to .* by a Service",
+                "PROXY-OUTSIDE-SOURCE[m2]": "source IP of this host .* was translated",
             },
         ),
         Break(
@@ -199,9 +203,9 @@ SERVICES = Batch(
                 ),
             ),
             {
-                "PROXY-MODE[m3]": "kube-proxy on m3 did not answer",
-                "PROXY-HEALTHZ[m3]": "kube-proxy on m3 did not answer",
-                "APISERVER-SERVICE[m3]": "the Service kubernetes, from m3, did not answer",
+                "PROXY-MODE[m3]": "kube-proxy on m3 did not return 200",
+                "PROXY-HEALTHZ[m3]": "kube-proxy on m3 did not return 200",
+                "APISERVER-SERVICE[m3]": "the Service kubernetes, from m3, did not return 200",
                 **{f"PROXY-{part}[m3]": NO_ANSWER for part in FROZEN},
             },
         ),
@@ -221,9 +225,13 @@ SERVICES = Batch(
                 **each("DNS-SERVICE", _LATE, MASTERS),
                 **each("DNS-POD", _LATE, MASTERS),
                 **each("DNS-API", _LATE, MASTERS),
-                **each("DNS-NODE", r"10\.\S+ gave {} no right answer", MASTERS),
+                **each(
+                    "DNS-NODE",
+                    r"DNS server 10\.\S+ did not return the expected record to {}",
+                    MASTERS,
+                ),
                 **each("DNS-UNKNOWN", _LATE, MASTERS),
-                "DNS-REPLICA": "0 CoreDNS pod is there, not 2",
+                "DNS-REPLICA": "expected at least 2 CoreDNS pods, found 0",
             },
         ),
     ),

@@ -105,7 +105,7 @@ _PODS = (
         "a pod for a scheduler that isn't there: plain",
         "/pods",
         (put("/spec/schedulerName", "nobody"),),
-        {"SCHEDULER-POD": "a new pod gets a node from the scheduler"},
+        {"SCHEDULER-POD": "the scheduler assigns a node to a new pod"},
     ),
     changed(
         "a pod that is put elsewhere, and takes its time to go: affine",
@@ -116,35 +116,35 @@ _PODS = (
             _add(f"{_MAIN}/lifecycle", _SLOW_END),
         ),
         {
-            "SCHEDULER-AFFINITY": "a pod that must be on m3 was put on m1",
-            "OBJECTS-POD": "a deleted pod is gone",
+            "SCHEDULER-AFFINITY": "a pod with affinity for m3 was scheduled on m1",
+            "OBJECTS-POD": "the deleted pod terminates",
         },
     ),
     changed(
         "a pod that fits anywhere: nowhere",
         "/pods",
         (_remove("/spec/affinity"),),
-        {"SCHEDULER-NOWHERE": "the scheduler says why a pod fits nowhere"},
+        {"SCHEDULER-NOWHERE": "the scheduler marks a pod as unschedulable"},
     ),
     changed(
         "no liveness probe: liveness",
         "/pods",
         (_remove(f"{_MAIN}/livenessProbe"),),
-        {"KUBELET-LIVENESS": "the container with the failing probe is started again"},
+        {"KUBELET-LIVENESS": "the container with the failing probe is restarted"},
     ),
     changed(
         "no readiness probe: gated",
         "/pods",
         (_remove(f"{_MAIN}/readinessProbe"),),
-        {"KUBELET-READINESS": "is Ready though its readiness probe can't succeed yet"},
+        {"KUBELET-READINESS": "is Ready although its readiness probe cannot succeed yet"},
     ),
     changed(
         "no readiness probe, behind a Service: gate",
         "/pods",
         (_remove(f"{_MAIN}/readinessProbe"),),
         {
-            "PROXY-ENDPOINTS": "a Service led to a pod that was not ready"
-            "|no longer leads to a pod that is not ready"
+            "PROXY-ENDPOINTS": "a Service routed to a pod that was not ready"
+            "|stops routing to a pod that is not ready"
         },
     ),
     changed(
@@ -156,7 +156,7 @@ _PODS = (
             put("/spec/volumes/1/secret/defaultMode", 0o644),
         ),
         {
-            "OBJECTS-CONFIGMAP": "a change of the ConfigMap reaches the file",
+            "OBJECTS-CONFIGMAP": "the ConfigMap volume is updated",
             "OBJECTS-SECRET": "the Secret's file has mode 644, not 400",
         },
     ),
@@ -180,7 +180,7 @@ _SERVICES = (
         "no session affinity: probe-sticky",
         "/services",
         (put("/spec/sessionAffinity", "None"), _remove("/spec/sessionAffinityConfig")),
-        each("PROXY-AFFINITY", "a client on {} was sent to . pods in spite of session affinity"),
+        each("PROXY-AFFINITY", "a client on {} was sent to . pods despite session affinity"),
     ),
     changed(
         "session affinity: probe",
@@ -209,7 +209,7 @@ _WORKLOADS = (
             put("/spec/strategy/rollingUpdate/maxUnavailable", 2),
             put("/spec/strategy/rollingUpdate/maxSurge", 0),
         ),
-        {"OBJECTS-DEPLOYMENT": "a pod was missing while the Deployment was rolled out"},
+        {"OBJECTS-DEPLOYMENT": "a replica was unavailable during the rolling update"},
     ),
     changed(
         "no pods: replaced",
@@ -230,7 +230,7 @@ _WORKLOADS = (
             _add("/spec/template/spec/containers/0/lifecycle", _SLOW_START),
         ),
         {
-            "OBJECTS-STATEFULSET": "ordered-1 was made before ordered-0 was ready",
+            "OBJECTS-STATEFULSET": "ordered-1 was created before ordered-0 was ready",
             "OBJECTS-STATEFULSET-DNS": r"ordered-1.ordered\S+ resolves to the pod's address",
         },
     ),
@@ -244,21 +244,21 @@ _WORKLOADS = (
         "another program: job",
         "batch/jobs",
         (put("/spec/template/spec/containers/0/command/2", "echo other"),),
-        {"OBJECTS-JOB": "the Job's program printed something else"},
+        {"OBJECTS-JOB": "the Job printed unexpected output"},
     ),
     changed(
         "never due: cron",
         "batch/cronjobs",
         (put("/spec/suspend", value=True),),
-        {"OBJECTS-CRONJOB": "the CronJob makes a Job"},
+        {"OBJECTS-CRONJOB": "the CronJob creates a Job"},
     ),
     changed(
         "a quota of more, that doesn't count: quota",
         "/resourcequotas",
         (put("/spec/hard/requests.cpu", "10"), _remove("/spec/hard/count~1configmaps")),
         {
-            "OBJECTS-RESOURCEQUOTA": "the ResourceQuota counts",
-            "APISERVER-ADMISSION-QUOTA": "a pod above the ResourceQuota was not refused for it",
+            "OBJECTS-RESOURCEQUOTA": "the ResourceQuota reports usage",
+            "APISERVER-ADMISSION-QUOTA": "the ResourceQuota did not reject a pod that exceeds it",
         },
     ),
     changed(
@@ -266,7 +266,7 @@ _WORKLOADS = (
         "/limitranges",
         (put("/spec/limits/0/default/cpu", "60m"), _remove("/spec/limits/1")),
         {
-            "OBJECTS-LIMITRANGE": "a pod above the LimitRange is refused",
+            "OBJECTS-LIMITRANGE": "a pod above the LimitRange is rejected",
             "APISERVER-ADMISSION-LIMITS": "did not get the LimitRange's defaults",
         },
     ),

@@ -26,7 +26,7 @@ BATCH = Batch(
         Break(
             "no class is the default one",
             (Step("m1", f"kc annotate storageclass local-path {_DEFAULT}-", REAPPLY),),
-            {"STORAGE-DEFAULT": "a claim that names no class gets none"},
+            {"STORAGE-DEFAULT": "a PVC without a class got none"},
         ),
         Break(
             "m1 has a file where volumes would be",
@@ -37,7 +37,7 @@ BATCH = Batch(
                     f"rm {_FOLDER}\n[ ! -d {_FOLDER}.kept ] || mv {_FOLDER}.kept {_FOLDER}",
                 ),
             ),
-            {"STORAGE-NODE[m1]": "in vain: pod volume-m1 is ready"},
+            {"STORAGE-NODE[m1]": "pod volume-m1 is not Ready"},
         ),
         Break(
             "a job on w1 tidies up a StatefulSet's volume",
@@ -49,7 +49,7 @@ BATCH = Batch(
                     "systemctl stop labtool-break",
                 ),
             ),
-            {"STORAGE-KEPT": "the StatefulSet's pod lost its data when it died"},
+            {"STORAGE-KEPT": "the StatefulSet pod lost its data when it was recreated"},
         ),
         Break(
             "folders of deleted claims stay",
@@ -61,12 +61,12 @@ BATCH = Batch(
                 ),
                 Step("w1", "true", f"rm -rf {_FOLDER}/*_labtool-verify_*"),
             ),
-            {"STORAGE-DELETED": "the folder of a deleted claim is still on w1"},
+            {"STORAGE-DELETED": "the directory of a deleted PVC still exists on w1"},
         ),
         Break(
             "the class that retains volumes doesn't",
             (Step("m1", _class("s/Retain$/Delete/"), _CLASS_BACK),),
-            {"STORAGE-RETAINED": "class local-path-retain went with its claim"},
+            {"STORAGE-RETAINED": "class local-path-retain lost its data when the PVC was deleted"},
         ),
     ),
     only=("STORAGE",),
@@ -78,7 +78,11 @@ AT_ONCE = Batch(
         Break(
             "volumes are asked for before a pod needs them",
             (Step("m1", _class("s/WaitForFirstConsumer/Immediate/"), _CLASS_BACK),),
-            {"STORAGE-WAITS": "a claim of class local-path-retain doesn't wait for its first pod"},
+            {
+                "STORAGE-WAITS": (
+                    "a PVC of class local-path-retain does not wait for its first consumer"
+                )
+            },
         ),
     ),
     only=("STORAGE-WAITS",),
