@@ -31,6 +31,8 @@ Examples:
   labtool create 3-master-3-etcd          with three external etcd nodes
   labtool create 1-node --name quick      the smallest lab
   labtool create -f lab.yaml              from a file (docs/lab-yaml.md)
+  labtool create --config kind.yaml       from a kind configuration
+  labtool create --set ports=8080:30080   with a NodePort at 127.0.0.1:8080
   labtool create --cni calico             with another CNI plugin (docs/cni.md)
   labtool create --addon metrics          with metrics-server (docs/addons.md)
   labtool create --addons cka             with the add-ons for the CKA exam
@@ -39,8 +41,9 @@ Examples:
 )
 @click.argument("topology", required=False)
 @click.option(
-    "-f", "--file", "file", type=click.Path(path_type=Path), help="Path to a lab.yaml file."
-)
+    "-f", "--file", "--config", "file", type=click.Path(path_type=Path),
+    help="Path to a lab.yaml file or a kind configuration.",
+)  # fmt: skip
 @click.option("--name", help="Lab name (default: the topology).")
 @click.option("--provider", help="Node provider: docker (default) or ssh.")
 @click.option(
@@ -82,6 +85,10 @@ def command(
         return
     if not no_kubeconfig:
         report(console, made.context, user_config.merge(lab.kubeconfig(made), made.context))
+    for port in made.published_ports:
+        console.say(
+            "Published 127.0.0.1:{host_port} -> {node}:{node_port}/{protocol}".format(**port)
+        )
     elapsed = time.monotonic() - began
     what = "ready" if created.changed else "already running, 0 changed"
     console.say(f"Lab {made.name} is {what} ({elapsed:.1f} s).")

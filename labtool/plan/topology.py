@@ -241,6 +241,17 @@ class Topology:
         here = (c for c in COMPONENTS if node.role in c.roles and c.name not in absent)
         return tuple(c.among(self.families) for c in here)
 
+    @property
+    def published_ports(self) -> list[dict[str, Any]]:
+        """The `ports` of lab.yaml, each with its node."""
+        default = "w1" if "worker" in self.spec["topology"] else "m1"
+        return [{**port, "node": port["node"] or default} for port in self.spec.get("ports", ())]
+
+    def mounts(self, node: Node) -> list[dict[str, Any]]:
+        """The `mounts` of lab.yaml that apply to a node."""
+        mounts = self.spec.get("mounts", ()) if node.role in CLUSTER else ()
+        return [mount for mount in mounts if not mount["nodes"] or node.name in mount["nodes"]]
+
     def _with(self, role: Role) -> tuple[Node, ...]:
         return tuple(n for n in self.nodes if n.role is role)
 
@@ -259,7 +270,8 @@ class Topology:
         del data["api_sans"], data["nodes"], data["versions"], data["nameservers"]
         parts = settings.parts(data["spec"])
         changing = {*settings.CHANGEABLE, "kubernetes"}
-        return data | {"spec": {k: v for k, v in parts.items() if k not in changing}}
+        # An empty field equals a missing one: the label of an older lab lacks newer fields.
+        return data | {"spec": {k: v for k, v in parts.items() if v and k not in changing}}
 
     @classmethod
     def read(cls, text: str) -> Topology | None:

@@ -21,7 +21,7 @@ from labtool.host.host_facts import HostFacts
 from labtool.host.kernel import KernelFacts
 from labtool.host.resources import MachineFacts
 from labtool.plan.topology import Topology
-from labtool.preflight import image_access, room_checks, software_checks
+from labtool.preflight import host_access, image_access, room_checks, software_checks
 from labtool.preflight.host_finding import Finding, Level
 
 __all__ = ["Finding", "Level", "checks", "heal", "inspect", "require", "restore_settings"]
@@ -44,7 +44,9 @@ def inspect(
     )
     findings = checks(topology, host, engine, kernel.gather(), found)
     # A lab that is there has them.
-    return findings + ([] if topology.name in engine.labs else image_access.check(topology))
+    if topology.name in engine.labs:
+        return findings
+    return findings + host_access.check(topology) + image_access.check(topology)
 
 
 def checks(

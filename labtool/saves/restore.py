@@ -19,7 +19,7 @@ from labtool.machines.docker import DockerProvider
 from labtool.machines.docker_disks import PausedMachines
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.preflight import inspection
+from labtool.preflight import host_access, inspection
 from labtool.saves import catalog, earlier, state_folder
 from labtool.saves.catalog import Save
 from labtool.spec import networks
@@ -119,6 +119,8 @@ def _require_fitting(save: Save, provider: DockerProvider) -> None:
             f"but this host uses v{here.cgroup_version}"
         )
     reasons += _taken(topology, here, provider)
+    running = next((t for t in lab.known() if t.name == save.lab), None)
+    reasons += [finding.what for finding in host_access.check(topology, replaces=running)]
     if reasons:
         raise PreflightError(
             f"cannot load save {save.name} of lab {save.lab} on this host; nothing was changed",

@@ -53,7 +53,8 @@ class Strict(BaseModel):
 def absolute(value: str, info: ValidationInfo) -> Path:
     """A path of lab.yaml, which is relative to the file, or else to the current folder."""
     folder = (info.context or {}).get("folder") or Path.cwd()
-    return (Path(folder) / Path(value).expanduser()).resolve()
+    # Path.expanduser raises for an unknown user.
+    return (Path(folder) / os.path.expanduser(value)).resolve()  # noqa: PTH111
 
 
 def _readable(value: str, info: ValidationInfo) -> str:

@@ -9,7 +9,7 @@ from pydantic import Field, ValidationInfo, field_validator, model_validator
 
 from labtool.plan.addons import ADD_ONS
 from labtool.plan.cni import NETWORKS
-from labtool.spec import addon_names, names, networks, versions
+from labtool.spec import addon_names, host_access, names, networks, versions
 from labtool.spec.downloads import Downloads
 from labtool.spec.fields import Strict
 from labtool.spec.settings import ExtraArgs, FeatureGates, Overrides, Proxy, Registries
@@ -148,6 +148,12 @@ class LabSpec(Strict):
     lb: Annotated[int, Field(ge=1, le=2)] = Field(
         1, description="number of control-plane load balancers; 2 share a virtual IP"
     )
+    ports: host_access.Ports = Field(
+        (), description="node ports to publish on 127.0.0.1, such as 8080:30080 (docs/ports.md)"
+    )
+    mounts: host_access.Mounts = Field(
+        (), description="host paths to mount in nodes, such as ./data:/mnt/data"
+    )
     network: Network = Network()
     pki: Pki = Pki()
     overrides: Overrides = ""
@@ -257,6 +263,18 @@ class LabSpec(Strict):
             )
         if self.lb > 1 and networks.families(self.network.pods)[0] != networks.IPV4:
             raise ValueError("lb: 2 supports only an IPv4 virtual IP; put IPv4 first")
+        return self
+
+    @model_validator(mode="after")
+    def _valid_host_access(self) -> LabSpec:
+        if (self.ports or self.mounts) and self.provider != "docker":
+            raise ValueError("ports and mounts require provider docker")
+        if self.ports and self.network.family == networks.IPV6:
+            raise ValueError("ports are published on 127.0.0.1: set network.family to ipv4 or dual")
+        counts = {"m": self.masters, "w": self.workers}
+        nodes = [f"{prefix}{n + 1}" for prefix, count in counts.items() for n in range(count)]
+        if found := list(host_access.conflicts(self.ports, self.mounts, nodes, self.api_port)):
+            raise ValueError("; ".join(found))
         return self
 
     @property

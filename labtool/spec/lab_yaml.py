@@ -28,7 +28,7 @@ def build(values: dict[str, Any], source: str = "command line") -> LabSpec:
 
 
 def load(path: Path, overrides: dict[str, Any] | None = None) -> LabSpec:
-    """Read a lab.yaml; `overrides` from the command line win over the file.
+    """Read a lab.yaml or a kind configuration; `overrides` from the command line win over the file.
 
     Raises:
         SpecError: every mistake, each as `line:column: field: what`.
@@ -44,6 +44,9 @@ def load(path: Path, overrides: dict[str, Any] | None = None) -> LabSpec:
         repeated = note_places(root, (), places)
     elif values is not None:  # a file of comments asks for nothing
         raise SpecError(source, ["1:1: the file must be a mapping, such as `topology: 3-master`"])
+    if values and {"kind", "apiVersion"} & values.keys():
+        values = _from_kind(values, source, places, repeated)
+        return build(_merged(values, overrides or {}), f"{source}, converted to lab.yaml")
     merged = _merged(values or {}, overrides or {})
     spec = _validated(merged, source, path.parent, places, repeated)
     inventory = spec.ssh.inventory
@@ -51,6 +54,21 @@ def load(path: Path, overrides: dict[str, Any] | None = None) -> LabSpec:
         return spec
     beside = str((path.parent / inventory).absolute())
     return spec.model_copy(update={"ssh": spec.ssh.model_copy(update={"inventory": beside})})
+
+
+def _from_kind(
+    values: dict[str, Any], source: str, places: Places, repeated: Sequence[str]
+) -> dict[str, Any]:
+    from labtool.spec.kind_config import KindConfig  # noqa: PLC0415 - models are slow to define
+
+    try:
+        config = KindConfig.model_validate(values)
+    except ValidationError as error:
+        mistakes = [sentence(item, places, KindConfig) for item in error.errors()]
+        raise SpecError(source, [*repeated, *mistakes]) from None
+    if repeated:
+        raise SpecError(source, repeated)
+    return config.lab_values()
 
 
 def _merged(file: dict[str, Any], overrides: dict[str, Any]) -> dict[str, Any]:

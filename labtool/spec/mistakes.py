@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import difflib
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, get_args
 
 import yaml
 from pydantic import BaseModel
@@ -50,8 +50,10 @@ def sentence(item: Any, places: Places, model: type[BaseModel]) -> str:
 
 
 def _did_you_mean(where: tuple[str, ...], model: type[BaseModel]) -> str:
-    for part in where[:-1]:
+    for part in (name for name in where[:-1] if not name.isdigit()):
         annotation = model.model_fields[part].annotation if part in model.model_fields else None
+        while arguments := get_args(annotation):  # the item type of a list
+            annotation = arguments[0]
         if not (isinstance(annotation, type) and issubclass(annotation, BaseModel)):
             return ""
         model = annotation

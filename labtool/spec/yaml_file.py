@@ -9,6 +9,9 @@ import yaml
 
 from labtool.spec.text_file import TextFile
 
+_MAX_KIB = 256
+_MAX_VALUES = 50_000
+
 
 class _Loader(yaml.SafeLoader):
     """Leaves numbers and dates as they were typed.
@@ -33,14 +36,32 @@ def read(path: Path) -> tuple[yaml.Node | None, Any]:
         ValueError: it can't be read, or is no text or no YAML; says why.
     """
     try:
-        text = TextFile.decode(path.read_bytes()).text
+        with path.open("rb") as file:
+            data = file.read(_MAX_KIB * 1024 + 1)
     except OSError as error:
         raise ValueError(f"cannot read the file: {error.strerror}") from error
+    if len(data) > _MAX_KIB * 1024:
+        raise ValueError(f"the file is larger than {_MAX_KIB} KiB")
+    text = TextFile.decode(data).text
     try:
+        root = yaml.compose(text, Loader=_Loader)
+        _count(root)
         # Each reads the text again: values are made by taking nodes apart.
-        return yaml.compose(text, Loader=_Loader), yaml.load(text, Loader=_Loader)  # noqa: S506
+        return root, yaml.load(text, Loader=_Loader)  # noqa: S506
     except yaml.YAMLError as error:
         raise ValueError(_explained(error, text)) from error
+    except RecursionError as error:
+        raise ValueError("the YAML is nested too deeply, or an alias refers to itself") from error
+
+
+def _count(node: yaml.Node | None, total: int = 0) -> int:
+    """Count values with aliases expanded, and stop at the limit."""
+    if total > _MAX_VALUES:
+        raise ValueError(f"the file expands to more than {_MAX_VALUES} values")
+    if isinstance(node, yaml.CollectionNode):
+        for item in node.value:
+            total = _count(item[1] if isinstance(item, tuple) else item, total)
+    return total + 1
 
 
 def _explained(error: yaml.YAMLError, text: str) -> str:

@@ -1,0 +1,109 @@
+"""The `ports` and `mounts` of lab.yaml: what nodes share with the Docker host."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from pathlib import PurePosixPath
+from typing import Annotated, Any, Literal, TypeAlias
+
+from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo
+
+from labtool.spec.fields import Strict, absolute
+
+# A mount on or above one of these would hide files that the node needs.
+_SYSTEM = (
+    "/bin", "/sbin", "/lib", "/usr/bin", "/usr/sbin", "/usr/lib", "/usr/local/bin",
+    "/usr/local/sbin", "/opt/cni/bin", "/etc/systemd/system", "/etc/containerd", "/etc/cni/net.d",
+    "/run", "/tmp",  # noqa: S108 - a path on the node
+)  # fmt: skip
+# A restore or `kubeadm reset` empties these, which would delete the host's files.
+_MANAGED = (
+    "/var/lib/etcd", "/var/lib/kubelet", "/var/lib/containerd", "/var/lib/labtool",
+    "/etc/kubernetes/pki", "/etc/kubernetes/manifests", "/proc", "/sys", "/dev",
+)  # fmt: skip
+
+
+def _host_path(value: str, info: ValidationInfo) -> str:
+    if not value:
+        raise ValueError("the path is empty")
+    path = absolute(value, info)
+    if not os.access(path, os.F_OK):
+        raise ValueError(f"{path} does not exist")
+    return str(path)
+
+
+def _node_path(value: str) -> str:
+    if not value.startswith("/"):
+        raise ValueError(f"{value!r} is not an absolute path")
+    path = PurePosixPath(os.path.normpath(f"/{value.lstrip('/')}"))
+    conflicts = [one for one in (*_SYSTEM, *_MANAGED) if PurePosixPath(one).is_relative_to(path)]
+    conflicts += [one for one in _MANAGED if path.is_relative_to(one)]
+    if conflicts:
+        raise ValueError(f"{path} overlaps the node's {conflicts[0]}; use a path such as /mnt/data")
+    return str(path)
+
+
+PortNumber: TypeAlias = Annotated[int, Field(ge=1, le=65535)]
+HostPath: TypeAlias = Annotated[str, AfterValidator(_host_path)]
+NodePath: TypeAlias = Annotated[str, AfterValidator(_node_path)]
+
+
+class PublishedPort(Strict):
+    """A port published on 127.0.0.1. The node defaults to the first one that runs workloads."""
+
+    host_port: PortNumber
+    node_port: PortNumber
+    protocol: Literal["tcp", "udp"] = "tcp"
+    node: str = ""
+
+
+class HostMount(Strict):
+    """A host directory or file in the named nodes, or else in every Kubernetes node."""
+
+    host_path: HostPath
+    node_path: NodePath
+    read_only: bool = False
+    nodes: tuple[str, ...] = ()
+
+
+def _short_port(value: Any) -> Any:
+    if not isinstance(value, str | int):
+        return value
+    match = re.fullmatch(r"(?:127\.0\.0\.1:)?(\d+)(?::(\d+))?(?:/(\w+))?", str(value).strip())
+    if not match:
+        raise ValueError(
+            f"invalid port {value!r}: use HOST_PORT:NODE_PORT[/udp], such as 8080:30080 "
+            "(ports are published only on 127.0.0.1)"
+        )
+    return {"host_port": match[1], "node_port": match[2] or match[1], "protocol": match[3]}
+
+
+def _short_mount(value: Any) -> Any:
+    if not isinstance(value, str):
+        return value
+    match = re.fullmatch(r"([^:]+):([^:]+)(?::(ro|rw))?", value.strip())
+    if not match:
+        raise ValueError(
+            f"invalid mount {value!r}: use HOST_PATH:NODE_PATH[:ro], such as ./data:/mnt/data"
+        )
+    return {"host_path": match[1], "node_path": match[2], "read_only": match[3] == "ro"}
+
+
+Ports: TypeAlias = tuple[Annotated[PublishedPort, BeforeValidator(_short_port)], ...]
+Mounts: TypeAlias = tuple[Annotated[HostMount, BeforeValidator(_short_mount)], ...]
+
+
+def conflicts(ports: Ports, mounts: Mounts, nodes: Sequence[str], api_port: int) -> Iterator[str]:
+    """Report unknown nodes, and host ports or node paths that are used twice."""
+    named = {"ports": {p.node for p in ports}, "mounts": {n for m in mounts for n in m.nodes}}
+    for field, names in named.items():
+        for name in sorted(names - {"", *nodes}):
+            yield f"{field}: unknown node {name!r} (Kubernetes nodes: {', '.join(nodes)})"
+    published = Counter([f"{api_port}/tcp", *(f"{p.host_port}/{p.protocol}" for p in ports)])
+    yield from (f"ports: host port {port} is used twice" for port, n in published.items() if n > 1)
+    targets = Counter((m.node_path, node) for m in mounts for node in set(m.nodes or nodes))
+    for path in sorted({path for (path, _), count in targets.items() if count > 1}):
+        yield f"mounts: {path} is mounted twice on the same node"
