@@ -34,6 +34,7 @@ FAKE_PYTHON = """\
 #!/bin/sh
 echo "$*" >>"{log}"
 case "$*" in
+*flock*) exec "{real}" "$@" ;;
 "-m venv "*) mkdir -p "$3/bin"; cp "$0" "$3/bin/python" ;;
 *--require-hashes*) [ ! -e "{fail}" ] || {{ echo 'pip: no route to host' >&2; exit 1; }} ;;
 "-m labtool.cli.launcher"*) echo "ran:$4"; exit 7 ;;
@@ -42,7 +43,9 @@ esac
 
 
 # All that `./lab` calls, beside Python. This machine's PATH may have a labtool, or other Pythons.
-PROGRAMS = ("cat", "cp", "dirname", "env", "flock", "id", "mkdir", "readlink", "rm", "sha256sum")
+# macOS has all of these. Its readlink lacks -f.
+PROGRAMS = ("cat", "cp", "dirname", "env", "id", "mkdir", "rm", "shasum")
+BSD_READLINK = f'#!/bin/sh\n[ "$1" != -f ] && exec {shutil.which("readlink")} "$@"\n'
 
 
 class Checkout:
@@ -59,8 +62,12 @@ class Checkout:
         self.tools.mkdir()
         for name in PROGRAMS:
             (self.tools / name).symlink_to(shutil.which(name) or pytest.fail(f"no {name}"))
+        (self.tools / "readlink").write_text(BSD_READLINK, encoding="utf-8")
+        (self.tools / "readlink").chmod(0o755)
         self.python = self.tools / "python3"
-        self.python.write_text(FAKE_PYTHON.format(log=self.log, fail=self.fail), encoding="utf-8")
+        self.python.write_text(
+            FAKE_PYTHON.format(log=self.log, fail=self.fail, real=sys.executable), encoding="utf-8"
+        )
         self.python.chmod(0o755)
 
     def run(self, *arguments: str, **env: str) -> subprocess.CompletedProcess[str]:
@@ -102,25 +109,28 @@ def test_a_first_run_makes_the_environment_and_says_how_to_get_labtool(
     assert done.returncode == 7
     assert done.stdout == "ran:--json\n", "only the command's own result is on stdout"
     last = done.stderr.splitlines()[-1]
-    assert last.startswith("labtool on the PATH:")
+    assert last.startswith("To add labtool to your PATH:")
     assert str(checkout.root / ".venv" / "bin") in last
 
 
 def test_who_has_labtool_on_the_path_is_not_told_how_to_get_it(checkout: Checkout) -> None:
     """By a link, as the first run advises."""
     (checkout.tools / "labtool").symlink_to(checkout.python)
-    assert checkout.run("list").stderr.splitlines()[-1].startswith("making the Python environment")
+    assert (
+        checkout.run("list").stderr.splitlines()[-1].startswith("Creating the Python environment")
+    )
 
 
 def test_the_summary_of_the_tests_is_the_last_line(checkout: Checkout) -> None:
     """Of a first run as well."""
     done = checkout.run("test", "-x")
     assert (done.returncode, done.stdout) == (7, "ran:-x\n")
-    assert done.stderr.splitlines()[-1].startswith("labtool on the PATH:")
+    assert done.stderr.splitlines()[-1].startswith("To add labtool to your PATH:")
 
 
 def test_a_second_run_only_runs_the_command(checkout: Checkout) -> None:
     """With less than 0.1 s of work before it, however busy the machine is."""
+    (checkout.tools / "sha256sum").symlink_to(shutil.which("sha256sum"))
     checkout.run("list")
     checkout.calls()
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -129,6 +139,14 @@ def test_a_second_run_only_runs_the_command(checkout: Checkout) -> None:
     assert after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime < pace.here(0.1)
     assert checkout.calls() == ["-m labtool.cli.launcher create 3-master -q"]
     assert done.stderr == ""
+
+
+def test_the_clone_is_found_through_symlinks(checkout, tmp_path):
+    clone, checkout.root = checkout.root, checkout.tools
+    (tmp_path / "absolute").symlink_to(clone / "lab")
+    (checkout.tools / "lab").symlink_to("../absolute")
+    assert checkout.run("list").returncode == 7
+    assert (clone / ".venv/labtool-stamp").exists()
 
 
 def test_arguments_arrive_as_they_are(checkout: Checkout) -> None:
@@ -159,7 +177,7 @@ def test_a_failed_installation_is_said_and_redone(checkout: Checkout) -> None:
     done = checkout.run("list")
     assert done.returncode == 1
     assert "no route to host" in done.stderr
-    assert "error: the Python environment could not be made" in done.stderr
+    assert "error: failed to install the Python dependencies" in done.stderr
     assert not [c for c in checkout.calls() if "labtool.cli.launcher" in c]
     checkout.fail.unlink()
     assert checkout.run("list").returncode == 7
