@@ -34,7 +34,7 @@ cannot() { echo "$*"; exit 75; }
 soon() {
   end=$(($(date +%s) + $1 * PACE)); shift
   until eval "$*" >/dev/null 2>&1; do
-    if [ "$(date +%s)" -gt "$end" ]; then echo "not in time: $*"; return 1; fi
+    if [ "$(date +%s)" -gt "$end" ]; then echo "timed out waiting for: $*"; return 1; fi
     sleep 0.3
   done
 }
@@ -117,16 +117,16 @@ pass() { for family in ip ip6; do nft delete table $family firewall 2>/dev/null 
 # same_data: each master has a member of etcd with a vote, and all hold the same; says what isn't so
 same_data() {
   revision=$(member endpoint status -w json --command-timeout=5s 2>/dev/null | jq '.[0].Status.header.revision') || true
-  test -n "$revision" || found "the member on $NODE doesn't answer"
+  test -n "$revision" || found "the etcd member on $NODE is not responding"
   for try in 1 2 3; do  # one that is behind doesn't know this revision yet
     hashes=$(member endpoint hashkv --cluster --rev "$revision" -w json 2>/dev/null | jq '.[].HashKV.hash') || true
     if [ "$(echo "$hashes" | grep -c .)" = "$(echo "$MASTERS" | wc -w)" ]; then break; fi
     sleep 1
   done
   test "$(echo "$hashes" | grep -c .)" = "$(echo "$MASTERS" | wc -w)" ||
-    found "$(echo "$hashes" | grep -c .) members answer"
-  test "$(echo "$hashes" | sort -u | wc -l)" = 1 || found "the data of the members differ"
-  ! member member list | grep -q 'true$' || found "a member only learns, and has no vote"
+    found "$(echo "$hashes" | grep -c .) etcd members responded"
+  test "$(echo "$hashes" | sort -u | wc -l)" = 1 || found "the etcd members have different data"
+  ! member member list | grep -q 'true$' || found "an etcd member is still a learner"
 }
 
 # others ...: etcdctl at the members of the other masters

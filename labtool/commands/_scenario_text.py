@@ -15,7 +15,7 @@ from labtool import paths
 from labtool.errors import UsageError
 from labtool.scenarios import pages, typed
 from labtool.scenarios.game_state import Game
-from labtool.scenarios.judging import Answer, State
+from labtool.scenarios.judging import KEPT, Answer, State
 from labtool.scenarios.model import FILE, Scenario, Words
 from labtool.scenarios.phrases import say
 
@@ -36,7 +36,7 @@ def task(scenario: Scenario, lab: str, language: str) -> Text:
     if scenario.keeps:  # else a repair that works would bring no points, and nobody knew why
         said = say("must not be deleted", language)
         text.append(f"{said}: {', '.join(scenario.keeps)}\n\n", style="not bold")
-    text.append(f"{say('begin on', language)} {scenario.begin}:  ", style="not bold")
+    text.append(f"{say('start on', language)} {scenario.begin}:  ", style="not bold")
     return text.append(f"labtool shell {lab} {scenario.begin}", style="cyan not bold")
 
 
@@ -48,20 +48,20 @@ def answers(scenario: Scenario, found: Sequence[Answer], language: str) -> Text:
         claim = (
             answer.check.claim.in_language(language)
             if answer.check
-            else say("what was there before is still there", language)
+            else say("No protected object was deleted", language)
         )
         text.append(f" {mark} ", style=style).append(f"{claim}\n")
         if answer.state is State.RIGHT:
             continue
-        word = "found" if answer.state is State.NOT_YET else "could not look"
+        word = "found" if answer.state is State.NOT_YET else "could not check"
         text.append(f"     {say(word, language)}: {answer.found}\n", style="dim")
         if answer.check and answer.state is State.NOT_YET:
             advice = answer.check.advice.in_language(language)
-            text.append(f"     {say('look at', language)}: {advice}\n")
+            text.append(f"     {say('inspect', language)}: {advice}\n")
     done = sum(a.check.points for a in found if a.check and a.state is State.RIGHT)
     text.append(f"{say('points', language)}: {done} / {scenario.points}")
     if all(answer.state is State.RIGHT for answer in found):
-        text.append(f"   {say('all is right', language)}", style="bold green")
+        text.append(f"   {say('all checks passed', language)}", style="bold green")
     return text
 
 
@@ -73,7 +73,7 @@ def as_dict(scenario: Scenario, found: Sequence[Answer], language: str) -> dict[
         "reached": sum(a.check.points for a in found if a.check and a.state is State.RIGHT),
         "checks": [
             {
-                "claim": a.check.claim.in_language(language) if a.check else "what was there stays",
+                "claim": a.check.claim.in_language(language) if a.check else KEPT,
                 "points": a.check.points if a.check else 0,
                 "state": a.state.value,
                 "found": a.found,
@@ -92,9 +92,7 @@ def next_hint(lab: str, game: Game, language: str) -> tuple[Game, Text]:
         text.append(f"{say('hint', language)} {number} / {len(hints)}: ", style="bold")
         text.append(f"{one.in_language(language).strip()}\n")
     if game.hints > len(hints):
-        text.append(
-            f"{say('there are no more hints; next', language)}: labtool scenario solve {lab}"
-        )
+        text.append(f"{say('no more hints; next', language)}: labtool scenario solve {lab}")
     return game, text
 
 
@@ -108,12 +106,15 @@ def solution(scenario: Scenario, way: int, language: str, namespace: str) -> Tex
         for line in lines.splitlines():
             text.append(f"    {line}\n", style="cyan not bold")
     if left := typed.remaining(lines for _, lines in steps):
-        text.append(f"\n{', '.join(left)}: {say('explained in', language)} {typed.words()}\n",
+        text.append(f"\n{', '.join(left)}: {say('defined in', language)} {typed.words()}\n",
                     style="dim not bold")  # fmt: skip
     text.append(f"\n{scenario.explanation.in_language(language).strip()}\n", style="not bold")
+    for mistake in scenario.mistakes:
+        name = mistake.name.in_language(language)
+        text.append(f"\n{say('common mistake', language)}: {name}", style="not bold")
     for number, other in enumerate(scenario.solutions, start=1):
         if number != way:
-            text.append(f"\n{say('another way', language)}: {other.name.in_language(language)}"
+            text.append(f"\n{say('alternative', language)}: {other.name.in_language(language)}"
                         f" (--way {number})", style="not bold")  # fmt: skip
     return text
 
@@ -136,7 +137,7 @@ def begin(folder: Path) -> None:
         UsageError: it is.
     """
     if folder.exists():
-        raise UsageError(f"{folder} is there already", next_step=f"labtool scenario lint {folder}")
+        raise UsageError(f"{folder} already exists", next_step=f"labtool scenario lint {folder}")
     folder.mkdir(parents=True)
     shutil.copyfile(paths.asset("scenarios") / _EXAMPLE / FILE, folder / FILE)
 
@@ -151,6 +152,7 @@ def complaints(scenario: Scenario) -> list[str]:
         **{f"checks.{n}.claim": one.claim for n, one in enumerate(scenario.checks)},
         **{f"checks.{n}.advice": one.advice for n, one in enumerate(scenario.checks)},
         **{f"solutions.{n}.name": one.name for n, one in enumerate(scenario.solutions)},
+        **{f"mistakes.{n}.name": one.name for n, one in enumerate(scenario.mistakes)},
     }
     return [
         f"{scenario.id}: {place}: no Russian text" for place, one in texts.items() if not one.ru

@@ -1,8 +1,7 @@
-"""labtool exam: scenarios on a clock, with a score sheet."""
+"""labtool exam: Take a timed practice exam."""
 
 from __future__ import annotations
 
-import random
 from pathlib import Path
 
 import click
@@ -11,31 +10,34 @@ from rich.text import Text
 from labtool.commands import _labs, _scenario_text
 from labtool.commands.scenario import language_option, path_option
 from labtool.console import Console, table
-from labtool.errors import LabtoolError, UsageError
+from labtool.errors import UsageError
+from labtool.machines import Provider
+from labtool.plan.topology import Topology
 from labtool.scenarios import exam as exams
 from labtool.scenarios import game_state, library, phrases, results, score
 from labtool.scenarios.exam import Exam
 from labtool.scenarios.model import read
-from labtool.scenarios.stage import Stage
 
 _LAB = click.argument("lab", required=False)
-_SEEDS = 1_000_000
+_TASK = click.argument("words", nargs=-1, metavar="[LAB] [NUMBER]")
 
 
 @click.group(
     epilog="""\b
 Examples:
-  labtool exam start --tasks 8           drawn by the weights of the CKA's curriculum
-  labtool exam start --seed 7            the same tasks for a whole class
-  labtool exam next                      hand this one in, and go on to the next
-  labtool exam end --report out          the score sheet, also as HTML and JSON
-  labtool exam table class/*.json        the sheets of a whole class side by side"""
+  labtool exam start --tasks 8           Draw 8 tasks, weighted by CKA domain
+  labtool exam start --seed 7            Give a whole class the same tasks
+  labtool exam status                    List the tasks and the remaining time
+  labtool exam flag                      Flag the current task for review
+  labtool exam open 5                    Go to task 5
+  labtool exam end --report out          Show the score and save it as HTML and JSON
+  labtool exam table class/*.json        Compare the results of a class"""
 )
 def command() -> None:
-    """Scenarios on a clock, one after the other, with a score at the end.
+    """Take a timed practice exam.
 
-    What labtool takes to set up and undo a task isn't counted. Nobody is helped before a task is
-    handed in; what was wrong, and why, is on the score sheet.
+    Do the tasks in any order. The clock stops while labtool sets up, grades or resets a task.
+    Checks, hints and solutions are disabled; the score report explains what failed.
     """
 
 
@@ -44,18 +46,24 @@ def command() -> None:
 @path_option
 @language_option
 @click.option(
-    "--tasks", type=click.IntRange(1, 40), default=16, show_default=True, help="How many."
+    "--tasks",
+    type=click.IntRange(1, 40),
+    default=16,
+    show_default=True,
+    help="Set the number of tasks.",
 )
 @click.option(
-    "--minutes", type=click.FloatRange(1, 600), help="For all of it.  [default: 7.5 for each task]"
+    "--minutes", type=click.FloatRange(1, 600), help="Set the time limit.  [default: 7.5 per task]"
 )
 @click.option(
     "--only",
-    metavar="FOLDER",
+    metavar="DIR",
     type=click.Path(exists=True, file_okay=False, path_type=Path),
-    help="Draw from the scenarios of this folder alone.",
+    help="Draw only from the scenarios in DIR.",
 )
-@click.option("--seed", type=int, help="Draws the same tasks on every machine.")
+@click.option(
+    "--seed", type=int, help="Set the random seed, to draw the same tasks on identical labs."
+)
 @click.pass_obj
 def start(  # noqa: PLR0913 - click passes each option by itself
     console: Console,
@@ -68,36 +76,38 @@ def start(  # noqa: PLR0913 - click passes each option by itself
     only: Path | None,
     seed: int | None,
 ) -> None:
-    """Draw the tasks and begin the first one."""
+    """Draw the tasks and open the first one."""
     topology, provider = _labs.find(lab)
-    exams.make_way(topology, provider, console)
-    seed = random.randrange(_SEEDS) if seed is None else seed  # noqa: S311 - no secret
     there = [read(one) for one in library.inside(only)] if only else library.everything(paths_)
-    stage = Stage(topology, provider, "")
-    fitting = [one for one in there if not stage.lacks(one)]
-    if not fitting:
-        raise UsageError(
-            f"no scenario can be played on lab {topology.name}", next_step="labtool scenario list"
-        )
-    drawn = exams.draw(fitting, tasks, seed)
-    exam = Exam(
-        seed=seed,
-        minutes=minutes or exams.MINUTES_A_TASK * len(drawn),
-        tasks=tuple(str(one.folder) for one in drawn),
-    )
-    exam = exams.begin(topology, provider, exam, console)
-    task = game_state.playing(topology).scenario
-    console.show(_scenario_text.task(task, topology.name, phrases.language(lang)))
-    _tell(console, exam)
+    exam = exams.start(topology, provider, there, console, tasks=tasks, minutes=minutes, seed=seed)
+    _show_task(console, topology, exam, lang)
 
 
 @command.command()
 @_LAB
+@language_option
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
-def status(console: Console, lab: str | None) -> None:
-    """The time that is left, and the number of the task."""
+def status(console: Console, lab: str | None, lang: str | None, *, as_json: bool) -> None:
+    """List the tasks and show the remaining time."""
     topology, _ = _labs.find(lab)
-    _tell(console, exams.require(topology.name))
+    exam = exams.require(topology.name)
+    overview = exams.overview(exam, phrases.language(lang))
+    if as_json:
+        console.data(overview)
+        return
+    rows = (
+        (
+            str(task["number"]),
+            task["state"] + ", flagged" * task["flagged"],
+            "cluster" if task["cluster_wide"] else "namespace",
+            str(task["points"]),
+            task["title"],
+        )
+        for task in overview["tasks"]
+    )
+    _tell(console, exam)
+    console.show(table(("task", "state", "scope", "points", "title"), rows))
 
 
 @command.command("next")
@@ -105,17 +115,42 @@ def status(console: Console, lab: str | None) -> None:
 @language_option
 @click.pass_obj
 def next_(console: Console, lab: str | None, lang: str | None) -> None:
-    """Hand the task in as it is, and begin the next one."""
+    """Go to the next task that you have not started.
+
+    After the last one, review the tasks in progress, flagged tasks first.
+    """
     topology, provider = _labs.find(lab)
-    exam = exams.require(topology.name)
-    exam = exams.hand_in(topology, provider, exam, console)
+    exam = exams.next_task(topology, provider, console)
+    if exam.began:
+        _show_task(console, topology, exam, lang)
     if len(exam.results) == len(exam.tasks) or exam.left <= 0:
-        console.say(f"that was the last one. next: labtool exam end {topology.name}")
-        return
-    exam = exams.begin_task(topology, provider, exam, console)
-    task = game_state.playing(topology).scenario
-    console.show(_scenario_text.task(task, topology.name, phrases.language(lang)))
-    _tell(console, exam)
+        reason = "You have seen all tasks" if exam.left > 0 else "Time is up"
+        console.say(f"{reason}. next: labtool exam end {topology.name}")
+
+
+@command.command("open")
+@_TASK
+@language_option
+@click.pass_obj
+def open_(console: Console, words: tuple[str, ...], lang: str | None) -> None:
+    """Go to a task, or show the current task again.
+
+    A namespaced task keeps your work when you leave it. A cluster-wide task is graded and reset,
+    and starts over if you return. The best result of each task counts.
+    """
+    topology, provider, number = _task(words)
+    _show_task(console, topology, exams.open_task(topology, provider, number, console), lang)
+
+
+@command.command()
+@_TASK
+@click.option("--remove", is_flag=True, help="Remove the flag.")
+@click.pass_obj
+def flag(console: Console, words: tuple[str, ...], *, remove: bool) -> None:
+    """Flag a task for review (default: the current task)."""
+    topology, _, number = _task(words)
+    exam = exams.flag(topology.name, number, flagged=not remove)
+    console.say(f"Flagged tasks: {', '.join(map(str, exam.flagged)) or 'none'}")
 
 
 @command.command()
@@ -128,24 +163,17 @@ def next_(console: Console, lab: str | None, lang: str | None) -> None:
     type=click.Path(file_okay=False, path_type=Path),
     help="Write exam.json and exam.html into DIR.",
 )
-@click.option("--json", "as_json", is_flag=True, help="The score sheet as JSON on stdout.")
+@click.option("--json", "as_json", is_flag=True, help="Print the score report as JSON.")
 @click.pass_obj
 def end(
     console: Console, lab: str | None, lang: str | None, report_dir: Path | None, *, as_json: bool
 ) -> int:
-    """Hand in the current task, and show the score sheet; exit code 1 below 66 %."""
+    """End the exam and show the score. Exits with code 1 below 66%."""
     topology, provider = _labs.find(lab)
-    exam, language = exams.require(topology.name), phrases.language(lang)
-    try:
-        exam = exams.hand_in(topology, provider, exam, console)
-    except LabtoolError as error:
-        exam = exams.require(topology.name)
-        if exam.began or not exam.results:  # it wasn't judged, or none was
-            raise
-        console.warn(f"the last task isn't undone: {error}")
+    exam, language = exams.finish(topology, provider, console), phrases.language(lang)
     if report_dir:
         for path in score.write(exam, topology.name, language, report_dir):
-            console.say(f"written: {path}")
+            console.say(f"Wrote {path}")
     if as_json:
         console.data(score.as_dict(exam, topology.name))
     else:
@@ -163,14 +191,14 @@ def end(
 )
 @click.pass_obj
 def table_(console: Console, files: tuple[Path, ...]) -> None:
-    """Put the exam.json files of a class into one table.
+    """Compare the exam results of a class.
 
-    Each person is named by the file (anna.json) or by its folder (anna/exam.json).
+    Each row is named after its file (NAME.json) or directory (NAME/exam.json).
     """
     sheets = results.read(files)
     console.show(
         table(
-            ("who", "%", "passed", "min", *results.DOMAINS),
+            ("name", "%", "passed", "min", *results.DOMAINS),
             (
                 (
                     one.who,
@@ -187,7 +215,26 @@ def table_(console: Console, files: tuple[Path, ...]) -> None:
     console.show(table(("task", "solved by"), hardest))
 
 
+def _task(words: tuple[str, ...]) -> tuple[Topology, Provider, int]:
+    """Parse `[LAB] [NUMBER]`."""
+    labs = list(words)
+    number = click.INT(labs.pop()) if labs and labs[-1].isdecimal() else None
+    if len(labs) > 1:
+        raise UsageError(
+            f"expected [LAB] [NUMBER], got {' '.join(words)!r}", next_step="labtool exam status"
+        )
+    topology, provider = _labs.find(labs[0] if labs else None)
+    return topology, provider, exams.require(topology.name).number if number is None else number
+
+
+def _show_task(console: Console, topology: Topology, exam: Exam, lang: str | None) -> None:
+    task, language = game_state.playing(topology).scenario, phrases.language(lang)
+    console.show(_scenario_text.task(task, topology.name, language))
+    if not task.isolated:
+        console.show(Text(phrases.say("cluster-wide", language), style="yellow"))
+    _tell(console, exam)
+
+
 def _tell(console: Console, exam: Exam) -> None:
-    number = min(len(exam.results) + 1, len(exam.tasks))
-    clock = f"{int(exam.left) // 60} min left" if exam.left > 0 else "the time is over"
-    console.show(Text(f"task {number} of {len(exam.tasks)}, {clock}"))
+    clock = f"{int(exam.left) // 60} min left" if exam.left > 0 else "time is up"
+    console.show(Text(f"task {exam.number} of {len(exam.tasks)}, {clock}"))

@@ -1,4 +1,4 @@
-"""labtool learn: be led through scenarios by single keys."""
+"""labtool learn: Work through scenarios interactively."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ _RUSSIAN_KEYS = str.maketrans("срычтй", "chsxnq")
 @click.command(
     epilog="""\b
 Examples:
-  labtool create 3-master; labtool learn     the smallest scenario that isn't solved yet
-  labtool learn service-refuses              that one
-  labtool learn --lang ru                    in Russian"""
+  labtool create 3-master; labtool learn     Start the shortest unsolved scenario
+  labtool learn service-refuses              Start a specific scenario
+  labtool learn --lang ru                    Show tasks in Russian"""
 )
 @click.argument("words", nargs=-1, metavar="[LAB] [SCENARIO]")
 @path_option
@@ -38,17 +38,17 @@ Examples:
 def command(
     console: Console, words: tuple[str, ...], paths_: tuple[Path, ...], lang: str | None
 ) -> None:
-    """Be led through scenarios: the task, what each check says, and single keys.
+    """Work through scenarios interactively, with checks, hints and solutions.
 
-    Work on the lab in another terminal (`labtool shell m1`, `labtool kubectl`). q leaves the
-    scenario as it is, and `labtool learn` resumes it.
+    Work on the lab in another terminal (`labtool shell m1`, `labtool kubectl`). Press q to quit
+    and leave the scenario running. Run `labtool learn` again to resume it.
     """
     topology, rest = choose(words, "labtool learn LAB")
     if len(rest) > 1:
-        raise UsageError("one scenario at a time", next_step="labtool scenario list")
+        raise UsageError("specify only one scenario", next_step="labtool scenario list")
     if not console.interactive:
         raise UsageError(
-            "there is no terminal to read keys from", next_step="labtool scenario list"
+            "labtool learn requires an interactive terminal", next_step="labtool scenario list"
         )
     wanted = library.find(rest[0], paths_) if rest else None
     lesson = _Lesson(console, topology, paths_, phrases.language(lang))

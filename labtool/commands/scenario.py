@@ -1,4 +1,4 @@
-"""labtool scenario: repair a lab in which something was broken on purpose."""
+"""labtool scenario: Practice with build tasks and troubleshooting scenarios."""
 
 from __future__ import annotations
 
@@ -24,33 +24,33 @@ _LAB = click.argument("lab", required=False)
 language_option = click.option(
     "--lang",
     type=click.Choice(phrases.LANGUAGES),
-    help="The language of texts and messages.  [default: the locale's]",
+    help="Set the language of the tasks.  [default: from the locale]",
 )
 path_option = click.option(
     "--path",
     "paths_",
     multiple=True,
-    metavar="FOLDER",
+    metavar="DIR",
     type=click.Path(exists=True, file_okay=False, path_type=Path),
-    help="Scenarios of your own, beside labtool's; may be repeated.",
+    help="Load additional scenarios from DIR. Can be repeated.",
 )
 
 
 @click.group(
     epilog="""\b
 Examples:
-  labtool scenario list                  what there is
-  labtool scenario start node-not-ready  break it, on the only lab
-  labtool scenario check                 what is right by now
-  labtool scenario reset                 back to how the lab was
-  labtool scenario sheet --solutions     all tasks on paper, for a trainer
-  labtool learn                          all of this by single keys"""
+  labtool scenario list                  List the scenarios
+  labtool scenario start node-not-ready  Start a scenario
+  labtool scenario check                 Check your work
+  labtool scenario reset                 Restore the lab
+  labtool scenario sheet --solutions     Write a printable answer sheet
+  labtool learn                          Practice interactively"""
 )
 def command() -> None:
-    """Repair a lab in which something was broken on purpose.
+    """Practice with build tasks and troubleshooting scenarios.
 
-    A scenario breaks one thing, waits until it shows, and judges by acting on the lab:
-    any repair that works is right. Nothing that you made in the cluster is touched.
+    A scenario asks you to build something or to repair a fault. Checks test the result on the
+    lab, so any working solution passes. Each scenario uses its own namespace.
     """
 
 
@@ -64,10 +64,10 @@ def _game_of(lab: str | None) -> tuple[Topology, Provider, Game]:
 @command.command("list")
 @path_option
 @language_option
-@click.option("--json", "as_json", is_flag=True, help="As JSON on stdout.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def list_(console: Console, paths_: tuple[Path, ...], lang: str | None, *, as_json: bool) -> None:
-    """The scenarios, by domain of the CKA's curriculum."""
+    """List scenarios by CKA domain."""
     language, there = phrases.language(lang), library.everything(paths_)
     if as_json:
         console.data(
@@ -76,6 +76,8 @@ def list_(console: Console, paths_: tuple[Path, ...], lang: str | None, *, as_js
                     "id": one.id,
                     "title": one.title.in_language(language),
                     "domain": one.domain,
+                    "kind": one.kind,
+                    "competencies": one.competencies,
                     "topology": one.topology,
                     "balancers": one.balancers,
                     "addons": one.addons,
@@ -89,8 +91,11 @@ def list_(console: Console, paths_: tuple[Path, ...], lang: str | None, *, as_js
         return
     console.show(
         table(
-            ("scenario", "domain", "lab", "min", "what is seen"),
-            ((s.id, s.domain, s.lab, str(s.minutes), s.title.in_language(language)) for s in there),
+            ("scenario", "kind", "domain", "lab", "min", "title"),
+            (
+                (s.id, s.kind, s.domain, s.lab, str(s.minutes), s.title.in_language(language))
+                for s in there
+            ),
         )
     )
 
@@ -103,10 +108,10 @@ def list_(console: Console, paths_: tuple[Path, ...], lang: str | None, *, as_js
 def start(
     console: Console, words: tuple[str, ...], paths_: tuple[Path, ...], lang: str | None
 ) -> None:
-    """Break what a scenario breaks, and say what is seen of it."""
+    """Set up a scenario and show its task."""
     topology, rest = choose(words, "labtool scenario start LAB SCENARIO")
     if len(rest) != 1:
-        raise UsageError("which scenario?", next_step="labtool scenario list")
+        raise UsageError("specify exactly one scenario", next_step="labtool scenario list")
     scenario = library.find(rest[0], paths_)
     game = play.start(topology, _labs.of(topology), scenario, console)
     console.show(_scenario_text.task(game.scenario, topology.name, phrases.language(lang)))
@@ -115,12 +120,12 @@ def start(
 @command.command()
 @_LAB
 @language_option
-@click.option("--json", "as_json", is_flag=True, help="As JSON on stdout.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def check(console: Console, lab: str | None, lang: str | None, *, as_json: bool) -> int:
-    """Judge what is right by now; exit code 1 until all is.
+    """Check your work on the running scenario.
 
-    Changes nothing of the lab.
+    Exits with code 1 unless all checks pass. Does not change the lab.
     """
     topology, provider, game = _game_of(lab)
     answers, language = play.check(topology, provider, game), phrases.language(lang)
@@ -136,7 +141,7 @@ def check(console: Console, lab: str | None, lang: str | None, *, as_json: bool)
 @language_option
 @click.pass_obj
 def hint(console: Console, lab: str | None, lang: str | None) -> None:
-    """The next hint: where to look, what to compare, and at last what is wrong."""
+    """Show the next hint."""
     topology, _, game = _game_of(lab)
     game, text = _scenario_text.next_hint(topology.name, game, phrases.language(lang))
     console.show(text)
@@ -145,11 +150,11 @@ def hint(console: Console, lab: str | None, lang: str | None) -> None:
 @command.command()
 @_LAB
 @language_option
-@click.option("--way", default=1, show_default=True, help="Which solution.")
-@click.option("--do", "doing", is_flag=True, help="Do it on the lab as well.")
+@click.option("--way", default=1, show_default=True, help="Select a solution by number.")
+@click.option("--do", "doing", is_flag=True, help="Also apply the solution to the lab.")
 @click.pass_obj
 def solve(console: Console, lab: str | None, lang: str | None, way: int, *, doing: bool) -> None:
-    """Show a solution step by step, and the explanation; with --do, do it."""
+    """Show a solution and its explanation."""
     topology, provider, game = _game_of(lab)
     scenario, language = game.scenario, phrases.language(lang)
     if not 1 <= way <= len(scenario.solutions):
@@ -165,27 +170,27 @@ def solve(console: Console, lab: str | None, lang: str | None, way: int, *, doin
 @_LAB
 @click.pass_obj
 def reset(console: Console, lab: str | None) -> None:
-    """Undo the scenario, whatever was done since, and prove that all is as before."""
+    """Revert the running scenario and verify that the lab has recovered."""
     topology, provider = _labs.find(lab)
     seconds = play.reset(topology, provider, game_state.begun(topology), console)
-    console.say(f"lab {topology.name} is as before ({seconds:.0f} s)")
+    console.say(f"Scenario reset on lab {topology.name} ({seconds:.0f} s)")
 
 
 @command.command()
 @click.argument("folder", type=click.Path(path_type=Path))
 @click.pass_obj
 def new(console: Console, folder: Path) -> None:
-    """Begin a scenario of your own in FOLDER, from a small one that works."""
+    """Create a scenario in the directory FOLDER from a working example."""
     _scenario_text.begin(folder)
     again = shlex.join(["labtool", "scenario", "lint", str(folder)])
-    console.say(f"edit {folder / FILE}. next: {again}")
+    console.say(f"Created {folder / FILE}. next: {again}")
 
 
 @command.command()
 @click.argument("folders", nargs=-1, type=click.Path(exists=True, path_type=Path))
 @click.pass_obj
 def lint(console: Console, folders: tuple[Path, ...]) -> int:
-    """Read scenarios, labtool's if none are named, and say what is wrong or missing."""
+    """Validate scenario files (default: the built-in scenarios)."""
     there = [one for home in folders or (asset("scenarios"),) for one in library.inside(home)]
     said: list[str] = []
     code = 0
@@ -197,7 +202,7 @@ def lint(console: Console, folders: tuple[Path, ...]) -> int:
             code = error.exit_code
     for line in said:
         console.warn(line)
-    console.say(f"{len(there)} scenarios, {len(said)} complaints")
+    console.say(f"{len(there)} scenarios, {len(said)} problems")
     return code or int(bool(said))
 
 
@@ -205,14 +210,14 @@ def lint(console: Console, folders: tuple[Path, ...]) -> int:
 @click.argument("names", nargs=-1, metavar="[SCENARIO]...")
 @path_option
 @language_option
-@click.option("--solutions", is_flag=True, help="With each solution and the explanation.")
+@click.option("--solutions", is_flag=True, help="Include solutions and explanations.")
 @click.option(
     "-o",
     "--output",
     default="tasks.html",
     show_default=True,
     type=click.Path(dir_okay=False, path_type=Path),
-    help="Where to write it.",
+    help="Write the page to this file.",
 )
 @click.pass_obj
 def sheet(  # noqa: PLR0913 - click passes each option by itself
@@ -224,32 +229,33 @@ def sheet(  # noqa: PLR0913 - click passes each option by itself
     *,
     solutions: bool,
 ) -> None:
-    """Write tasks as a page to print, all of them if none are named."""
+    """Write scenarios to a printable HTML page (default: all scenarios)."""
     there = [library.find(name, paths_) for name in names] or library.everything(paths_)
     output.parent.mkdir(parents=True, exist_ok=True)
     output.write_text(
         _scenario_text.sheet(there, phrases.language(lang), solutions=solutions), encoding="utf-8"
     )
-    console.say(f"written: {output}, with {len(there)} tasks")
+    console.say(f"Wrote {len(there)} tasks to {output}")
 
 
 @command.command()
 @click.argument("words", nargs=-1, required=True, metavar="[LAB] SCENARIO...")
 @path_option
-@click.option("-y", "--yes", is_flag=True, help="Don't ask.")
+@click.option("-y", "--yes", is_flag=True, help="Skip the confirmation prompt.")
 @click.pass_obj
 def test(console: Console, words: tuple[str, ...], paths_: tuple[Path, ...], *, yes: bool) -> int:
-    """Play scenarios by themselves: each solution must pass, and the untouched break must not."""
+    """Test scenarios on a lab: solutions must pass; the initial state and mistakes must fail."""
     from labtool.scenarios import proof  # noqa: PLC0415 - only here
 
     topology, names = choose(words, "labtool scenario test LAB SCENARIO")
     there = [library.find(name, paths_) for name in names]
-    console.confirm(f"Break and repair lab {topology.name} for {len(there)} scenarios?", yes=yes)
+    console.confirm(f"Run {len(there)} scenarios on lab {topology.name}?", yes=yes)
     provider, wrong = _labs.of(topology), 0
     for scenario in there:
         for proved in proof.prove(topology, provider, scenario, console):
             wrong += bool(proved.wrong)
             begin, end = proved.seconds
-            state = proved.wrong or f"passes; start {begin:.0f} s, reset {end:.0f} s"
+            outcome = "fails as expected" if proved.mistake else "passes"
+            state = proved.wrong or f"{outcome}; start {begin:.0f} s, reset {end:.0f} s"
             console.show(Text(f"{scenario.id}: {proved.way}: {state}"))
     return 1 if wrong else 0

@@ -1,6 +1,7 @@
 """Practice on a real lab: something is broken, the learner repairs it, and checks judge by acting.
 
-model.py        what a scenario's file says, checked as a whole
+curriculum.py   the CKA's domains and competencies
+model.py      what a scenario's file says, checked as a whole
 library.py      where scenarios lie, and how one is found
 stage.py        a lab's machines: scripts run on them, files kept for them
 play.py         start, check, hint, solve, reset

@@ -1,37 +1,41 @@
-"""An exam on a clock: tasks drawn by the curriculum's weights, one after the other on one lab."""
+"""A timed exam whose tasks can be opened in any order.
+
+Leaving a task grades it, and its best result counts. An isolated task then stays set up in its
+namespace. A cluster-wide task is reset, because it would interfere with the other tasks.
+"""
 
 from __future__ import annotations
 
 import json
 import random
 import time
-from collections.abc import Sequence
-from dataclasses import asdict, dataclass, replace
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
-from typing import Any, get_args
+from typing import Any
+
+from filelock import FileLock, Timeout
 
 from labtool import paths
 from labtool.console import Console
-from labtool.errors import LabtoolError, UsageError
+from labtool.errors import LabBusyError, LabtoolError, UsageError
 from labtool.machines import Provider, require_running
 from labtool.plan.topology import Topology
 from labtool.scenarios import game_state, library, play
+from labtool.scenarios.curriculum import WEIGHTS
 from labtool.scenarios.game_state import Game
-from labtool.scenarios.judging import Answer, State
-from labtool.scenarios.model import Domain, Scenario
+from labtool.scenarios.judging import KEPT, Answer, State
+from labtool.scenarios.model import Scenario
+from labtool.scenarios.stage import Stage
+from labtool.state import operations
+from labtool.state.operations import Kind
 
-# Per cent of the CKA, github.com/cncf/curriculum, CKA_Curriculum_v1.35.pdf.
-WEIGHTS: dict[str, int] = {
-    "troubleshooting": 30,
-    "architecture": 25,
-    "networking": 20,
-    "workloads": 15,
-    "storage": 10,
-}
 # Two hours for sixteen tasks.
 MINUTES_A_TASK = 7.5
 PASS_PER_CENT = 66
 _FILE = "exam.json"
+_SEEDS = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +66,14 @@ class Result:
 
 
 @dataclass(frozen=True, slots=True)
+class Parked:
+    """An isolated task that stays set up while another task is open."""
+
+    game: Game
+    given: tuple[int, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class Exam:
     """An exam at work; kept in the lab's state folder.
 
@@ -70,6 +82,9 @@ class Exam:
         spent: seconds of the tasks that were handed in; what labtool takes between them is free.
         given: the checks of the task at work, by number, that held while nothing was repaired yet.
         began: when the task at work was ready, by the clock; 0 while none is.
+        number: the current task, counted from 1.
+        flagged: the numbers of the tasks flagged for review.
+        parked: by task number.
     """
 
     seed: int
@@ -79,11 +94,24 @@ class Exam:
     spent: float = 0.0
     given: tuple[int, ...] = ()
     began: float = 0.0
+    number: int = 1
+    flagged: tuple[int, ...] = ()
+    parked: dict[int, Parked] = field(default_factory=dict)
+
+    def result(self, number: int) -> Result | None:
+        """The best result of a task so far."""
+        name = Path(self.tasks[number - 1]).name
+        return next((one for one in self.results if Path(one.folder).name == name), None)
+
+    @property
+    def following(self) -> list[int]:
+        """All task numbers, starting after the current task and ending with it."""
+        return [*range(self.number + 1, len(self.tasks) + 1), *range(1, self.number + 1)]
 
     @property
     def task(self) -> Scenario:
         """The one at work."""
-        return library.again(self.tasks[len(self.results)])
+        return library.again(self.tasks[self.number - 1])
 
     @property
     def points(self) -> int:
@@ -107,11 +135,11 @@ class Exam:
 
 
 def draw(there: Sequence[Scenario], count: int, seed: int) -> list[Scenario]:
-    """Tasks by the weights of their domains; the same seed draws the same tasks."""
+    """Tasks by the weights of their domains, cluster-wide ones last; a seed repeats a draw."""
     chance = random.Random(seed)  # noqa: S311 - no secret
     pools = {
         domain: chance.sample(found, len(found))
-        for domain in get_args(Domain)
+        for domain in WEIGHTS
         if (found := sorted((s for s in there if s.domain == domain), key=lambda s: s.id))
     }
     drawn: list[Scenario] = []
@@ -123,7 +151,7 @@ def draw(there: Sequence[Scenario], count: int, seed: int) -> list[Scenario]:
         taken[domain] += 1
         drawn.append(pools[domain].pop())
     chance.shuffle(drawn)
-    return drawn
+    return sorted(drawn, key=lambda one: not one.isolated)
 
 
 def current(lab: str) -> Exam | None:
@@ -133,7 +161,13 @@ def current(lab: str) -> Exam | None:
     except OSError:
         return None
     results = tuple(Result(**{**one, "wrong": tuple(one["wrong"])}) for one in data["results"])
-    lists = {"tasks": tuple(data["tasks"]), "given": tuple(data.get("given", ()))}
+    lists = {key: tuple(data.get(key, ())) for key in ("tasks", "given", "flagged")}
+    # Exams from releases with a fixed task order have no number.
+    data.setdefault("number", min(len(results) + 1, len(data["tasks"])))
+    data["parked"] = {
+        int(number): Parked(game_state.from_dict(one["game"]), tuple(one["given"]))
+        for number, one in data.get("parked", {}).items()
+    }
     if "began" not in data:  # an earlier labtool began it
         game, handed_in = game_state.current(lab), {one.folder for one in results}
         data["began"] = game.began if game and game.folder not in handed_in else 0.0
@@ -168,12 +202,148 @@ def refuse_help(topology: Topology) -> None:
     Raises:
         UsageError: it has.
     """
-    exam, game = current(topology.name), game_state.current(topology.name)
-    if exam and exam.began and game and Path(game.folder).name == exam.task.id:
+    if (exam := current(topology.name)) and _open_game(topology.name, exam):
         raise UsageError(
-            "an exam shows no checks, hints or solutions before its end",
-            next_step=f"labtool exam next {topology.name}, which hands the task in",
+            "checks, hints and solutions are not available during an exam",
+            next_step=f"labtool exam end {topology.name}",
         )
+
+
+def start(  # noqa: PLR0913 - the options of `exam start`
+    topology: Topology,
+    provider: Provider,
+    scenarios: Sequence[Scenario],
+    console: Console,
+    *,
+    tasks: int,
+    minutes: float | None = None,
+    seed: int | None = None,
+) -> Exam:
+    """Draw tasks from the scenarios that the lab supports, and open the first one."""
+    with _lock(topology.name):
+        make_way(topology, provider, console)
+        seed = random.randrange(_SEEDS) if seed is None else seed  # noqa: S311 - no secret
+        stage = Stage(topology, provider, "")
+        drawn = draw([one for one in scenarios if not stage.lacks(one)], tasks, seed)
+        if not drawn:
+            raise UsageError(
+                f"lab {topology.name} supports none of the scenarios",
+                next_step="labtool scenario list",
+            )
+        folders = tuple(str(one.folder) for one in drawn)
+        exam = Exam(seed, minutes or MINUTES_A_TASK * len(drawn), folders)
+        return begin(topology, provider, exam, console)
+
+
+def open_task(topology: Topology, provider: Provider, number: int, console: Console) -> Exam:
+    """Leave the current task and open another one."""
+    with _lock(topology.name):
+        exam = _require_task(topology.name, number)
+        if number == exam.number and _open_game(topology.name, exam):
+            return exam
+        if exam.left <= 0:
+            raise UsageError("time is up", next_step=f"labtool exam end {topology.name}")
+        exam = hand_in(topology, provider, exam, console)
+        return begin_task(topology, provider, replace(exam, number=number), console)
+
+
+def next_task(topology: Topology, provider: Provider, console: Console) -> Exam:
+    """Open the next new task, or else review one that is still set up, flagged tasks first.
+
+    If there is no such task or time is up, `began` of the returned exam is 0.
+    """
+    with _lock(topology.name):
+        exam = hand_in(topology, provider, require(topology.name), console)
+        if exam.left <= 0:
+            return exam
+        if len(exam.results) == len(exam.tasks):
+            review = [number for number in exam.following if number in exam.parked]
+            if not review:
+                return exam
+            flagged = [n for n in review if n in exam.flagged and n != exam.number]
+            exam = replace(exam, number=(flagged or review)[0])
+        return begin_task(topology, provider, exam, console)
+
+
+def flag(lab: str, number: int, *, flagged: bool = True) -> Exam:
+    """Flag a task for review, or remove its flag."""
+    with _lock(lab):
+        exam = _require_task(lab, number)
+        numbers = {*exam.flagged, number} if flagged else {*exam.flagged} - {number}
+        return keep(lab, replace(exam, flagged=tuple(sorted(numbers))))
+
+
+def finish(topology: Topology, provider: Provider, console: Console) -> Exam:
+    """Grade and reset all tasks. Call `end` once the score has been delivered."""
+    lab = topology.name
+    with _lock(lab):
+        try:
+            exam = hand_in(topology, provider, require(lab), console)
+            exam = _grade_parked(topology, provider, exam, console)
+            for number in list(exam.parked):
+                exam, game = _resume(lab, replace(exam, number=number), began=0.0)
+                play.reset(topology, provider, game, console)
+        except LabtoolError as error:
+            exam = require(lab)
+            if exam.began or not exam.results:  # nothing was graded
+                raise
+            console.warn(f"failed to reset a task: {error}")
+            if left := [one.game.namespace for one in exam.parked.values()]:
+                console.warn(f"these exam namespaces were not deleted: {' '.join(left)}")
+        return exam
+
+
+def overview(exam: Exam, language: str) -> dict[str, Any]:
+    """The remaining time and the task list, without any grades."""
+    tasks = []
+    for number, folder in enumerate(exam.tasks, start=1):
+        scenario = library.again(folder)
+        state = "in progress" if number in exam.parked else "submitted"
+        if exam.began and number == exam.number:
+            state = "current"
+        elif exam.result(number) is None:
+            state = "not started"
+        tasks.append(
+            {
+                "number": number,
+                "scenario": scenario.id,
+                "title": scenario.title.in_language(language),
+                "points": scenario.points,
+                "state": state,
+                "flagged": number in exam.flagged,
+                "cluster_wide": not scenario.isolated,
+            }
+        )
+    return {"current": exam.number, "seconds_left": max(int(exam.left), 0), "tasks": tasks}
+
+
+@contextmanager
+def _lock(lab: str) -> Iterator[None]:
+    """Serialize exam commands; the lab's own lock covers only one setup or reset."""
+    try:
+        held = FileLock(paths.private_dir(paths.lab_dir(lab)) / ".exam.lock").acquire(3)
+    except Timeout as error:
+        raise LabBusyError(
+            f"another exam command is running on lab {lab}", next_step="wait for it to finish"
+        ) from error
+    with held:
+        yield
+
+
+def _require_task(lab: str, number: int) -> Exam:
+    exam = require(lab)
+    if not 1 <= number <= len(exam.tasks):
+        raise UsageError(
+            f"invalid task number {number}: the exam has tasks 1 to {len(exam.tasks)}",
+            next_step=f"labtool exam status {lab}",
+        )
+    return exam
+
+
+def _open_game(lab: str, exam: Exam) -> Game | None:
+    """The running scenario, unless the learner has reset the task or started something else."""
+    game = game_state.current(lab)
+    return game if exam.began and game and Path(game.folder).name == exam.task.id else None
 
 
 def make_way(topology: Topology, provider: Provider, console: Console) -> None:
@@ -186,7 +356,7 @@ def make_way(topology: Topology, provider: Provider, console: Console) -> None:
         return
     if there.began or there.results:
         raise UsageError(
-            f"an exam is running on lab {topology.name}",
+            f"an exam is already running on lab {topology.name}",
             next_step=f"labtool exam end {topology.name}",
         )
     game = game_state.current(topology.name)
@@ -208,7 +378,11 @@ def begin(topology: Topology, provider: Provider, exam: Exam, console: Console) 
 
 
 def begin_task(topology: Topology, provider: Provider, exam: Exam, console: Console) -> Exam:
-    """Set up the next task and keep that; its time begins when all is noted."""
+    """Set up or resume the current task, then start the clock."""
+    if exam.number in exam.parked:
+        return _resume(topology.name, exam, began=time.time())[0]
+    if not exam.task.isolated:  # it may disrupt the tasks that are set up
+        exam = _grade_parked(topology, provider, exam, console)
     game = play.start(topology, provider, exam.task, console)
     answers = play.check(topology, provider, game)
     given = tuple(n for n, answer in enumerate(answers) if answer.state is State.RIGHT)
@@ -216,37 +390,76 @@ def begin_task(topology: Topology, provider: Provider, exam: Exam, console: Cons
     return keep(topology.name, replace(exam, given=given, began=began))
 
 
-def hand_in(topology: Topology, provider: Provider, exam: Exam, console: Console) -> Exam:
-    """Judge the task at work as it is now, keep that, and undo it.
+def _resume(lab: str, exam: Exam, began: float) -> tuple[Exam, Game]:
+    """Make the current task, which is parked, the lab's running scenario."""
+    others = dict(exam.parked)
+    task = others.pop(exam.number)
+    with operations.lock(lab, apart={Kind.SCENARIO}):
+        game = task.game.save(lab)
+    return keep(lab, replace(exam, parked=others, given=task.given, began=began)), game
 
-    One that was never ready isn't judged, and neither is one that the learner has undone: both are
-    still to come, though the time that the latter took is gone.
+
+def hand_in(topology: Topology, provider: Provider, exam: Exam, console: Console) -> Exam:
+    """Stop the clock, grade the current task, and park or reset it.
+
+    A task whose setup was interrupted, or that the learner has reset, is not graded and remains
+    the current one.
     """
-    game, was_begun = game_state.current(topology.name), bool(exam.began)
+    lab, was_begun = topology.name, bool(exam.began)
     if was_begun:
-        results, seconds = exam.results, exam.seconds
-        # `labtool learn` may have gone on to another one.
-        if game and Path(game.folder).name == exam.task.id:
-            results = (*results, _judged(topology, provider, exam, game))
-        done = replace(exam, results=results, spent=exam.spent + seconds, given=(), began=0.0)
-        exam = keep(topology.name, done)
-    # Beside an exam whose start was interrupted the learner may have begun one of their own.
-    if game and (was_begun or Path(game.folder).name in {Path(f).name for f in exam.tasks}):
-        play.reset(topology, provider, game, console)
+        game, given, seconds = _open_game(lab, exam), exam.given, exam.seconds
+        exam = replace(exam, spent=exam.spent + seconds, given=(), began=0.0)
+        if game:
+            task = Parked(game, given)
+            with console.step(f"Grade task {exam.number}"):
+                exam = _record(exam, exam.number, _grade(topology, provider, task), seconds)
+            if exam.task.isolated:
+                exam = replace(exam, parked={**exam.parked, exam.number: task})
+            new = (number for number in exam.following if exam.result(number) is None)
+            exam = replace(exam, number=next(new, exam.number))
+        keep(lab, exam)
+    if game := game_state.current(lab):
+        parked = {(one.game.folder, one.game.namespace) for one in exam.parked.values()}
+        if (game.folder, game.namespace) in parked:
+            operations.end(lab, Kind.SCENARIO)
+        # After an interrupted start, the learner may have started an unrelated scenario.
+        elif was_begun or Path(game.folder).name in {Path(f).name for f in exam.tasks}:
+            play.reset(topology, provider, game, console)
     return exam
 
 
-def _judged(topology: Topology, provider: Provider, exam: Exam, game: Game) -> Result:
-    late, seconds = exam.left < 0, exam.seconds
+def _grade_parked(topology: Topology, provider: Provider, exam: Exam, console: Console) -> Exam:
+    """Credit work that took effect, or was done, after the learner left a task."""
+    if not exam.parked or exam.left <= 0:
+        return exam
+    with console.step("Grade the tasks in progress"):
+        for number, task in exam.parked.items():
+            if (best := exam.result(number)) and best.counted < best.points:
+                exam = _record(exam, number, _grade(topology, provider, task), 0.0)
+    return keep(topology.name, exam)
+
+
+def _record(exam: Exam, number: int, result: Result, seconds: float) -> Exam:
+    """Keep a task's best result and add to the time spent on it."""
+    best = replace(result, late=exam.left < 0)
+    if earlier := exam.result(number):
+        seconds += earlier.seconds
+        if best.late or earlier.counted > best.counted:
+            best = earlier
+    results = {n: exam.result(n) for n in sorted(exam.following)}
+    results[number] = replace(best, seconds=round(seconds, 1))
+    return replace(exam, results=tuple(one for one in results.values() if one))
+
+
+def _grade(topology: Topology, provider: Provider, task: Parked) -> Result:
     require_running(topology, provider, [node.name for node in topology.nodes])
-    answers = play.check(topology, provider, game)
+    answers = play.check(topology, provider, task.game)
     return Result(
-        folder=game.folder,
-        reached=_reached(answers, exam.given),
-        points=game.scenario.points,
-        seconds=round(seconds, 1),
+        folder=task.game.folder,
+        reached=_reached(answers, task.given),
+        points=task.game.scenario.points,
+        seconds=0.0,
         wrong=tuple(_wrong(answer) for answer in answers if answer.state is not State.RIGHT),
-        late=late,
     )
 
 
@@ -262,5 +475,5 @@ def _kept(answers: Sequence[Answer]) -> bool:
 
 
 def _wrong(answer: Answer) -> str:
-    claim = answer.check.claim.en if answer.check else "what was there before is still there"
+    claim = answer.check.claim.en if answer.check else KEPT
     return f"{claim}: {answer.found}"

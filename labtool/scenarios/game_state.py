@@ -55,9 +55,11 @@ class Game:
 def current(lab: str) -> Game | None:
     """What is played on a lab."""
     found = operations.find(lab, Kind.SCENARIO)
-    if found is None:
-        return None
-    data: dict[str, Any] = found.data
+    return None if found is None else from_dict(found.data)
+
+
+def from_dict(data: dict[str, Any]) -> Game:
+    """Restore a game from its stored form."""
     return Game(
         **{**data, "kept": tuple(data.get("kept", ())), "held": tuple(data.get("held", ()))}
     )
@@ -72,7 +74,7 @@ def playing(topology: Topology) -> Game:
     game = begun(topology)
     if not game.began:
         raise UsageError(
-            f"{game.scenario.id} was never ready on lab {topology.name}: its start was interrupted",
+            f"the setup of {game.scenario.id} on lab {topology.name} was interrupted",
             next_step=f"labtool scenario reset {topology.name}",
         )
     return game

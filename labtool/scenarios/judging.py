@@ -14,6 +14,8 @@ from labtool.scenarios.stage import TIMED_OUT, Stage
 from labtool.verify.model import VerifyError
 
 LOOK_SECONDS = 30
+# Describes the implicit check of a scenario's `keeps`.
+KEPT = "No protected object was deleted"
 # What a script says with this exit code is why it couldn't look.
 CANNOT_LOOK = 75
 # A lab bears one verify at a time, and checks are judged side by side.
@@ -58,7 +60,7 @@ def _looked(stage: Stage, one: Check) -> Answer:
         lines = (done.output + done.error).strip().splitlines()
         said = lines[-1] if lines else ""
         if done.code in TIMED_OUT:
-            said = f"no answer within {LOOK_SECONDS * stage.topology.patience} s"
+            said = f"timed out after {LOOK_SECONDS * stage.topology.patience} s"
         state = State.UNKNOWN if done.code == CANNOT_LOOK else State.NOT_YET
         return Answer(one, state, f"{node.name}: {said}")
     return Answer(one, State.RIGHT)

@@ -36,8 +36,8 @@ def inside(home: Path) -> list[Path]:
     if there := sorted(path.parent.resolve() for path in home.glob(f"*/{FILE}")):
         return there
     raise UsageError(
-        f"{home} holds no scenario: neither {FILE} nor folders with one",
-        next_step="labtool scenario new FOLDER",
+        f"no scenario found in {home}: expected {FILE} in it or in a subdirectory",
+        next_step="labtool scenario new DIR",
     )
 
 
@@ -51,8 +51,8 @@ def find(name: str, more: Sequence[Path] = ()) -> Scenario:
     known = folders(more)
     if name not in known:
         near = difflib.get_close_matches(name, known, n=3, cutoff=0.4)
-        hint = f"; near it: {', '.join(near)}" if near else ""
-        raise UsageError(f"no scenario is called {name!r}{hint}", next_step="labtool scenario list")
+        hint = f"; similar names: {', '.join(near)}" if near else ""
+        raise UsageError(f"unknown scenario {name!r}{hint}", next_step="labtool scenario list")
     return read(known[name])
 
 
@@ -81,8 +81,8 @@ def again(folder: str, namespace: str = NAMESPACE) -> Scenario:
     now = next((one for one in places if (one / FILE).is_file()), None)
     if (now := now or folders().get(then.name)) is None:
         raise UsageError(
-            f"scenario {then.name} is at work, and is no longer in {then.parent}",
-            next_step=f"{VARIABLE}=FOLDER with the folder that it is in now, and the same command",
+            f"the running scenario {then.name} is no longer in {then.parent}",
+            next_step=f"{VARIABLE}=DIR labtool ..., with DIR set to its new directory",
         )
     return read(now, namespace)
 

@@ -17,6 +17,7 @@ from pydantic import (
 
 from labtool.errors import SpecError
 from labtool.plan.addons import ADD_ONS
+from labtool.scenarios.curriculum import COMPETENCIES, Domain
 from labtool.spec import yaml_file
 from labtool.spec.fields import Strict
 from labtool.spec.mistakes import Places, note_places, sentence
@@ -26,8 +27,6 @@ FILE = "scenario.yaml"
 PAGE = "docs/scenarios.md"
 # What a scenario has for itself in the cluster, unless the learner has one of this name.
 NAMESPACE = "shop"
-# The domains of the CKA's curriculum.
-Domain = Literal["troubleshooting", "architecture", "networking", "workloads", "storage"]
 # What a lab must be, however large it is; labtool.scenarios.stage knows which ones are.
 Trait = Literal["3 masters", "etcd on masters", "flannel", "network policies"]
 Line: TypeAlias = Annotated[str, StringConstraints(strip_whitespace=True, min_length=1)]
@@ -55,42 +54,47 @@ class Words(Strict):
 class Step(Strict):
     """Shell lines for machines; scenarios/words.sh has the functions that they may use."""
 
-    where: str = Field(description="machines, by name, or masters, workers, balancers, nodes")
-    do: Line = Field(description="shell lines")
+    where: str = Field(description="node names, or masters, workers, balancers, nodes")
+    do: Line = Field(description="shell script")
 
 
-class Fault(Step):
-    """One thing that is broken."""
+class Cleanup(Strict):
+    """What reset reverts outside the scenario's namespace."""
 
-    files: tuple[str, ...] = Field((), description="what it changes; reset puts these back")
+    where: str
+    files: tuple[str, ...] = Field((), description="files that reset restores")
     undo: str = Field(
-        "", description="shell lines for the rest; CHANGED is 1 where files were put back, else 0"
+        "", description="script run by reset; CHANGED is 1 if files were restored, otherwise 0"
     )
+
+
+class Fault(Step, Cleanup):
+    """One thing that is broken."""
 
 
 class Symptom(Strict):
     """What a learner sees of it."""
 
     where: str
-    shows: Line = Field(description="shell lines that succeed once it can be seen")
+    shows: Line = Field(description="script that succeeds once the symptom is visible")
 
 
 class Check(Strict):
     """One thing that must be right in the end."""
 
     points: int = Field(1, ge=1)
-    claim: Words = Field(description="what is right then")
-    where: str = Field("", description="where its lines run; one machine, or all that are named")
-    look: str = Field("", description="shell lines that succeed where it is right")
-    verify: tuple[str, ...] = Field((), description="or rows of `labtool verify` that must hold")
-    advice: Words = Field(description="where to look, without the command")
+    claim: Words = Field(description="the expected state")
+    where: str = Field("", description="nodes on which the script runs")
+    look: str = Field("", description="script that succeeds if the check passes")
+    verify: tuple[str, ...] = Field((), description="`labtool verify` checks that must pass")
+    advice: Words = Field(description="what to inspect if the check fails")
 
     @model_validator(mode="after")
     def _judges(self) -> Check:
         if bool(self.look) == bool(self.verify):
-            raise ValueError("a check has either `look` or `verify`")
+            raise ValueError("a check requires either `look` or `verify`")
         if self.look and not self.where:
-            raise ValueError("`look` needs `where`: where its lines run")
+            raise ValueError("`look` requires `where`, the nodes to run it on")
         return self
 
 
@@ -101,6 +105,12 @@ class Solution(Strict):
     steps: tuple[Step, ...] = Field(min_length=1)
 
 
+class Mistake(Solution):
+    """A plausible wrong solution, which shows that the checks can fail."""
+
+    fails: tuple[int, ...] = Field(min_length=1, description="the failing checks, numbered from 1")
+
+
 class Scenario(Strict):
     """A whole scenario.
 
@@ -109,23 +119,43 @@ class Scenario(Strict):
     """
 
     folder: Path = Field(exclude=True)
-    title: Words = Field(description="the symptom, never the cause")
+    title: Words = Field(description="the goal or the symptom, never the cause")
     story: Words
-    topology: str = Field(description="the least that it needs")
-    balancers: int = Field(1, ge=1, le=2, description="how many load balancers it needs")
-    addons: tuple[str, ...] = Field((), description="the add-ons that it needs")
-    only: tuple[Trait, ...] = Field((), description="what the lab must be, however large it is")
+    topology: str = Field(description="minimum topology")
+    balancers: int = Field(1, ge=1, le=2, description="number of load balancers required")
+    addons: tuple[str, ...] = Field((), description="required add-ons")
+    only: tuple[Trait, ...] = Field((), description="other lab requirements")
     domain: Domain
+    competencies: tuple[str, ...] = Field((), description="CKA competencies that it covers")
+    isolated: bool = Field(default=False, description="can stay set up during other exam tasks")
     minutes: int = Field(ge=1, le=60)
-    begin: str = Field(description="the machine on which the learner begins")
-    prepare: tuple[Step, ...] = Field((), description="what is there before anything breaks")
-    keeps: tuple[str, ...] = Field((), description="of it, what has to be there in the end")
-    faults: tuple[Fault, ...] = Field(min_length=1)
-    symptom: Symptom
+    begin: str = Field(description="node on which the learner starts")
+    requires: tuple[Step, ...] = Field((), description="preconditions, tested before any change")
+    prepare: tuple[Step, ...] = Field((), description="steps that create the initial state")
+    keeps: tuple[str, ...] = Field((), description="objects that must not be deleted")
+    faults: tuple[Fault, ...] = ()
+    symptom: Symptom | None = None
+    cleanup: tuple[Cleanup, ...] = ()
     checks: tuple[Check, ...] = Field(min_length=1)
     hints: tuple[Words, ...] = Field(min_length=1)
     solutions: tuple[Solution, ...] = Field(min_length=2)
+    mistakes: tuple[Mistake, ...] = ()
     explanation: Words
+
+    @property
+    def kind(self) -> Literal["build", "repair"]:
+        """A scenario without faults is a build task."""
+        return "repair" if self.faults else "build"
+
+    @property
+    def has_namespace(self) -> bool:
+        """Whether labtool creates and deletes the namespace `$NS`."""
+        return bool(self.prepare) or self.isolated or self.kind == "build"
+
+    @property
+    def reverted(self) -> tuple[Cleanup, ...]:
+        """Everything that reset reverts, last entry first."""
+        return (*self.faults, *self.cleanup)
 
     @property
     def id(self) -> str:
@@ -147,7 +177,14 @@ class Scenario(Strict):
     def _fits(self) -> Scenario:
         parse_topology(self.topology)
         if unknown := [one for one in self.addons if one not in ADD_ONS]:
-            raise ValueError(f"there is no add-on {unknown[0]}; there are {', '.join(ADD_ONS)}")
+            raise ValueError(f"unknown add-on {unknown[0]}; available: {', '.join(ADD_ONS)}")
+        known = [name for names in COMPETENCIES.values() for name in names]
+        if unknown := [one for one in self.competencies if one not in known]:
+            raise ValueError(f"unknown competency {unknown[0]}; available: {', '.join(known)}")
+        if bool(self.faults) != bool(self.symptom):
+            raise ValueError("`faults` and `symptom` require each other; a build task has neither")
+        if any(not 1 <= n <= len(self.checks) for one in self.mistakes for n in one.fails):
+            raise ValueError(f"`fails` takes check numbers from 1 to {len(self.checks)}")
         return self
 
 
@@ -164,7 +201,7 @@ def read(folder: Path, namespace: str = NAMESPACE) -> Scenario:
         raise SpecError(str(path), [str(error)], PAGE) from error
     if not isinstance(root, yaml.MappingNode):
         raise SpecError(
-            str(path), ["1:1: the file must be a mapping that begins with `title:`"], PAGE
+            str(path), ["1:1: the file must be a YAML mapping with keys such as `title:`"], PAGE
         )
     places: Places = {}
     mistakes = note_places(root, (), places)

@@ -6,27 +6,30 @@ import os
 
 LANGUAGES = ("en", "ru")
 _RUSSIAN = {
-    "begin on": "начните на",
-    "could not look": "не удалось проверить",
+    "start on": "начните на",
+    "could not check": "не удалось проверить",
     "found": "сейчас",
-    "look at": "посмотрите",
+    "inspect": "проверьте",
     "points": "баллы",
     "minutes": "минуты",
     "must not be deleted": "нельзя удалять",
-    "what was there before is still there": "всё, что было раньше, на месте",
+    "No protected object was deleted": "Защищённые объекты не удалены",
     "hint": "подсказка",
-    "there are no more hints; next": "подсказок больше нет; дальше",
+    "no more hints; next": "подсказок больше нет; дальше",
     "solution": "решение",
-    "another way": "другой путь",
-    "explained in": "объяснено в",
-    "all is right": "всё верно",
+    "alternative": "другое решение",
+    "common mistake": "типичная ошибка",
+    "defined in": "определены в",
+    "all checks passed": "все проверки пройдены",
     "keys": "c проверить · h подсказка · s решение · x сначала · n дальше · q выход",
-    "n goes on": "n откроет следующий сценарий, когда проверка (c) покажет, что всё верно",
+    "n goes on": "n откроет следующий сценарий, когда все проверки (c) будут пройдены",
+    "cluster-wide": "Задание затрагивает весь кластер: при переходе оно будет оценено и сброшено.",
     "checking": "проверка",
 }
 _ENGLISH = {
+    "cluster-wide": "This task is cluster-wide: leaving it grades and resets it.",
     "keys": "c check · h hint · s solution · x reset · n next · q quit",
-    "n goes on": "n goes on to the next scenario once a check (c) has found everything right",
+    "n goes on": "Pass all checks (c) before moving to the next scenario (n)",
 }
 
 

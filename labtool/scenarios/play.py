@@ -16,7 +16,7 @@ from labtool.plan.topology import Topology
 from labtool.scenarios import game_state, judging, library, progress
 from labtool.scenarios.game_state import Game
 from labtool.scenarios.judging import LOOK_SECONDS, Answer, State
-from labtool.scenarios.model import FILE, NAMESPACE, Check, Fault, Scenario
+from labtool.scenarios.model import FILE, NAMESPACE, Check, Cleanup, Scenario, Symptom
 from labtool.scenarios.stage import Stage
 from labtool.state import operations
 from labtool.state.operations import Kind
@@ -45,9 +45,10 @@ def start(topology: Topology, provider: Provider, scenario: Scenario, console: C
         stage = Stage(topology, provider, "")
         if lacking := stage.lacks(scenario):
             raise UsageError(
-                f"{scenario.id} needs a lab like {scenario.lab}: {topology.name} has {lacking}",
+                f"{scenario.id} requires a lab like {scenario.lab}: {topology.name} has {lacking}",
                 next_step=stage.remedy(scenario),
             )
+        _check_preconditions(stage, scenario)
         with console.step("Find a free namespace"):
             stage = replace(stage, namespace=_free_namespace(stage))
         library.keep(topology.name, scenario.folder)
@@ -55,16 +56,29 @@ def start(topology: Topology, provider: Provider, scenario: Scenario, console: C
         try:
             with console.step("Prepare the lab"):
                 game = _prepare(stage, scenario, game).save(topology.name)
-            with console.step("Wait for the symptom") as step:
-                for fault in scenario.faults:
-                    stage.do(fault)
-                _wait_for_symptom(stage, scenario, step)
+            if scenario.symptom:
+                with console.step("Wait for the symptom") as step:
+                    for fault in scenario.faults:
+                        stage.do(fault)
+                    _wait_for_symptom(stage, scenario, scenario.symptom, step)
         except BaseException:
-            console.say("   it could not be set up: undoing what was done")
+            console.say("   Setup failed; reverting changes")
             _undo(stage, scenario, game)
             operations.end(topology.name, Kind.SCENARIO)
             raise
         return replace(game, began=time.time()).save(topology.name)
+
+
+def _check_preconditions(stage: Stage, scenario: Scenario) -> None:
+    """Stop before any change if the setup or the cleanup would destroy the user's work."""
+    for step in scenario.requires:
+        for node in stage.machines(step.where):
+            if (done := stage.run(node, step.do, LOOK_SECONDS)).code:
+                raise UsageError(
+                    f"cannot start {scenario.id} on lab {stage.topology.name}",
+                    cause=f"{node.name}: {(done.output + done.error).strip()}",
+                    next_step=f"labtool create {scenario.lab} --name practice",
+                )
 
 
 def _free_namespace(stage: Stage) -> str:
@@ -79,7 +93,7 @@ def _free_namespace(stage: Stage) -> str:
     if said.code:
         name = stage.topology.name
         raise LabtoolError(
-            f"lab {name} does not serve", cause=said.output.strip()[-400:],
+            f"the API server of lab {name} is not responding", cause=said.output.strip()[-400:],
             next_step=f"labtool status {name}",
         )  # fmt: skip
     folders = parallel.each(
@@ -93,15 +107,17 @@ def _free_namespace(stage: Stage) -> str:
 
 def _prepare(stage: Stage, scenario: Scenario, game: Game) -> Game:
     """Make what is there before anything breaks, and note it and the files that will change."""
-    if scenario.prepare:
+    if scenario.has_namespace:
         stage.do_on(stage.topology.masters[0], 'kc create namespace "$NS"')
+    if scenario.kind == "build":
+        stage.do_on(stage.machines(scenario.begin)[0], 'mkdir -p "/srv/$NS"')
     for step in scenario.prepare:
         stage.do(step)
     kept = tuple(
         {node.name: stage.pack(node, fault.files) for node in stage.machines(fault.where)}
         if fault.files
         else {}
-        for fault in scenario.faults
+        for fault in scenario.reverted
     )
     # What is in the scenario's own namespace goes with it.
     lasting = [(n, one) for n, one in enumerate(scenario.checks) if "$NS" not in one.look]
@@ -117,28 +133,28 @@ def _uids(stage: Stage, keeps: Sequence[str]) -> dict[str, str]:
     lines = f'any_api\nfor one in {" ".join(keeps)}; do echo "$one $({ask})"; done'
     said = stage.run(stage.topology.masters[0], lines, LOOK_SECONDS)
     if said.code:
-        raise LabtoolError("what is there could not be read", cause=said.output.strip())
+        raise LabtoolError("failed to read the scenario's objects", cause=said.output.strip())
     rows = [row.partition(" ") for row in said.output.splitlines()]
     return {name: uid for name, _, uid in rows if name in keeps}
 
 
-def _wait_for_symptom(stage: Stage, scenario: Scenario, step: Step) -> None:
-    node, *others = stage.machines(scenario.symptom.where)
+def _wait_for_symptom(stage: Stage, scenario: Scenario, symptom: Symptom, step: Step) -> None:
+    node, *others = stage.machines(symptom.where)
     if others:
         raise UsageError(
-            f"the symptom of {scenario.id} is looked for on one machine, and `where` names "
+            f"the symptom of {scenario.id} must be checked on one node, but `where` selects "
             f"{len(others) + 1}",
-            next_step=f"correct {scenario.folder / FILE}",
+            next_step=f"edit {scenario.folder / FILE}",
         )
     seen, said = 0, ""
     for _ in poll(SYMPTOM_SECONDS * stage.topology.patience, every=1):
-        done = stage.run(node, scenario.symptom.shows, LOOK_SECONDS)
+        done = stage.run(node, symptom.shows, LOOK_SECONDS)
         seen, said = (seen + 1 if done.code == 0 else 0), done.output
         step.update(f"seen {seen} of {SEEN_TIMES} times")
         if seen == SEEN_TIMES:
             return
     raise LabtoolError(
-        f"the symptom of {scenario.id} does not show on {node.name}",
+        f"timed out waiting for the symptom of {scenario.id} on {node.name}",
         cause="\n".join(said.strip().splitlines()[-5:]),
     )
 
@@ -158,7 +174,8 @@ def check(topology: Topology, provider: Provider, game: Game) -> list[Answer]:
     answers = parallel.each(lambda job: job(), jobs)
     if all(a.state is State.RIGHT for a in answers) and not game.solved and game.began:
         solved = game_state.seconds_since(game.began)
-        replace(game, solved=solved).save(topology.name)
+        if game_state.current(topology.name) == game:  # not an exam task in the background
+            replace(game, solved=solved).save(topology.name)
         progress.note(scenario.id, solved, game.hints)
     return answers
 
@@ -188,7 +205,7 @@ def reset(topology: Topology, provider: Provider, game: Game, console: Console) 
     began = time.monotonic()
     with operations.lock(topology.name):
         stage, scenario = Stage(topology, provider, game.namespace), game.scenario
-        with _way_out(topology, provider), console.step("Undo the scenario") as step:
+        with _way_out(topology, provider), console.step("Reset the scenario") as step:
             _undo(stage, scenario, game)
             _wait_until_as_before(stage, _still_there(stage, scenario, game), step)
         operations.end(topology.name, Kind.SCENARIO)
@@ -203,26 +220,29 @@ def _way_out(topology: Topology, provider: Provider) -> Iterator[None]:
         # Most often that is the reason, and it has a way on of its own.
         require_running(topology, provider, [node.name for node in topology.nodes])
         error.next_step = (
-            f"the `labtool create` that made lab {topology.name} puts every file back and leaves "
-            "its data; then this command again"
+            f"rerun `labtool create` for lab {topology.name} to restore its files (data is kept), "
+            "then retry this command"
         )
         raise
 
 
 def _undo(stage: Stage, scenario: Scenario, game: Game) -> None:
     """Undo each fault, the last one first; then remove what was made for it."""
-    for number in reversed(range(len(scenario.faults))):
+    for number in reversed(range(len(scenario.reverted))):
         # None yet where preparing failed, or where an author has added a fault meanwhile.
         kept = game.kept[number] if number < len(game.kept) else {}
-        fault = scenario.faults[number]
+        fault = scenario.reverted[number]
 
-        def back(node: Node, fault: Fault = fault, kept: dict[str, str] = kept) -> None:
+        def back(node: Node, fault: Cleanup = fault, kept: dict[str, str] = kept) -> None:
             changed = node.name in kept and stage.unpack(node, kept[node.name])
             if fault.undo:
                 stage.do_on(node, f"CHANGED={int(changed)}\n{fault.undo}")
 
         parallel.each(back, stage.left(fault.where))
-    if scenario.prepare:
+    if scenario.kind == "build":
+        for node in stage.left(scenario.begin):
+            stage.do_on(node, 'rm -rf "/srv/${NS:?}"')
+    if scenario.has_namespace:
         line = 'any_api; kc delete namespace "$NS" --ignore-not-found --wait=false'
         stage.do_on(stage.topology.masters[0], line)
 
@@ -241,8 +261,8 @@ def _wait_until_as_before(stage: Stage, held: Sequence[Check], step: Step) -> No
         wrong = [a for one in todo if (a := judging.judge(stage, one)).state is not State.RIGHT]
         todo = [answer.check for answer in wrong if answer.check]
         if held:
-            step.update(f"{len(held) - len(todo)} of {len(held)} checks hold again")
+            step.update(f"{len(held) - len(todo)} of {len(held)} checks passed")
         if not wrong:
             return
         found = wrong[0].found
-    raise LabtoolError(f"the lab is not as before: {found}")
+    raise LabtoolError(f"the lab did not recover after the reset: {found}")

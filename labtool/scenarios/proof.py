@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from labtool.console import Console
 from labtool.errors import LabtoolError
@@ -12,8 +12,8 @@ from labtool.machines import Provider
 from labtool.plan.topology import Topology
 from labtool.scenarios import play
 from labtool.scenarios.game_state import Game
-from labtool.scenarios.judging import Answer, State
-from labtool.scenarios.model import Scenario, Solution
+from labtool.scenarios.judging import KEPT, Answer, State
+from labtool.scenarios.model import Mistake, Scenario, Solution
 from labtool.scenarios.stage import Stage
 from labtool.wait import poll
 
@@ -29,31 +29,35 @@ class Proved:
         way: its name; of the untouched break "nothing is done".
         wrong: what is wrong with the scenario, empty if nothing.
         seconds: of the start, and of the reset.
+        mistake: it is a wrong solution, which must fail.
     """
 
     way: str
     wrong: str
     seconds: tuple[float, float]
+    mistake: bool = False
 
 
 def prove(
     topology: Topology, provider: Provider, scenario: Scenario, console: Console
 ) -> Iterator[Proved]:
-    """Play a scenario once for each solution; each time the untouched break must not pass."""
-    for solution in scenario.solutions:
+    """Play a scenario once per solution and mistake; the initial state must never pass."""
+    for solution in (*scenario.solutions, *scenario.mistakes):
+        fails = set(solution.fails) if isinstance(solution, Mistake) else set()
         began = time.monotonic()
-        game = play.start(topology, provider, scenario, console)
+        # Without a start time, a pass is not recorded as the user's progress.
+        game = replace(play.start(topology, provider, scenario, console), began=0.0)
         started = time.monotonic() - began
         try:
             wrong = _untouched(play.check(topology, provider, game))
             if not wrong:
                 solve(topology, provider, game, solution, console)
-                wrong = _healed(topology, provider, game)
+                wrong = _settled(topology, provider, game, fails)
         except LabtoolError as error:
             wrong = str(error)
         finally:
             took = play.reset(topology, provider, game, console)
-        yield Proved(solution.name.en, wrong, (round(started, 1), round(took, 1)))
+        yield Proved(solution.name.en, wrong, (round(started, 1), round(took, 1)), bool(fails))
 
 
 def solve(
@@ -73,17 +77,23 @@ def solve(
 def _untouched(answers: list[Answer]) -> str:
     """What is wrong where nothing was repaired: a check that can't look, or nothing to do."""
     if blind := [a for a in answers if a.state is State.UNKNOWN]:
-        return f"a check can't look at the broken lab: {blind[0].found}"
+        return f"a check cannot run in the initial state: {blind[0].found}"
     if all(a.state is State.RIGHT for a in answers):
-        return "it passes though nothing was repaired"
+        return "all checks pass in the initial state"
     return ""
 
 
-def _healed(topology: Topology, provider: Provider, game: Game) -> str:
-    left: list[Answer] = []
-    for _ in poll(HEAL_SECONDS * topology.patience, every=1):
-        left = [a for a in play.check(topology, provider, game) if a.state is not State.RIGHT]
-        if not left:
+def _settled(topology: Topology, provider: Provider, game: Game, fails: set[int]) -> str:
+    """Wait until exactly the given checks fail; return the discrepancy on timeout."""
+    seen, problem = 0, ""
+    for _ in poll(HEAL_SECONDS * topology.patience, every=2):
+        seen += 1
+        for number, answer in enumerate(play.check(topology, provider, game), start=1):
+            if answer.state is not (State.NOT_YET if number in fails else State.RIGHT):
+                claim = answer.check.claim.en if answer.check else KEPT
+                expected = "fail" if number in fails else "pass"
+                seen, problem = 0, f"expected to {expected}: {claim} ({answer.found or 'passed'})"
+        # A single failure may only mean that the change has not taken effect yet.
+        if seen == (play.SEEN_TIMES if fails else 1):
             return ""
-    claim = left[0].check.claim.en if left[0].check else "what was there stays"
-    return f"this solution does not pass: {claim} ({left[0].state}: {left[0].found})"
+    return problem or "timed out waiting for a stable result"

@@ -11,7 +11,7 @@ from typing import get_args
 from pydantic import TypeAdapter
 
 from labtool.errors import UsageError
-from labtool.scenarios.model import Domain
+from labtool.scenarios.curriculum import Domain
 from labtool.spec.text_file import TextFile
 
 DOMAINS: tuple[str, ...] = get_args(Domain)
@@ -78,9 +78,9 @@ def _sheets(path: Path) -> list[Sheet]:
             at = end
     except (ValueError, TypeError, KeyError) as error:
         raise UsageError(
-            f"line {text.count(chr(10), 0, at) + 1} of {path} is no score sheet of "
+            f"line {text.count(chr(10), 0, at) + 1} of {path} is not a score report from "
             "`labtool exam end`",
-            next_step="labtool exam end --report DIR writes one",
+            next_step="labtool exam end --report DIR",
         ) from error
     return found
 

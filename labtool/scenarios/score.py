@@ -60,9 +60,9 @@ def as_text(exam: Exam, language: str) -> Text:
             text.append(f"     {scenario.explanation.in_language(language).strip()}\n", style="dim")
     missed = len(exam.tasks) - len(exam.results)
     if missed:
-        text.append(f"     {missed} tasks were not begun\n")
+        text.append(f"     Tasks not attempted: {missed}\n")
     passed = exam.per_cent >= PASS_PER_CENT
-    verdict = f"{exam.per_cent} %, {PASS_PER_CENT} % are needed"
+    verdict = f"Score: {exam.per_cent}% (passing score: {PASS_PER_CENT}%)"
     return text.append(verdict, style="bold green" if passed else "bold red")
 
 

@@ -31,12 +31,12 @@ _ROLES = {
 _THREE = 3
 # Whether a lab is so, and what it has instead.
 _TRAITS: dict[Trait, tuple[Callable[[Topology], bool], str]] = {
-    "3 masters": (lambda lab: len(lab.masters) <= _THREE, "more than 3 masters"),
-    "etcd on masters": (lambda lab: not lab.etcd_external, "etcd on nodes of its own"),
-    "flannel": (lambda lab: lab.cni.name == "flannel", "another pod network than Flannel"),
+    "3 masters": (lambda lab: len(lab.masters) <= _THREE, "more than 3 control-plane nodes"),
+    "etcd on masters": (lambda lab: not lab.etcd_external, "external etcd"),
+    "flannel": (lambda lab: lab.cni.name == "flannel", "a CNI plugin other than Flannel"),
     "network policies": (
         lambda lab: bool(lab.policy_enforcer),
-        "no enforcer of NetworkPolicies",
+        "no NetworkPolicy enforcement",
     ),
 }
 # A packed archive on one line, so that it comes through any way to a machine; and back.
@@ -106,7 +106,7 @@ class Stage:
     def _differs(self, scenario: Scenario) -> list[str]:
         """What the lab has instead of what a scenario is about."""
         # Shell lines write addresses into URLs as they are, without the brackets of IPv6.
-        family = [] if self.topology.families[0] == IPV4 else ["IPv6 addresses first, not IPv4"]
+        family = [] if self.topology.families[0] == IPV4 else ["IPv6 as its primary IP family"]
         traits = [_TRAITS[name] for name in scenario.only]
         return family + [instead for is_so, instead in traits if not is_so(self.topology)]
 
@@ -118,7 +118,7 @@ class Stage:
         lab, wanted = self.topology, parse_topology(scenario.topology)
         balancers = scenario.balancers * (wanted.masters > 1)
         there = {
-            "masters": (len(lab.masters), wanted.masters, Role.MASTER),
+            "control-plane nodes": (len(lab.masters), wanted.masters, Role.MASTER),
             "workers": (len(lab.workers), wanted.workers, Role.WORKER),
             "etcd nodes": (len(lab.etcd_members) * lab.etcd_external, wanted.etcd, Role.ETCD),
             "load balancers": (len(lab.balancers), balancers, Role.LOAD_BALANCER),
@@ -130,7 +130,7 @@ class Stage:
             for _, least, role in there.values()
             for n in range(1, least + 1)
         ]
-        return few or [f"no machine called {name}" for name in names if name not in called]
+        return few or [f"no node named {name}" for name in names if name not in called]
 
     def run(self, node: Node, lines: str, seconds: float = STEP_SECONDS) -> Executed:
         """Run shell lines on a machine, with the functions of scenarios/words.sh."""
@@ -161,7 +161,7 @@ class Stage:
     def _output(self, node: Node, done: Executed) -> str:
         if done.code:
             raise LabtoolError(
-                f"{node.name} could not do a step of the scenario (exit code {done.code})",
+                f"a scenario step failed on {node.name} (exit code {done.code})",
                 cause="\n".join((done.output + done.error).strip().splitlines()[-6:]),
                 next_step=f"labtool scenario reset {self.topology.name}",
             )
@@ -172,7 +172,7 @@ class Stage:
         done = self.run(node, _PACK.format(files=" ".join(map(shlex.quote, wanted))))
         if done.code or not done.output.strip():
             raise LabtoolError(
-                f"{', '.join(wanted)} on {node.name} could not be kept", cause=done.output
+                f"failed to back up {', '.join(wanted)} on {node.name}", cause=done.output
             )
         return done.output.strip()
 

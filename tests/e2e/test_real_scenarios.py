@@ -34,6 +34,7 @@ def prove(lab: Lab, name: str) -> None:
     """Each solution passes, the untouched break doesn't, and the lab is as before each time."""
     done = play(lab, "test", name, "--yes")
     assert done.out.count("passes; start") == len(library.find(name).solutions)
+    assert done.out.count("fails as expected") == len(library.find(name).mistakes)
 
 
 @pytest.mark.parametrize("name", [one.id for one in ALL if one.balancers == 1 and not one.addons])
@@ -122,7 +123,7 @@ def test_one_is_learned_by_keys(ha_lab: Lab) -> None:
     play(ha_lab, "solve", "--do")
     again = Terminal(ha_lab, "learn", ha_lab.name, "--lang", "ru")
     assert "Поды исправны" in again.press("", "q выход")
-    assert "всё верно" in again.press("c", "q выход")
+    assert "все проверки пройдены" in again.press("c", "q выход")
     assert again.leave() == 0
     play(ha_lab, "reset")
 
@@ -134,7 +135,7 @@ def test_an_exam_from_its_first_task_to_its_score(ha_lab: Lab, tmp_path: Path) -
         shutil.copytree(asset("scenarios") / name, own / name)
     exam = partial(ha_lab.cli.run, "exam")
     exam("start", ha_lab.name, "--tasks", "2", "--seed", "1", "--only", str(own))
-    assert "before its end" in play(ha_lab, "solve", "--do", code=2).err
+    assert "during an exam" in play(ha_lab, "solve", "--do", code=2).err
     selector = '[{"op": "remove", "path": "/spec/selector/tier"}]'
     ha_lab.kubectl("-n", "shop", "patch", "service", "web", "--type=json", "-p", selector)
     exam("next", ha_lab.name)

@@ -186,7 +186,7 @@ def test_nobody_is_helped_in_an_exam(
     monkeypatch.setattr(_labs, "find", lambda _: (desk.lab, desk.provider))
     desk.begin()
     assert cli.run(["scenario", verb]) == 2
-    assert "next: labtool exam next 3-master" in capsys.readouterr().err
+    assert "next: labtool exam end 3-master" in capsys.readouterr().err
     desk.answers[VOLUME.id] = []
     desk.play(VOLUME)
     assert cli.run(["scenario", verb]) == 0
@@ -272,7 +272,7 @@ def test_a_lab_that_can_not_be_reset_keeps_nobody_from_the_score(
     assert cli.run(["exam", "end", "--json"]) == 1
     said = capsys.readouterr()
     assert json.loads(said.out)["tasks"][0]["scenario"] == SERVICE.id
-    assert "the last task isn't undone: the lab is not as before\nnext: labtool create" in said.err
+    assert "failed to reset a task: the lab is not as before\nnext: labtool create" in said.err
     assert exams.current(desk.lab.name) is None
 
 
@@ -298,7 +298,7 @@ def test_the_score_sheet(tmp_path: Path) -> None:
     found = score.as_dict(exam, "3-master")
     assert (found["per_cent"], found["passed"], found["reached"]) == (42, False, 3)
     shown = score.as_text(exam, "en").plain
-    assert "42 %, 66 % are needed" in shown
+    assert "Score: 42% (passing score: 66%)" in shown
     assert VOLUME.explanation.en.strip() in shown
     assert SERVICE.explanation.en.strip() not in shown
     bad = replace(results[0], reached=0, wrong=("<script>alert(1)</script>",))

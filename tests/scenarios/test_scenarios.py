@@ -42,12 +42,16 @@ SMALL = (paths.asset("scenarios") / "service-refuses" / FILE).read_text(encoding
 
 def each(scenario: Scenario) -> list[tuple[str, str]]:
     """All shell lines of a scenario with the machines that they are for."""
-    steps = [*scenario.prepare, *scenario.faults]
-    steps += [step for solution in scenario.solutions for step in solution.steps]
+    steps = [*scenario.requires, *scenario.prepare, *scenario.faults]
+    steps += [
+        step for solution in (*scenario.solutions, *scenario.mistakes) for step in solution.steps
+    ]
     found = [(step.where, step.do) for step in steps]
-    found += [(one.where, one.undo) for one in scenario.faults if one.undo]
+    found += [(one.where, one.undo) for one in scenario.reverted if one.undo]
     found += [(one.where, one.look) for one in scenario.checks if one.look]
-    return [*found, (scenario.symptom.where, scenario.symptom.shows), (scenario.begin, ":")]
+    if scenario.symptom:
+        found.append((scenario.symptom.where, scenario.symptom.shows))
+    return [*found, (scenario.begin, ":")]
 
 
 @pytest.mark.parametrize("scenario", ALL, ids=lambda one: one.id)
@@ -66,7 +70,7 @@ def test_what_a_lab_is_too_small_for_is_known_before() -> None:
     lab = plan("1-node")
     stage = Stage(lab, DockerProvider.__new__(DockerProvider), "shop")
     found = stage.lacks(library.find("one-restart-stops-all"))
-    assert found == "1 of 3 masters, 0 of 1 load balancers"
+    assert found == "1 of 3 control-plane nodes, 0 of 1 load balancers"
     for topology_, balancers in (("3-master", 2), ("1-master-1-worker", 1), ("1-master-3-etcd", 1)):
         one = ALL[0].model_copy(update={"topology": topology_, "balancers": balancers})
         assert stage.lacks(one)
@@ -76,16 +80,18 @@ def test_what_a_lab_is_too_small_for_is_known_before() -> None:
 @pytest.mark.parametrize(
     ("name", "topology_", "settings", "lacking"),
     [
-        ("one-member-stays-alone", "3-master-3-etcd", {}, "etcd on nodes of its own"),
-        ("one-secret-cannot-be-read", "3-master-3-etcd", {}, "etcd on nodes of its own"),
-        ("logs-two-times-in-three", "3-master-3-etcd", {}, "etcd on nodes of its own"),
-        ("one-restart-stops-all", "5-master", {}, "more than 3 masters"),
-        ("network-not-ready", "1-node", {"cni": "calico"}, "another pod network than Flannel"),
-        ("pods-on-m3-are-alone", "3-master", {"cni": "cilium"}, "another pod network than Flannel"),
+        ("one-member-stays-alone", "3-master-3-etcd", {}, "external etcd"),
+        ("one-secret-cannot-be-read", "3-master-3-etcd", {}, "external etcd"),
+        ("logs-two-times-in-three", "3-master-3-etcd", {}, "external etcd"),
+        ("one-restart-stops-all", "5-master", {}, "more than 3 control-plane nodes"),
+        ("network-not-ready", "1-node", {"cni": "calico"},
+         "a CNI plugin other than Flannel"),
+        ("pods-on-m3-are-alone", "3-master", {"cni": "cilium"},
+         "a CNI plugin other than Flannel"),
         ("no-names-in-shop", "3-master", {"network_policies": "none"},
-         "no enforcer of NetworkPolicies"),
+         "no NetworkPolicy enforcement"),
         ("service-refuses", "3-master", {"network": {"family": "ipv6"}},
-         "IPv6 addresses first, not IPv4"),
+         "IPv6 as its primary IP family"),
         ("service-refuses", "3-master", {"network": {"family": "dual"}}, ""),
     ],
 )  # fmt: skip
@@ -108,7 +114,7 @@ def test_machines_of_other_names_are_known_before() -> None:
     one = library.find("service-refuses").model_copy(update={"addons": ()})
     assert not stage.lacks(one.model_copy(update={"topology": "1-node"}))
     wide = one.model_copy(update={"topology": "1-master-1-worker"})
-    assert stage.lacks(wide) == "no machine called w1"
+    assert stage.lacks(wide) == "no node named w1"
     assert stage.remedy(wide) == "labtool create 1-master-1-worker --name practice"
 
 
@@ -140,7 +146,7 @@ def test_an_add_on_that_there_is_not_is_a_mistake(tmp_path: Path) -> None:
     text = SMALL.replace("minutes: 5", "minutes: 5\naddons: [metric]")
     with pytest.raises(SpecError) as caught:
         read(write(tmp_path / "mine", text))
-    assert "there is no add-on metric;" in caught.value.mistakes[0]
+    assert "unknown add-on metric;" in caught.value.mistakes[0]
 
 
 @pytest.mark.parametrize("scenario", ALL, ids=lambda one: one.id)
@@ -159,7 +165,7 @@ def test_its_texts_are_there_in_both_languages(scenario: Scenario) -> None:
     """And the Russian ones are Russian."""
     texts = [scenario.title, scenario.story, scenario.explanation, *scenario.hints]
     texts += [text for one in scenario.checks for text in (one.claim, one.advice)]
-    texts += [one.name for one in scenario.solutions]
+    texts += [one.name for one in (*scenario.solutions, *scenario.mistakes)]
     assert [one.en for one in texts if not re.search(r"[\u0400-\u04ff]", one.ru)] == []
     assert [one.en for one in texts if re.search(r"[\u0400-\u04ff]", one.en)] == []
 
@@ -211,13 +217,13 @@ def test_a_folder_of_ones_own_is_found_beside_ours(
     assert library.find("service-refuses").minutes == 5
     monkeypatch.setenv(library.VARIABLE, f"{tmp_path}/b")
     assert library.find("another").minutes == 9
-    with pytest.raises(UsageError, match="near it: service-refuses"):
+    with pytest.raises(UsageError, match="similar names: service-refuses"):
         library.find("service-refused")
 
 
 def test_an_empty_folder_is_named(tmp_path: Path) -> None:
     """Rather than shown as nothing."""
-    with pytest.raises(UsageError, match="holds no scenario"):
+    with pytest.raises(UsageError, match="no scenario found"):
         library.everything([tmp_path])
 
 
@@ -246,7 +252,7 @@ def test_mistakes_of_all_scenarios_are_said_at_once(tmp_path: Path) -> None:
     assert result.return_value == 2
     for name in ("a", "b"):
         assert f"{tmp_path / name / FILE}:{row}:1: minutes: " in result.output
-    assert "3 scenarios, 2 complaints" in result.output
+    assert "3 scenarios, 2 problems" in result.output
 
 
 def test_the_way_on_without_a_terminal_names_the_folder(
@@ -268,7 +274,7 @@ def test_each_of_our_sentences_is_there_in_both_languages_and_is_used() -> None:
     said = {
         *re.findall(r"""(?<!console\.)say\(\s*["']([^"']+)["']""", text),
         "found",
-        "could not look",
+        "could not check",
     }
     assert said == phrases._RUSSIAN.keys()
 
@@ -278,8 +284,8 @@ def test_a_symptom_is_looked_for_on_one_machine() -> None:
     one = library.find("service-refuses")
     wide = one.model_copy(update={"symptom": one.symptom.model_copy(update={"where": "masters"})})
     stage = Stage(plan("3-master"), cast("DockerProvider", None), "shop")
-    with pytest.raises(UsageError, match="on one machine, and `where` names 3"):
-        play._wait_for_symptom(stage, wide, cast("Step", None))
+    with pytest.raises(UsageError, match="on one node, but `where` selects 3"):
+        play._wait_for_symptom(stage, wide, wide.symptom, cast("Step", None))
 
 
 def test_the_task_says_what_must_not_be_deleted(tmp_path: Path) -> None:
@@ -332,7 +338,7 @@ def test_what_a_learners_shell_lacks_is_named() -> None:
     left = typed.remaining(["edit /etc/edit.conf s/a/$M1/", "restart_pod etcd; echo $HOME"])
     assert left == ["edit", "restart_pod", "$M1"]
     text = _scenario_text.solution(library.find("connection-refused-on-m1"), 1, "en", "shop")
-    assert f"edit, restart_pod: explained in {typed.words()}" in text.plain
+    assert f"edit, restart_pod: defined in {typed.words()}" in text.plain
 
 
 def test_the_list_for_programs() -> None:
@@ -378,7 +384,7 @@ def test_the_quickest_time_is_kept() -> None:
         ("found it is so", 1, "it is so"),
         ("cannot nobody answers", 75, "nobody answers"),
         ("soon 5 true", 0, ""),
-        ("soon 0 false", 1, "not in time: false"),
+        ("soon 0 false", 1, "timed out waiting for: false"),
         ("edit $FILE s/a/b/; cat $FILE", 0, "b"),
         ("edit $FILE s/a/b/ s/nothing/c/", 9, "nothing to change"),
     ],
@@ -634,7 +640,7 @@ def test_the_window_shows_an_exams_task_and_no_help(
     assert lesson.act(key)
     said = capsys.readouterr().out
     assert one.title.en in said
-    assert "no checks, hints or solutions" in said
+    assert "not available during an exam" in said
 
 
 @pytest.mark.parametrize("undone", [True, False])
@@ -658,7 +664,7 @@ def test_what_was_killed_while_it_was_set_up_begins_again(lesson: learn._Lesson)
     """Half of it may be broken: nobody can be judged by that."""
     lab = plan("3-master")
     half = Game(str(library.find("pods-stay-pending").folder), "shop").save(lab.name)
-    with pytest.raises(UsageError, match="was never ready") as caught:
+    with pytest.raises(UsageError, match="was interrupted") as caught:
         game_state.playing(lab)
     assert caught.value.next_step == "labtool scenario reset 3-master"
     assert game_state.begun(lab) == half

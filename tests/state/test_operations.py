@@ -156,6 +156,8 @@ REFUSED = {
     "exam start": ({*Kind} - HARMLESS) | {Kind.SCENARIO, Kind.ROTATION},
     "exam next": {*Kind} - HARMLESS,
     "exam end": {*Kind} - HARMLESS,
+    "exam open 1": {*Kind} - HARMLESS,
+    "exam flag": NOTHING,
     "exam status": NOTHING,
     "scenario check": NOTHING,
     "scenario hint": NOTHING,
@@ -178,7 +180,7 @@ ABOUT_NO_LAB = (
 # There is something to say only while one is running.
 PLAYING = (
     *("scenario check", "scenario hint", "scenario solve", "scenario reset"),
-    *("exam next", "exam end", "exam status"),
+    *("exam next", "exam open", "exam flag", "exam end", "exam status"),
 )
 
 
