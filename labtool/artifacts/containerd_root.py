@@ -90,7 +90,7 @@ def unpacked(
             name=name,
             labels=labels,
             cap_add=_CAPABILITIES,
-            security_opt=["seccomp=unconfined", "apparmor=unconfined"],
+            security_opt=engines.MAY_MOUNT,
             network_mode="none",
             log_config=engines.readable_log(),
             volumes={name: {"bind": "/work", "mode": "rw"}},

@@ -8,6 +8,7 @@ something has to be built.
 from __future__ import annotations
 
 import hashlib
+import io
 import os
 import platform
 import threading
@@ -28,6 +29,8 @@ LABEL = "labtool.artifact"
 # Whose builder made it: users who share an engine have a cache each, and build at the same time.
 LABEL_CACHE = "labtool.cache"
 NODE_REPOSITORY = "labtool/node"
+# Security options for a build container that mounts file systems.
+MAY_MOUNT = ["seccomp=unconfined", "apparmor=unconfined", "label=disable"]
 _CHUNK = 1 << 20
 # Writing a gigabyte takes a slow disk its time.
 _TIMEOUT = 1800
@@ -189,23 +192,17 @@ class Readable:
 
     def __init__(self, chunks: Iterator[bytes]) -> None:
         self._chunks = chunks
-        self._rest = b""
+        self._current = io.BytesIO()
 
     def read(self, size: int = -1) -> bytes:
         """At most `size` bytes; fewer only at the end."""
-        parts, have = [self._rest], len(self._rest)
-        while size < 0 or have < size:
-            chunk = next(self._chunks, b"")
-            if not chunk:
-                break
-            parts.append(chunk)
-            have += len(chunk)
-        data = b"".join(parts)
-        if size < 0:
-            self._rest = b""
-            return data
-        self._rest = data[size:]
-        return data[:size]
+        parts = [self._current.read(size)]
+        have = len(parts[0])
+        while (size < 0 or have < size) and (chunk := next(self._chunks, b"")):
+            self._current = io.BytesIO(chunk)
+            parts.append(self._current.read(size - have))
+            have += len(parts[-1])
+        return b"".join(parts)
 
 
 def labelled(engine: docker.DockerClient, value: str) -> list[Any]:

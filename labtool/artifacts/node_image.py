@@ -118,7 +118,7 @@ def trial(engine: docker.DockerClient, tag: str) -> str:
             labels=labels,
             entrypoint=["/usr/local/sbin/labtool-images"],
             cap_add=["SYS_ADMIN"],
-            security_opt=["seccomp=unconfined", "apparmor=unconfined"],
+            security_opt=engines.MAY_MOUNT,
             network_mode="none",
             log_config=engines.readable_log(),
             volumes={name: {"bind": "/var/lib/containerd", "mode": "rw"}},

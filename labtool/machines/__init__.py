@@ -1,7 +1,8 @@
 """Where machines come from, and how each is reached.
 
 docker.py             containers of an engine: made, started, stopped, removed
-docker_containers.py  one of them: its privileges, ports and volumes
+docker_containers.py  one of them: its ports and volumes
+docker_isolation.py   its capabilities, devices and entrypoint
 docker_networks.py    the network that they are in
 docker_labels.py      by which all of it is found
 docker_disks.py       everything on their disks, read while they are paused

@@ -20,7 +20,7 @@ from labtool.console import Console, Step
 from labtool.errors import ProviderError
 from labtool.host import container_exec, engine, owners
 from labtool.host.owners import Owner
-from labtool.machines import docker_containers, docker_networks
+from labtool.machines import docker_containers, docker_isolation, docker_networks
 from labtool.machines.docker_labels import LABEL_LAB, LABEL_NODE, LABEL_TOPOLOGY, of_lab
 from labtool.machines.removed import Removed
 from labtool.plan.components import CLUSTER, Role
@@ -133,7 +133,12 @@ class DockerProvider:
         """Make what is missing and start what doesn't run; return the machines touched."""
         del step  # it takes a second
         states = self.states(topology)
-        privileges = docker_containers.privileges(self._api)
+        wanted = topology.nodes if machines is None else machines
+        privileges = {}
+        if any(states[n.name] == "missing" for n in wanted):
+            privileges = docker_isolation.privileges(
+                self._api, self._image, topology.cgroup_version
+            )
 
         def bring_up(node: Node) -> str:
             state = states[node.name]
@@ -144,16 +149,16 @@ class DockerProvider:
             self.start(topology, [node])
             return node.machine
 
-        wanted = topology.nodes if machines is None else machines
         waiting = [n for n in wanted if states[n.name] != "running"]
         return self._each(bring_up, waiting)
 
     def make(self, topology: Topology, images: Mapping[str, str]) -> None:
-        """Make all machines, each of its image; start none. The network is there (`reserve`)."""
-        api, privileges = self._api, docker_containers.privileges(self._api)
+        """Create stopped containers for the nodes that `images` names. The network must exist."""
+        api, image = self._api, next(iter(images.values()))
+        privileges = docker_isolation.privileges(api, image, topology.cgroup_version)
         self._each(
             lambda n: docker_containers.create(api, topology, n, privileges, images[n.name]),
-            topology.nodes,
+            [n for n in topology.nodes if n.name in images],
         )
 
     def image(self, node: Node) -> str:

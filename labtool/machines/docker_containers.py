@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import io
-import re
 import tarfile
-from collections.abc import Sequence
-from pathlib import Path
 from typing import Any
 
 from docker import APIClient
@@ -14,9 +11,9 @@ from docker.errors import APIError, ImageNotFound, NotFound
 from docker.types import Mount
 
 from labtool.errors import ProviderError
-from labtool.host import engine, owners
-from labtool.machines import docker_networks
-from labtool.machines.docker_labels import LABEL_LAB, LABEL_NODE
+from labtool.host import owners
+from labtool.machines import docker_isolation, docker_networks
+from labtool.machines.docker_labels import LABEL_ISOLATION, LABEL_LAB, LABEL_NODE
 from labtool.plan.components import Role
 from labtool.plan.node import API_PORT, Node
 from labtool.plan.topology import Topology
@@ -29,65 +26,11 @@ _VOLUMES = {
     "containerd": "/var/lib/containerd",
     "etcd": "/var/lib/etcd",
 }
-# linux/capability.h, in the order of their bits.
-_CAPABILITIES = """
-CHOWN DAC_OVERRIDE DAC_READ_SEARCH FOWNER FSETID KILL SETGID SETUID SETPCAP LINUX_IMMUTABLE
-NET_BIND_SERVICE NET_BROADCAST NET_ADMIN NET_RAW IPC_LOCK IPC_OWNER SYS_MODULE SYS_RAWIO
-SYS_CHROOT SYS_PTRACE SYS_PACCT SYS_ADMIN SYS_BOOT SYS_NICE SYS_RESOURCE SYS_TIME
-SYS_TTY_CONFIG MKNOD LEASE AUDIT_WRITE AUDIT_CONTROL SETFCAP MAC_OVERRIDE MAC_ADMIN SYSLOG
-WAKE_ALARM BLOCK_SUSPEND AUDIT_READ PERFMON BPF CHECKPOINT_RESTORE
-""".split()  # noqa: SIM905 - one a line would be 41 lines
 _IPV6_SYSCTLS = {"net.ipv6.conf.all.disable_ipv6": "0"}
 _SHARES = 1024  # the engine's usual weight
 # Of a machine among very busy ones the engine may hear too late that it has ended.
 _LATE = "did not receive an exit event"
 _ATTEMPTS = 4
-
-
-def capabilities(status: str) -> tuple[str, ...]:
-    """The names in a process's bounding set.
-
-    Args:
-        status: the text of /proc/self/status.
-    """
-    bits = next((line.split()[1] for line in status.splitlines() if line.startswith("CapBnd")), "0")
-    mask = int(bits, 16)
-    return tuple(name for bit, name in enumerate(_CAPABILITIES) if mask >> bit & 1)
-
-
-def privileges(api: APIClient) -> dict[str, Any]:
-    """Full privileges where the engine's host has them all, else each by name.
-
-    `--privileged` fails on engines whose own bounding set lacks a capability.
-    """
-    have = capabilities(Path("/proc/self/status").read_text(encoding="ascii"))
-    known = _known_to_engine(api, have)
-    if len(have) == len(_CAPABILITIES) or not engine.is_default():
-        return {"privileged": True}
-    return {
-        "cap_add": known,
-        "security_opt": ["seccomp=unconfined", "apparmor=unconfined"],
-        "device_cgroup_rules": ["a *:* rwm"],
-    }
-
-
-def _known_to_engine(api: APIClient, names: Sequence[str]) -> list[str]:
-    """Those among the capabilities that this engine's version has heard of.
-
-    An engine lists them nowhere; it checks the names first of all, so asking for a
-    container of an image that can't exist tells without making anything.
-    """
-    known = list(names)
-    while known:
-        trial = api.create_host_config(cap_add=known)
-        try:
-            api.create_container("labtool/no-such-image", host_config=trial)
-        except APIError as error:
-            unknown = re.search(r'unknown capability: "CAP_(\w+)"', str(error.explanation))
-            if not unknown:
-                break
-            known.remove(unknown[1])
-    return known
 
 
 def _shares(topology: Topology, node: Node) -> int:
@@ -107,7 +50,7 @@ def create(
         api: the engine's.
         topology: the lab's plan.
         node: the machine.
-        allowed: its privileges, by `privileges`.
+        allowed: its privileges, from `docker_isolation.privileges`.
         image: the name of the node image.
 
     Raises:
@@ -126,6 +69,7 @@ def create(
         mounts=mounts,
         tmpfs={"/run": "exec", "/tmp": "exec"},  # noqa: S108 - paths inside the machine
         cgroupns="private",
+        init=False,  # systemd must be PID 1, whatever daemon.json says
         restart_policy={"Name": "unless-stopped"},
         port_bindings={API_PORT: ("127.0.0.1", topology.api_port)} if publishes else {},
         network_mode=topology.name,
@@ -134,7 +78,7 @@ def create(
         sysctls=_IPV6_SYSCTLS if networks.IPV6 in addresses else None,
         **allowed,
     )
-    # What `--security-opt systempaths=unconfined` means: /proc and /sys whole and writable.
+    # Equivalent to `--security-opt systempaths=unconfined`; the entrypoint protects /proc itself.
     host_config["MaskedPaths"] = host_config["ReadonlyPaths"] = []
     endpoint = api.create_endpoint_config(
         ipv4_address=addresses.get(networks.IPV4),
@@ -146,8 +90,9 @@ def create(
             image,
             name=node.machine,
             hostname=node.name,
-            labels=labels,
-            environment={"container": "docker"},
+            labels={**labels, LABEL_ISOLATION: str(docker_isolation.REVISION)},
+            entrypoint=docker_isolation.entrypoint(),
+            environment=docker_isolation.environment(topology),
             ports=[API_PORT] if publishes else [],
             stop_signal="SIGRTMIN+3",
             host_config=host_config,

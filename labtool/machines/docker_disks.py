@@ -23,7 +23,7 @@ from docker.types import Mount
 from labtool import parallel
 from labtool.errors import ProviderError
 from labtool.host import container_exec, engine
-from labtool.machines import docker_changes, docker_containers
+from labtool.machines import docker_changes, docker_isolation
 from labtool.machines.docker import DockerProvider
 from labtool.machines.docker_changes import HOLD, Changes
 from labtool.machines.docker_containers import one_file
@@ -75,7 +75,7 @@ class PausedMachines:
             auto_remove=True,
             # No overlay, which refuses what lies in containerd's layers.
             mounts=[Mount(_STAGE, None, type="volume")],
-            **docker_containers.privileges(self._api),
+            **docker_isolation.privileges(self._api, self._image, self._topology.cgroup_version),
         )
         try:
             self._api.create_container(

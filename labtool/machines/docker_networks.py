@@ -17,6 +17,8 @@ from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.spec import networks
 
+_MTU = "com.docker.network.driver.mtu"
+
 
 def addresses(topology: Topology, node: Node) -> dict[str, str]:
     """A machine's fixed addresses by family."""
@@ -52,6 +54,7 @@ def make(api: APIClient, topology: Topology) -> str:
         made = api.create_network(
             topology.name,
             driver="bridge",
+            options=_default_mtu(api),
             ipam=IPAMConfig(pool_configs=pools),
             enable_ipv6=networks.IPV6 in topology.families,
             labels={
@@ -68,6 +71,12 @@ def make(api: APIClient, topology: Topology) -> str:
             next_step="check docker network ls, then set network.nodes or choose another --name",
         ) from error
     return str(made["Id"])
+
+
+def _default_mtu(api: APIClient) -> dict[str, str]:
+    """The default bridge's MTU option: `mtu` in daemon.json does not apply to other networks."""
+    options = [n.get("Options") or {} for n in api.networks(["bridge"]) if n["Name"] == "bridge"]
+    return {key: value for found in options for key, value in found.items() if key == _MTU}
 
 
 def connect(api: APIClient, topology: Topology, machines: Iterable[dict[str, Any]]) -> None:

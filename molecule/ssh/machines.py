@@ -22,8 +22,9 @@ import yaml
 from docker.types import IPAMConfig, IPAMPool, Mount
 
 from labtool.artifacts import debian
+from labtool.host import host_facts
 from labtool.host.host_facts import gather
-from labtool.machines import docker_containers
+from labtool.machines import docker_isolation
 from labtool.machines.docker import DockerProvider
 from labtool.plan import planning
 from labtool.spec.lab_yaml import build
@@ -132,7 +133,9 @@ def start(client: docker.DockerClient, name: str, machine: str, hostname: str, n
         tmpfs={"/run": "exec", "/tmp": "exec"},  # noqa: S108 - inside the machine
         cgroupns="private",
         network_mode=nat.name,
-        **docker_containers.privileges(client.api),
+        **docker_isolation.privileges(
+            client.api, image(client), host_facts.gather().cgroup_version
+        ),
     )
     host_config["MaskedPaths"] = host_config["ReadonlyPaths"] = []
     client.api.create_container(

@@ -17,7 +17,7 @@ from labtool.errors import ProviderError
 from labtool.host import container_exec, engine, owners
 from labtool.host.endpoint import EngineError
 from labtool.machines.docker import DockerProvider
-from labtool.machines.docker_containers import capabilities
+from labtool.machines.docker_isolation import capabilities
 from labtool.machines.removed import Removed
 from labtool.plan.topology import Topology
 
@@ -497,13 +497,12 @@ def test_one_machine_comes_and_goes(provider: DockerProvider, fake: FakeEngine) 
     assert provider.states(lab) == {n.name: "running" for n in lab.nodes} | {"m1": "exited"}
 
 
-def test_full_privileges_where_the_host_has_them(
-    provider: DockerProvider, fake: FakeEngine
-) -> None:
-    """The short form."""
+def test_nodes_are_never_privileged(provider: DockerProvider, fake: FakeEngine) -> None:
+    """Even on a host that has every capability."""
     ensure(provider, plan("1-node"))
     config = fake.containers_there["1-node-m1"]["more"]["host_config"]
-    assert config["privileged"] is True
+    assert "privileged" not in config
+    assert {"SYS_ADMIN", "SYS_RAWIO"} & set(config["cap_add"]) == {"SYS_ADMIN"}
     assert config["MaskedPaths"] == config["ReadonlyPaths"] == []
 
 
@@ -516,19 +515,8 @@ def test_t18_each_capability_by_name_where_one_is_lacking(
     ensure(provider, plan("1-node"))
     config = fake.containers_there["1-node-m1"]["more"]["host_config"]
     assert "privileged" not in config
-    assert len(config["cap_add"]) == 38
+    assert len(config["cap_add"]) == 29
     assert not {"SYS_RESOURCE", "BPF", "PERFMON"} & set(config["cap_add"])
-    assert "seccomp=unconfined" in config["security_opt"]
-
-
-def test_another_hosts_engine_gets_full_privileges(
-    provider: DockerProvider, fake: FakeEngine, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """This host's own set says nothing about it."""
-    give_capabilities(monkeypatch, "CapBnd:\t0000000000000000\n")
-    monkeypatch.setenv("DOCKER_HOST", "tcp://elsewhere:2376")
-    ensure(provider, plan("1-node"))
-    assert fake.containers_there["1-node-m1"]["more"]["host_config"]["privileged"] is True
 
 
 def test_execute(provider: DockerProvider, fake: FakeEngine) -> None:
@@ -549,7 +537,7 @@ def test_execute(provider: DockerProvider, fake: FakeEngine) -> None:
         (
             APIError("500", explanation="no space left"),
             "create node container 1-node-m1",
-            "same command again",
+            "run the command again",
         ),
         (ImageNotFound("404", explanation="gone"), "image some not found", "artifacts build"),
     ],
@@ -611,7 +599,7 @@ def test_a_volume_that_somebodys_container_uses_is_told_with_its_name(
     """It may be a backup at work; all else of the lab is gone."""
     ensure(provider, plan("1-node"))
     fake.users["1-node-m1-etcd"] = ["backup"]
-    with pytest.raises(ProviderError, match="1-node-m1-etcd is in use by .*: backup") as caught:
+    with pytest.raises(ProviderError, match=r"1-node-m1-etcd is in use by .*: backup") as caught:
         provider.delete("1-node")
     assert "docker rm backup" in caught.value.next_step
     assert not fake.networks_there

@@ -77,7 +77,7 @@ def test_all_failures_come_at_once_with_their_cures(three_masters: Topology) -> 
         "memory: 1024 MiB available; 3-master needs about 1560 MiB",
         "choose another name with --name",
         "sysctl -w net.bridge.bridge-nf-call-iptables=1",
-        "there is no Go",
+        "requires Go",
         "apt-get install -y gcc",
     ):
         assert part in said

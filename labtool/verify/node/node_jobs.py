@@ -147,6 +147,7 @@ def _file_jobs(*more: str) -> Jobs:
                 "/proc/sys/net/ipv6/conf/all/forwarding",
                 "/proc/sys/net/bridge/bridge-nf-call-ip*tables",
                 "/proc/swaps",
+                "/proc/1/status",
                 "/etc/machine-id",
                 "/etc/kubernetes/resolv.conf",
                 "/etc/containerd/config.toml",

@@ -138,9 +138,11 @@ def test_container(node: NodeView, cluster: Cluster) -> None:
         tried=f"GET {CORE}/pods/{name}",
         got=status["containerID"],
     )
-    out, error = cluster.shell(name, "grep ^Seccomp: /proc/self/status")
+    out, error = cluster.shell(name, "grep ^Seccomp /proc/self/status")
+    # Pods inherit the filter of a node container. Linux reports the number of filters since 5.9.
+    inherited = [line for line in node.text("/proc/1/status").splitlines() if "_filters:" in line]
     expect(
-        out.split() == ["Seccomp:", "2"],
+        out.split()[:2] == ["Seccomp:", "2"] and set(inherited).isdisjoint(out.splitlines()),
         f"a container on {node.name} with the RuntimeDefault seccomp profile has no seccomp filter",
         tried="grep Seccomp /proc/self/status in a pod",
         got=out or error,

@@ -1,0 +1,112 @@
+"""The capabilities, devices and system calls that a node container may use.
+
+Together with the entrypoint, this prevents accidental changes to the host. It is not a security
+boundary: nodes need CAP_SYS_ADMIN to run pods.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from docker import APIClient
+from docker.errors import APIError
+
+from labtool import paths
+from labtool.plan.topology import Topology
+from labtool.spec import networks
+
+# A container's settings are immutable, so nodes with a lower revision are recreated.
+REVISION = 1
+SECCOMP_PROFILE = Path(__file__).with_name("node_seccomp.json")
+_ENTRYPOINT = "node_image/usr/local/sbin/labtool-entrypoint"
+# linux/capability.h, in bit order.
+_CAPABILITIES = """
+CHOWN DAC_OVERRIDE DAC_READ_SEARCH FOWNER FSETID KILL SETGID SETUID SETPCAP LINUX_IMMUTABLE
+NET_BIND_SERVICE NET_BROADCAST NET_ADMIN NET_RAW IPC_LOCK IPC_OWNER SYS_MODULE SYS_RAWIO
+SYS_CHROOT SYS_PTRACE SYS_PACCT SYS_ADMIN SYS_BOOT SYS_NICE SYS_RESOURCE SYS_TIME
+SYS_TTY_CONFIG MKNOD LEASE AUDIT_WRITE AUDIT_CONTROL SETFCAP MAC_OVERRIDE MAC_ADMIN SYSLOG
+WAKE_ALARM BLOCK_SUSPEND AUDIT_READ PERFMON BPF CHECKPOINT_RESTORE
+""".split()  # noqa: SIM905 - a list literal would take 41 lines
+# A pod cannot start if it adds a capability that its node lacks. kubernetes.io's security context
+# task adds SYS_TIME and Cilium's chart adds SYS_MODULE, so seccomp disables those two instead.
+_HOST_ONLY = frozenset({
+    "AUDIT_CONTROL", "AUDIT_READ", "BLOCK_SUSPEND", "MAC_ADMIN", "MAC_OVERRIDE", "SYS_PACCT",
+    "SYS_RAWIO", "SYS_TTY_CONFIG", "WAKE_ALARM",
+})  # fmt: skip
+# By cgroup version. In v1, a privileged pod starts only if its parent cgroup allows all devices;
+# the node's /dev still has no entries for them. In v2: kmsg, tun and fuse.
+_DEVICE_RULES = {1: ["a *:* rwm"], 2: ["c 1:11 rwm", "c 10:200 rwm", "c 10:229 rwm"]}
+
+
+def entrypoint() -> list[str]:
+    """The current entrypoint script as a command; an older node image has an outdated copy."""
+    script = (paths.asset("templates") / _ENTRYPOINT).read_text(encoding="utf-8")
+    return ["/bin/sh", "-c", script, "labtool-entrypoint"]
+
+
+def environment(topology: Topology) -> dict[str, str]:
+    """The variables that systemd and the entrypoint read."""
+    return {
+        "container": "docker",
+        "LABTOOL_POD_CIDRS": " ".join(networks.parts(topology.pod_cidr)),
+        "LABTOOL_SERVICE_CIDRS": " ".join(networks.parts(topology.service_cidr)),
+    }
+
+
+def privileges(api: APIClient, image: str, cgroup_version: int) -> dict[str, Any]:
+    """Arguments of `create_host_config` for a node container."""
+    wanted = [name for name in _available(api, image) if name not in _HOST_ONLY]
+    seccomp = SECCOMP_PROFILE.read_text(encoding="utf-8")
+    return {
+        "cap_add": _known_to_engine(api, wanted),
+        "security_opt": [f"seccomp={seccomp}", "apparmor=unconfined", "label=disable"],
+        "device_cgroup_rules": _DEVICE_RULES[cgroup_version],
+    }
+
+
+def capabilities(status: str) -> tuple[str, ...]:
+    """The bounding set in the text of /proc/PID/status."""
+    bits = next((line.split()[1] for line in status.splitlines() if line.startswith("CapBnd")), "0")
+    mask = int(bits, 16)
+    return tuple(name for bit, name in enumerate(_CAPABILITIES) if mask >> bit & 1)
+
+
+def _available(api: APIClient, image: str) -> tuple[str, ...]:
+    """The capabilities that the daemon can grant; sandboxed hosts lack some."""
+    own = capabilities(Path("/proc/self/status").read_text(encoding="utf-8"))
+    if "SYS_ADMIN" in own:
+        return own
+    # labtool is running in a container. Read the bounding set of a container's parent process.
+    script = "grep CapBnd /proc/$PPID/status"
+    config = api.create_host_config(
+        pid_mode="host", network_mode="none", init=False, log_config={"type": "json-file"}
+    )
+    probe = api.create_container(image, entrypoint=["sh", "-c", script], host_config=config)["Id"]
+    try:
+        api.start(probe)
+        api.wait(probe)
+        return capabilities(api.logs(probe).decode()) or tuple(_CAPABILITIES)
+    finally:
+        api.remove_container(probe, force=True)
+
+
+def _known_to_engine(api: APIClient, names: Sequence[str]) -> list[str]:
+    """Those among the capabilities that this engine's version has heard of.
+
+    An engine lists them nowhere; it checks the names first of all, so asking for a
+    container of an image that can't exist tells without making anything.
+    """
+    known = list(names)
+    while known:
+        trial = api.create_host_config(cap_add=known)
+        try:
+            api.create_container("labtool/no-such-image", host_config=trial)
+        except APIError as error:
+            unknown = re.search(r'unknown capability: "CAP_(\w+)"', str(error.explanation))
+            if not unknown:
+                break
+            known.remove(unknown[1])
+    return known

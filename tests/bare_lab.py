@@ -1,0 +1,30 @@
+"""Node containers on which no role has run, for tests that need no cluster.
+
+python tests/bare_lab.py NAME IMAGE     creates the container NAME-m1
+"""
+
+from __future__ import annotations
+
+import sys
+
+from labtool.host import host_facts
+from labtool.machines.docker import DockerProvider
+from labtool.plan import planning
+from labtool.spec import lab_yaml
+from labtool.state import lab
+
+
+def create(name, image, **settings):
+    provider = DockerProvider()
+    spec = lab_yaml.build({"topology": "1-node", "name": name, **settings})
+    with lab.planning():
+        used, port = provider.used_subnets(), host_facts.free_port()
+        topology = planning.plan(spec, host_facts.gather(), used_subnets=used, api_port=port)
+        provider.reserve(topology)
+    provider.make(topology, {node.name: image for node in topology.nodes})
+    provider.start(topology, topology.nodes)
+    return topology
+
+
+if __name__ == "__main__":
+    create(*sys.argv[1:])
