@@ -48,6 +48,7 @@ ORDER = (
     "lifecycle",
     "scenarios",
     "commands",
+    "api",
     "cli",
     "__main__",
 )
@@ -96,7 +97,7 @@ def test_nothing_imports_what_comes_later(path: Path) -> None:
     """And each module is in the order."""
     name = ".".join(path.relative_to(PACKAGE).with_suffix("").parts)
     if name == "__init__":
-        assert list(imports(path)) == []
+        assert list(imports(path)) == ["errors.LabtoolError", "api.lab.Lab", "api.lab.Lab"]
         return
     assert [other for other in imports(path) if place(other) > place(name)] == []
 
@@ -111,6 +112,11 @@ def test_no_relative_imports() -> None:
 def test_machines_are_begun_before_the_kubernetes_client_is_loaded() -> None:
     """It takes a tenth of a second, in which nothing else could go on."""
     look = "import sys, labtool.commands.create; sys.exit('lightkube' in sys.modules)"
+    assert subprocess.run([sys.executable, "-c", look], check=False).returncode == 0
+
+
+def test_the_pytest_plugin_loads_the_api_only_on_use():
+    look = "import sys, labtool.api.pytest_plugin; sys.exit('labtool.api.lab' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", look], check=False).returncode == 0
 
 

@@ -1,0 +1,1 @@
+"""The public Python API and its pytest plugin (docs/python-api.md)."""

@@ -1,0 +1,191 @@
+"""`labtool.Lab`: create a lab, inject faults and verify it from Python."""
+
+from __future__ import annotations
+
+import ipaddress
+import secrets
+import shlex
+from collections.abc import Sequence
+from contextlib import AbstractContextManager, ExitStack, closing
+from pathlib import Path
+from typing import Any, Self
+
+from testinfra.host import Host
+
+from labtool import lifecycle, verify
+from labtool.commands import _labs
+from labtool.console import Console
+from labtool.errors import UsageError
+from labtool.etcd.drill import timed_faults
+from labtool.host import engine
+from labtool.machines import Provider
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.spec import downloads, lab_yaml
+from labtool.state import lab
+from labtool.verify.node.connect import host_of
+
+# A partition ends after this time even if the process that started it was killed.
+_PARTITION_SECONDS = 3600
+_TABLE = "inet labtool_partition"
+
+
+class Lab:
+    """A lab. Use `Lab.create` or `Lab.open` to get one.
+
+    A fault starts when you call its method. It ends with `restore()`, or at the end of the block
+    if you use the result in a `with` statement.
+    """
+
+    def __init__(
+        self, topology: Topology, provider: Provider, console: Console, *, owned: bool
+    ) -> None:
+        self._topology = topology
+        self._provider = provider
+        self._console = console
+        self._owned = owned
+        self._faults: dict[str, ExitStack] = {}
+        self._disturbed = False
+
+    @classmethod
+    def create(
+        cls, topology: str = "3-master", *, name: str = "", quiet: bool = False, **fields: Any
+    ) -> Self:
+        """Create a new lab. A `with` statement deletes it afterwards.
+
+        Args:
+            topology: such as `3-master-2-worker`.
+            name: defaults to a unique name.
+            quiet: do not print progress to stderr.
+            fields: any other lab.yaml fields.
+
+        Raises:
+            LabtoolError: the name is taken, or creation failed.
+        """
+        name = name or f"test-{secrets.token_hex(3)}"
+        spec = lab_yaml.build({"topology": topology, "name": name, **fields}, "Lab.create")
+        console, providers = Console(quiet=quiet), _labs.everyone()
+        taken = {one for p in providers for one in (*p.names(), *p.others())}
+        if spec.lab_name in taken | set(_labs.labs()):
+            raise UsageError(
+                f"lab {name} already exists",
+                next_step=f"use Lab.open({name!r}), or choose another name",
+            )
+        downloads.use(spec.downloads)
+        with ExitStack() as on_failure:
+            on_failure.callback(lifecycle.delete, spec.lab_name, providers, console)
+            created = lifecycle.create(spec, console).topology
+            on_failure.pop_all()
+        return cls(created, _labs.of(created), console, owned=True)
+
+    @classmethod
+    def open(cls, name: str | None = None, *, quiet: bool = False) -> Self:
+        """Use an existing lab. A `with` statement restores it afterwards, and keeps it."""
+        return cls(*_labs.find(name), Console(quiet=quiet), owned=False)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if self._owned:
+            self.delete()
+        else:
+            self.restore()
+
+    @property
+    def name(self) -> str:
+        """The name to use with the labtool command."""
+        return self._topology.name
+
+    @property
+    def kubeconfig(self) -> Path:
+        """A kubeconfig file with cluster-admin permissions."""
+        return lab.state(self._topology) / "pki" / "admin.conf"
+
+    @property
+    def nodes(self) -> dict[str, Host]:
+        """The testinfra host of each node, by node name."""
+        return {node.name: host_of(self._topology, node) for node in self._topology.nodes}
+
+    def verify(self, *checks: str) -> verify.Report:
+        """Run all checks, or those selected as in `labtool verify`."""
+        return verify.run(self._topology, checks, self._console)
+
+    def stop(self, *names: str) -> AbstractContextManager[object]:
+        """Power off nodes."""
+        nodes, undo = self._begin_fault(names)
+        undo.callback(self._provider.start, self._topology, nodes)
+        self._provider.stop(self._topology, nodes)
+        return undo
+
+    def freeze(self, *names: str) -> AbstractContextManager[object]:
+        """Pause every process on nodes. Their connections stay open and hang."""
+        nodes, undo = self._begin_fault(names)
+        undo.callback(self._provider.start, self._topology, nodes)
+        with closing(engine.client()) as client:
+            for node in nodes:
+                client.api.pause(node.machine)
+        return undo
+
+    def partition(self, *names: str) -> AbstractContextManager[object]:
+        """Cut nodes off from the network. They can still reach each other."""
+        nodes, undo = self._begin_fault(names)
+        fault = _isolation(nodes)
+        undo.enter_context(
+            timed_faults.held(self._topology, self._provider, nodes, fault, _PARTITION_SECONDS)
+        )
+        return undo
+
+    def restore(self) -> None:
+        """End all faults and wait until the cluster is ready."""
+        self._end_faults()
+        if self._disturbed:
+            lifecycle.start(self._topology, self._provider, self._console)
+            self._disturbed = False
+
+    def delete(self) -> None:
+        """Delete the lab's nodes, volumes and state."""
+        try:
+            self._end_faults()
+        finally:
+            self._disturbed = False
+            lifecycle.delete(self.name, [self._provider], self._console)
+
+    def _begin_fault(self, names: Sequence[str]) -> tuple[list[Node], ExitStack]:
+        if self._topology.over_ssh:
+            raise UsageError(f"cannot inject faults into lab {self.name}: it runs on SSH hosts")
+        known = {node.name: node for node in self._topology.nodes}
+        if not names or not known.keys() >= {*names}:
+            raise UsageError(f"invalid nodes {list(names)}: lab {self.name} has {', '.join(known)}")
+        if busy := [name for name in names if name in self._faults]:
+            raise UsageError(f"{busy[0]} already has a fault", next_step="call restore() first")
+        nodes = [node for name, node in known.items() if name in names]
+        undo = ExitStack()
+        for node in nodes:
+            self._faults[node.name] = undo
+            undo.callback(self._faults.pop, node.name)
+        self._disturbed = True
+        return nodes, undo
+
+    def _end_faults(self) -> None:
+        with ExitStack() as stack:
+            for undo in self._faults.values():
+                stack.push(undo)
+
+
+def _isolation(group: Sequence[Node]) -> timed_faults.Fault:
+    """Drop all traffic on the node network, except within the group."""
+    addresses = [ipaddress.ip_address(one) for node in group for one in node.addresses]
+    lines = [f"add table {_TABLE}"]
+    for hook, device, peer in (("prerouting", "iif", "saddr"), ("postrouting", "oif", "daddr")):
+        lines.append(f"add chain {_TABLE} {hook} {{ type filter hook {hook} priority -10; }}")
+        rule = f"add rule {_TABLE} {hook} {device} eth0"
+        lines.append(f"{rule} icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept")
+        for address in addresses:
+            family = "ip6" if isinstance(address, ipaddress.IPv6Address) else "ip"
+            lines.append(f"{rule} {family} {peer} {address} accept")
+        lines.append(f"{rule} drop")
+    return timed_faults.Fault(
+        harm=shlex.join(["nft", "; ".join(lines)]),
+        heal=f"nft delete table {_TABLE} 2>/dev/null || true",
+    )
