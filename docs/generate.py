@@ -142,7 +142,10 @@ def _cell(text: str) -> str:
 def add_ons() -> str:
     """The table of add-ons."""
     rows = [f"| `{a.name}` | {a.about} | {a.version} | {a.memory_mib} |" for a in ADD_ONS.values()]
-    return "\n".join(["| Add-on | Description | Version | Memory (MiB) |", "|--|--|--|--|", *rows]) + "\n"
+    return (
+        "\n".join(["| Add-on | Description | Version | Memory (MiB) |", "|--|--|--|--|", *rows])
+        + "\n"
+    )
 
 
 # -- roles -------------------------------------------------------------------------------------

@@ -12,7 +12,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from labtool import paths
-from labtool.artifacts import builder, debian, missing_parts, store
+from labtool.artifacts import builder, debian, imported_images, missing_parts, store
 from labtool.artifacts.addon_parts import IMAGES, PARTS, every_part
 from labtool.artifacts.debian import Rootfs
 from labtool.artifacts.digests import digest, part_digest
@@ -35,7 +35,14 @@ def entry(add_on: AddOn) -> Entry:
         "images": [asdict(image) for image in IMAGES[add_on.name]],
         "rootfs": missing_parts.rootfs_entry().digest,
     }
+    if add_on.pulled:
+        values["imported"] = [one.digest for one in imported_images.for_add_on(add_on)]
     return Entry(f"add-on-{add_on.name}", add_on.version, digest(values))
+
+
+def has_archive(add_on: AddOn) -> bool:
+    """Whether labtool copies any images of this add-on to the nodes."""
+    return bool(imported_images.for_add_on(add_on) if add_on.pulled else add_on.images)
 
 
 def present() -> Iterator[Path]:
@@ -52,7 +59,7 @@ def have(add_on: AddOn, console: Console) -> None:
     Raises:
         ArtifactError: a program of it can't be had.
     """
-    if add_on.images:
+    if has_archive(add_on):
         ensure(add_on, console)
     if add_on.programs:
         programs(add_on, console)
@@ -106,5 +113,7 @@ def _write(add_on: AddOn, folder: Path) -> dict[str, object]:
         layout = Layout(Path(scratch), rootfs, lambda part, binary: programs[part] / binary)
         for image in IMAGES[add_on.name]:
             layout.add(image)
+        for one in imported_images.for_add_on(add_on):
+            layout.take(one.names, one.runtime, one.layer)
         layout.write(file)
     return {"images": sorted(layout.names)}

@@ -8,6 +8,7 @@ from __future__ import annotations
 from labtool.artifacts.images import BUSYBOX, STATIC, Image
 from labtool.artifacts.parts import PLAIN, Binary, Part
 from labtool.plan.addons import ADD_ONS
+from labtool.plan.addons.cloud_controller import CLOUD_CONTROLLER, MANAGER
 from labtool.plan.addons.gateway import GATEWAY
 from labtool.plan.addons.load_balancer import LOAD_BALANCER
 from labtool.plan.addons.metrics import METRICS
@@ -109,6 +110,16 @@ PARTS: dict[str, tuple[Part, ...]] = {
             seconds=25,
         ),
     ),
+    CLOUD_CONTROLLER.name: (
+        Part(
+            name=MANAGER,
+            version=CLOUD_CONTROLLER.version,
+            folder=MANAGER,
+            module="k8s.io/cloud-provider",
+            binaries=(Binary(MANAGER, f"labtool/artifacts/{MANAGER}"),),
+            seconds=20,
+        ),
+    ),
 }
 IMAGES: dict[str, tuple[Image, ...]] = {
     **dict.fromkeys(ADD_ONS, ()),
@@ -158,6 +169,14 @@ IMAGES: dict[str, tuple[Image, ...]] = {
             # Its probes are commands: it answers on the pod's loopback alone.
             layers=(STATIC, BUSYBOX),
             entrypoint=("/victoria-metrics-prod",),
+        ),
+    ),
+    CLOUD_CONTROLLER.name: (
+        Image(
+            names=(CLOUD_CONTROLLER.images[MANAGER],),
+            files={MANAGER: (MANAGER, MANAGER)},
+            entrypoint=(f"/{MANAGER}",),
+            user="65534",
         ),
     ),
 }

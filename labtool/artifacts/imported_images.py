@@ -21,6 +21,7 @@ from labtool.artifacts.flatten import merge
 from labtool.artifacts.store import MANIFEST, Entry
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.plan.addons import ADD_ONS, AddOn
 from labtool.plan.cni import NETWORKS
 
 _PREFIX = "image-"
@@ -83,9 +84,16 @@ def _read(folder: Path) -> ImportedImage:
 
 
 def for_lab(cni: str) -> tuple[ImportedImage, ...]:
-    """The images that go into the nodes of a lab: all but those of another pod network."""
+    """The images that go into the nodes of a lab: not those of other CNIs or of add-ons."""
     others = tuple(n.registry for n in NETWORKS.values() if n.registry and n.name != cni)
+    others += tuple(name for one in ADD_ONS.values() if one.pulled for name in one.images.values())
     return tuple(one for one in everything() if not one.names[0].startswith(others))
+
+
+def for_add_on(add_on: AddOn) -> tuple[ImportedImage, ...]:
+    """The imported images that an add-on would otherwise pull."""
+    wanted = set(add_on.images.values()) if add_on.pulled else set()
+    return tuple(one for one in everything() if wanted.intersection(one.names))
 
 
 def programs(cni: str) -> dict[str, tuple[bytes, int]]:

@@ -13,6 +13,7 @@ from labtool.console import Console, table
 from labtool.errors import UsageError
 from labtool.plan.addons import ADD_ONS, AddOn
 from labtool.plan.topology import Topology
+from labtool.preflight import image_access
 from labtool.spec import addon_names
 
 
@@ -72,6 +73,7 @@ Examples:
 def add_command(console: Console, words: tuple[str, ...]) -> None:
     """Install add-ons and wait until they are ready."""
     topology, add_ons = _chosen(words, "labtool addon add LAB metrics")
+    image_access.require_for_add_ons(topology, add_ons)
     _change(console, topology, lambda had: had | {one.name for one in add_ons})
     console.say(f"next: {add_ons[0].gives}   or   labtool verify {topology.name}")
 

@@ -13,9 +13,10 @@ from labtool.ansible.playbook import Playbook
 from labtool.artifacts import addon_images
 from labtool.console import Console, Step
 from labtool.errors import LabtoolError
-from labtool.kube import host_ports, image_load, readiness
+from labtool.kube import cloud_nodes, host_ports, image_load, readiness
 from labtool.machines import Provider, programs, require_running
 from labtool.plan.addons import ADD_ONS, AddOn
+from labtool.plan.addons.cloud_controller import CLOUD_CONTROLLER
 from labtool.plan.node import Node
 from labtool.plan.planning import with_addons
 from labtool.plan.topology import Topology
@@ -98,6 +99,8 @@ def _remove(topology: Topology, provider: Provider, console: Console, add_on: Ad
         _delete(there, provider, add_on)
         without = with_addons(there, others)
         _deploy(without, step)
+        if add_on is CLOUD_CONTROLLER:
+            cloud_nodes.release(without, provider, step)
         _forget(there, provider, add_on)
         # Not before: what is interrupted here is resumed by the same command.
         lab.save(without)
@@ -124,6 +127,8 @@ def _install(
             there = with_addons(there, {*names, *(one.name for one in there.addons)})
             _note_begun(there, _begun(there) | names)
             _deploy(there, step)
+            if CLOUD_CONTROLLER in some:
+                cloud_nodes.initialize(there, provider, step)
             lab.save(there)
             _note_begun(there, _begun(there) - names)
             step.update("")
@@ -140,7 +145,7 @@ def bring_images(
     for add_on in add_ons or topology.addons:
         if add_on.programs:
             _bring_programs(topology, provider, console, add_on)
-        if not add_on.images:
+        if not addon_images.has_archive(add_on):
             continue
         archive = addon_images.ensure(add_on, console)
         with console.step(f"Load images for add-on {add_on.name}") as step:

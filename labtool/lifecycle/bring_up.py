@@ -155,6 +155,7 @@ def _have_add_ons(spec: LabSpec, topology: Topology, console: Console) -> None:
     if new := [ADD_ONS[name] for name in spec.addons if name not in there]:
         from labtool.artifacts import addon_images  # noqa: PLC0415 - the builder, only here
 
+        image_access.require_for_add_ons(topology, new)
         for add_on in new:
             addon_images.have(add_on, console)
 

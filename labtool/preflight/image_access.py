@@ -7,11 +7,13 @@ released names, from a registry or a mirror of it.
 from __future__ import annotations
 
 import ssl
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from http import HTTPStatus
 from typing import Any
 
 from labtool.artifacts import imported_images, network_images
+from labtool.errors import PreflightError
+from labtool.plan.addons import AddOn
 from labtool.plan.topology import Topology
 from labtool.preflight.host_finding import Finding, Level
 from labtool.spec import downloads, networks, settings
@@ -47,6 +49,25 @@ def check(topology: Topology) -> list[Finding]:
             return [Finding(Level.FAIL, "images", what, program.cure)]
     where = "pulled by the nodes" if missing else "added"
     return [Finding(Level.OK, "images", f"{len(wanted)} {cni.name} images: {where}")]
+
+
+def require_for_add_ons(topology: Topology, add_ons: Iterable[AddOn]) -> None:
+    """Check that new add-ons can get the images that labtool does not build.
+
+    Raises:
+        PreflightError: an image was not imported and cannot be pulled.
+    """
+    for add_on in (one for one in add_ons if one.pulled and one not in topology.addons):
+        imported = {name for one in imported_images.for_add_on(add_on) for name in one.names}
+        missing = [name for name in add_on.images.values() if name not in imported]
+        if reasons := {why for image in missing for why in _refusals(image, topology)}:
+            finding = _not_to_be_had(missing, sorted(reasons))
+            instead = add_on.alternative and f". Or use {add_on.alternative}, which needs no image"
+            raise PreflightError(
+                f"cannot install add-on {add_on.name}",
+                cause=finding.what,
+                next_step=f"{finding.cure}{instead}",
+            )
 
 
 def _missing(topology: Topology) -> list[str]:

@@ -4,21 +4,23 @@ from __future__ import annotations
 
 # What the curriculum of the Certified Kubernetes Administrator asks for beyond a bare cluster.
 SETS = {"cka": ("metrics", "storage", "gateway", "load-balancer", "tools")}
-_OTHERS = {"ingress": "gateway", "traefik": "gateway", "gateway-api": "gateway"}
+_OTHERS = {
+    "ingress": "gateway",
+    "traefik": "gateway",
+    "gateway-api": "gateway",
+    "headlamp": "dashboard",
+    "cloud-controller-manager": "cloud-controller",
+}
 
 _INGRESS_NGINX = (
     "ingress-nginx was archived upstream in March 2026 and no longer receives fixes; use gateway, "
     "which supports Ingress (without nginx annotations) and the Gateway API"
 )
-_DASHBOARD = (
-    "the Kubernetes Dashboard was retired in January 2026; use the Headlamp desktop application, "
-    "which connects to the lab through your kubeconfig"
-)
+_DASHBOARD = "the Kubernetes Dashboard was retired in January 2026; use dashboard (Headlamp)"
 _ENDED = {
     "ingress-nginx": _INGRESS_NGINX,
     "nginx-ingress": _INGRESS_NGINX,
     "nginx": _INGRESS_NGINX,
-    "dashboard": _DASHBOARD,
     "kubernetes-dashboard": _DASHBOARD,
 }
 

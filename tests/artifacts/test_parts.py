@@ -28,7 +28,7 @@ EVERY = [
 def test_go_mod_pins_the_version(part: Part, kubernetes: str) -> None:
     """The version that a part says is the one that is built."""
     text = (paths.asset("artifacts") / part.folder / "go.mod").read_text(encoding="utf-8")
-    pinned = re.search(rf"^require {re.escape(part.module)} (\S+)$", text, re.MULTILINE)
+    pinned = re.search(rf"^(?:require |\t){re.escape(part.module)} (\S+)$", text, re.MULTILINE)
     assert pinned, part.module
     assert pinned.group(1) == (kubernetes if part.module == KUBE else part.version)
 
@@ -38,9 +38,9 @@ def test_what_is_built_is_in_go_sum(part: Part, kubernetes: str) -> None:
     """`go mod tidy` keeps a package's checksums only if tools.go names the package."""
     del kubernetes
     folder = paths.asset("artifacts") / part.folder
-    named = (folder / "tools.go").read_text(encoding="utf-8")
     assert (folder / "go.sum").stat().st_size > 0
-    if part.compiler == "go":
+    if part.compiler == "go" and not (folder / "main.go").exists():
+        named = (folder / "tools.go").read_text(encoding="utf-8")
         for binary in part.binaries:
             assert f'"{binary.package}"' in named
 
@@ -94,7 +94,14 @@ def pins(part: Part) -> dict[str, str]:
 
 
 @pytest.mark.parametrize(
-    "name", ["coredns", "kube-network-policies", "local-path-provisioner", "helm"]
+    "name",
+    [
+        "coredns",
+        "kube-network-policies",
+        "local-path-provisioner",
+        "helm",
+        "cloud-controller-manager",
+    ],
 )
 def test_what_kubernetes_is_built_from_is_compiled_once(name: str) -> None:
     """Go takes a package from its cache only where all that it imports has the same version."""

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 from harness import RELEASE, CommandLine, Lab, Labs, assert_no_trace
+from headlamp import headlamp_image
 
 from labtool import paths
 from labtool.artifacts.imported_images import ImportedImage, for_lab
@@ -33,6 +34,7 @@ _SHARED = (
         "bgp_lab",
         "cilium_lab",
         "addons_lab",
+        "cloud_lab",
     ),
     "ha_lab",  # last, since the restart of the engine wants it
 )
@@ -222,10 +224,19 @@ def cilium_lab(cilium_images: None, labs: Labs) -> Lab:
 
 @pytest.fixture(scope="session")
 def addons_lab(labs: Labs) -> Lab:
-    """One master and one worker with all add-ons."""
-    words = [word for name in ADD_ONS for word in ("--addon", name)]
+    """One master and one worker with all add-ons except those of `cloud_lab`."""
+    names = [name for name in ADD_ONS if name not in {"cloud-controller", "dashboard"}]
+    words = [word for name in names for word in ("--addon", name)]
     labs.cli.run("artifacts", "build", *words, timeout=3600)
     return labs.create("1-master-1-worker", "addons", *words)
+
+
+@pytest.fixture(scope="session")
+def cloud_lab(labs: Labs, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    """One control-plane node and one worker with the cloud-controller and dashboard add-ons."""
+    labs.cli.run("artifacts", "build", "--addon", "cloud-controller", timeout=3600)
+    with headlamp_image(labs.cli, tmp_path_factory.mktemp("headlamp")):
+        yield labs.create("1-master-1-worker", "cloud", "--addon", "cloud-controller,dashboard")
 
 
 @pytest.fixture(scope="session")

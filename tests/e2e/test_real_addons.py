@@ -5,7 +5,6 @@ from __future__ import annotations
 import http.client
 import json
 import re
-import textwrap
 import urllib.parse
 from pathlib import Path
 
@@ -169,9 +168,9 @@ def test_an_ingress_moved_to_a_gateway(addons_lab: Lab) -> None:
     certificate, key = (part.decode() for part in webhook.self_signed("shop.example"))
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "shop"}}
     secret["stringData"] = {"tls.crt": certificate, "tls.key": key}
-    example = re.search(r"(?ms)^    apiVersion: gateway.*?(?=^\S)", PAGE.read_text("utf-8"))
+    example = re.search(r"(?ms)^apiVersion: gateway.*?(?=^```)", PAGE.read_text("utf-8"))
     assert example
-    objects = f"{json.dumps(secret)}\n---\n{textwrap.dedent(example[0])}"
+    objects = f"{json.dumps(secret)}\n---\n{example[0]}"
     lab.kubectl("apply", "-f", "-", stdin=objects)
     until(lambda: answer().startswith("shop-"), 30, "the Gateway leads there")
     until(lambda: answer(certificate).startswith("shop-"), 30, "it does so over HTTPS")

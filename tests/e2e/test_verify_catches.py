@@ -15,6 +15,7 @@ from breaks import (
     BGP,
     CALICO,
     CILIUM,
+    CLOUD,
     DUAL,
     EACH_TIME,
     MEMBERS,
@@ -47,6 +48,7 @@ EVERY = (
     *CILIUM,
     NONE,
     *ADD_ONS,
+    *CLOUD,
 )
 # The labs of batches that aren't for `3-master`.
 _LABS: dict[str, dict[str, Any]] = {
@@ -63,7 +65,7 @@ _LABS: dict[str, dict[str, Any]] = {
     NONE.name: {"topology": "1-node", "cni": "none"},
     **{
         batch.name: {"topology": "1-master-1-worker", "addons": batch.name.split()[:1]}
-        for batch in ADD_ONS
+        for batch in (*ADD_ONS, *CLOUD)
     },
     ONLY_IPV6.name: {"topology": "1-master-1-worker", "network": {"family": "ipv6"}},
 }
@@ -206,6 +208,13 @@ def test_verify_sees_on_two_balancers(pair_lab: Lab) -> None:
 def test_verify_sees_on_an_add_on(batch: Batch, addons_lab: Lab) -> None:
     """What only a lab with the add-on can get wrong."""
     _expect_seen(addons_lab, batch)
+
+
+@pytest.mark.e2e
+@pytest.mark.addons
+@pytest.mark.parametrize("batch", CLOUD, ids=lambda batch: batch.name)
+def test_verify_sees_on_the_cloud_lab(batch, cloud_lab):
+    _expect_seen(cloud_lab, batch)
 
 
 @pytest.mark.e2e

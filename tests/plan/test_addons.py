@@ -71,7 +71,7 @@ def test_each_has_its_places() -> None:
     """Parts, images and checks."""
     for name, add_on in ADD_ONS.items():
         built = {image for one in addon_parts.IMAGES[name] for image in one.names}
-        assert built == set(add_on.images.values())
+        assert built == (set() if add_on.pulled else set(add_on.images.values()))
         # Others may bring definitions of kinds, with a version of their own.
         programs = [part for part in addon_parts.PARTS[name] if part.compiler != "copy"]
         assert not programs or add_on.version in {part.version for part in programs}

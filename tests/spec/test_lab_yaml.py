@@ -87,8 +87,8 @@ def test_a_wrong_topology_is_refused_with_the_reason(word: str, said: str) -> No
         ({"cni": "none", "calico": {"routing": "bgp"}}, "calico requires cni: calico"),
         ({"addons": "ingress-nginx"}, "addons: ingress-nginx was archived upstream"),
         (
-            {"addons": ["Dashboard"]},
-            "Dashboard was retired in January 2026; use the Headlamp",
+            {"addons": ["Kubernetes-Dashboard"]},
+            "Dashboard was retired in January 2026; use dashboard",
         ),
         ({"addons": "thing"}, "addons"),
     ],

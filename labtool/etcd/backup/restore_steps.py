@@ -211,8 +211,7 @@ class Hands:
             raise LabtoolError(
                 f"a step failed on {node.name}",
                 cause="\n".join((done.output + done.error).strip().splitlines()[-5:]),
-                next_step=f"labtool shell {self.topology.name} {node.name}, then rerun "
-                "the command",
+                next_step=f"labtool shell {self.topology.name} {node.name}, then rerun the command",
             )
         return done.output
 

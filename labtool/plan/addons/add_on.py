@@ -37,6 +37,8 @@ class AddOn:
         programs: what people get at hand on each node.
         host_ports: the nodes' own ports that lead to its pods.
         slow: whether its pods wait for something by themselves; then they start before others.
+        pulled: its images are imported by the user or pulled by the nodes, never built.
+        alternative: a command to suggest if those images are unavailable.
     """
 
     name: str
@@ -53,3 +55,5 @@ class AddOn:
     programs: tuple[str, ...] = ()
     host_ports: tuple[int, ...] = ()
     slow: bool = False
+    pulled: bool = False
+    alternative: str = ""

@@ -60,7 +60,8 @@ def test_every_pinned_version_has_digests_or_is_known_to_lack_them() -> None:
         for arch in sources.ARCHITECTURES
         if not any(all(s.address in known for s in way) for way in sources.ways(part, arch))
     }
-    assert lacking == UNRECORDED
+    # The cloud-controller-manager is labtool's own, so it has no upstream release.
+    assert {one for one in lacking if one[0] != "cloud-controller-manager"} == UNRECORDED
 
 
 def test_the_table_has_no_row_that_nothing_asks_for() -> None:

@@ -6,6 +6,7 @@ from breaks import (
     balancers,
     calico,
     cilium,
+    cloud,
     cluster,
     control_plane,
     families,
@@ -69,11 +70,13 @@ ADD_ONS = (
     tools.BATCH,
     monitoring.BATCH,
 )
+CLOUD = (cloud.CONTROLLER, cloud.DASHBOARD)
 
 __all__ = [
     "ADD_ONS",
     "BGP",
     "CALICO",
+    "CLOUD",
     "DUAL",
     "EACH_TIME",
     "MEMBERS",

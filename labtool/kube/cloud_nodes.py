@@ -1,0 +1,46 @@
+"""Hands existing Nodes over to the cloud-controller-manager, and takes them back."""
+
+from __future__ import annotations
+
+from labtool.ansible.playbook import Playbook
+from labtool.console import Step
+from labtool.errors import LabtoolError
+from labtool.machines import Provider
+from labtool.plan.addons.cloud_controller import MANAGER, UNINITIALIZED
+from labtool.plan.topology import Topology
+from labtool.state import lab
+
+_KUBECTL = ("kubectl", "--kubeconfig=/etc/kubernetes/super-admin.conf")
+_TIMEOUT_SECONDS = 120
+
+
+def initialize(topology: Topology, provider: Provider, step: Step) -> None:
+    """Taint the Nodes, which a kubelet does only when it registers, and wait for the controller."""
+    _update_kubelets(topology, step)
+    step.update("initializing nodes")
+    names = [node.name for node in topology.cluster_nodes]
+    taint = f"{UNINITIALIZED}=true:NoSchedule"
+    timeout = f"--timeout={_TIMEOUT_SECONDS * topology.patience}s"
+    for words in (
+        ("taint", "nodes", *names, taint, "--overwrite"),
+        ("wait", "nodes", *names, "--for=jsonpath={.spec.providerID}", timeout),
+    ):
+        done = provider.execute(topology, topology.masters[0], [*_KUBECTL, *words])
+        if done.code:
+            raise LabtoolError(
+                f"{MANAGER} did not initialize the nodes of lab {topology.name}",
+                cause=done.error or done.output,
+                next_step=f"labtool logs {topology.name} {topology.masters[0].name} {MANAGER}",
+            )
+
+
+def release(topology: Topology, provider: Provider, step: Step) -> None:
+    """Remove any taints that the controller did not clear before it was uninstalled."""
+    _update_kubelets(topology, step)
+    # kubectl exits with 1 for the usual case, a Node without the taint.
+    words = ("taint", "nodes", "--all", f"{UNINITIALIZED}-")
+    provider.execute(topology, topology.masters[0], [*_KUBECTL, *words])
+
+
+def _update_kubelets(topology: Topology, step: Step) -> None:
+    Playbook("kubelet", lab.state(topology)).start().follow(step.update)

@@ -1,0 +1,36 @@
+"""A cloud-controller-manager that treats the lab as its cloud."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from labtool.plan.addons.add_on import AddOn
+from labtool.plan.component_types import MASTERS, Bind, Component, Port, RunsAs
+
+# Of k8s.io/cloud-provider.
+VERSION: Final = "v0.37.3"
+MANAGER: Final = "cloud-controller-manager"
+UNINITIALIZED: Final = "node.cloudprovider.kubernetes.io/uninitialized"
+
+CLOUD_CONTROLLER = AddOn(
+    name="cloud-controller",
+    about="cloud-controller-manager: gives each node a provider ID and a zone",
+    version=VERSION,
+    components=(
+        Component(
+            name=MANAGER,
+            check="CCM",
+            roles=MASTERS,
+            runs_as=RunsAs.DAEMON_SET,
+            process="cloud-controlle",
+            where=f"kube-system/daemonset/{MANAGER}",
+            ports=(Port(10258, "health and metrics", Bind.LOOPBACK),),
+            calls=("kube-apiserver",),
+            health="https://{loopback}:10258/healthz",
+        ),
+    ),
+    images={MANAGER: f"localhost/labtool/{MANAGER}:{VERSION}"},
+    checks="cloud_controller",
+    memory_mib=60,
+    gives="labtool kubectl -- get nodes -L topology.kubernetes.io/zone",
+)

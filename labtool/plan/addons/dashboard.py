@@ -1,0 +1,34 @@
+"""Headlamp, the successor of the Kubernetes Dashboard."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from labtool.plan.addons.add_on import AddOn
+from labtool.plan.component_types import CLUSTER, Component, RunsAs
+
+VERSION: Final = "v0.45.0"
+PORT: Final = 4466
+
+DASHBOARD = AddOn(
+    name="dashboard",
+    about="Headlamp: a web UI for Kubernetes",
+    version=VERSION,
+    components=(
+        Component(
+            name="headlamp",
+            check="DASHBOARD",
+            roles=CLUSTER,
+            runs_as=RunsAs.DEPLOYMENT,
+            process="headlamp-server",
+            where="kube-system/deployment/headlamp",
+            calls=("kube-apiserver",),
+        ),
+    ),
+    images={"headlamp": f"ghcr.io/headlamp-k8s/headlamp:{VERSION}"},
+    checks="dashboard",
+    memory_mib=100,
+    gives=f"labtool kubectl -- -n kube-system port-forward service/headlamp {PORT}:80",
+    pulled=True,
+    alternative="labtool ui",
+)

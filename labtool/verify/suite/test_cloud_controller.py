@@ -1,0 +1,46 @@
+"""The cloud-controller add-on: leader election and node initialization."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from labtool.plan.addons.cloud_controller import CLOUD_CONTROLLER, MANAGER, UNINITIALIZED
+from labtool.verify.check_registry import check
+from labtool.verify.model import cluster, expect, once, with_add_on
+from labtool.verify.waits import wait
+
+if TYPE_CHECKING:
+    from labtool.verify.cluster.api import Api
+    from labtool.verify.node.node_view import NodeView
+
+_LEASE = f"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{MANAGER}"
+_ZONE = "topology.kubernetes.io/zone"
+
+
+@check(
+    "CCM-LEADER",
+    "the cloud-controller-manager leader renews its Lease",
+    component=MANAGER,
+    on=with_add_on(CLOUD_CONTROLLER, once),
+)
+def test_leader(api: Api) -> None:
+    def renewed() -> str:
+        return str(api.get(_LEASE).get("spec", {}).get("renewTime"))
+
+    before = renewed()
+    wait(f"Lease {MANAGER} is renewed", lambda: renewed() != before, seconds=20)
+
+
+@check(
+    "CCM-NODE",
+    "the Node has a provider ID and a zone, and no uninitialized taint",
+    component=MANAGER,
+    on=with_add_on(CLOUD_CONTROLLER, cluster),
+)
+def test_node(node: NodeView, api: Api) -> None:
+    path = f"/api/v1/nodes/{node.name}"
+    found, tried = api.get(path), f"GET {path}"
+    taints = [taint["key"] for taint in found["spec"].get("taints", ())]
+    expect(UNINITIALIZED not in taints, f"{node.name} has the {UNINITIALIZED} taint", tried=tried)
+    expect(found["spec"].get("providerID"), f"{node.name} has no provider ID", tried=tried)
+    expect(_ZONE in found["metadata"]["labels"], f"{node.name} has no {_ZONE} label", tried=tried)

@@ -1,0 +1,31 @@
+"""The dashboard add-on."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING
+
+from labtool.plan.addons.dashboard import DASHBOARD
+from labtool.verify.check_registry import check
+from labtool.verify.model import expect, once, with_add_on
+
+if TYPE_CHECKING:
+    from labtool.verify.cluster.api import Api
+
+_PAGE = "/api/v1/namespaces/kube-system/services/headlamp/proxy/"
+
+
+@check(
+    "DASHBOARD-PAGE",
+    "the headlamp Service returns the Headlamp start page",
+    component="headlamp",
+    on=with_add_on(DASHBOARD, once),
+)
+def test_page(api: Api) -> None:
+    response = api.response("GET", _PAGE)
+    expect(
+        response.status_code == HTTPStatus.OK and "headlamp" in response.text.lower(),
+        "the headlamp Service did not return the start page",
+        tried=f"GET {_PAGE}",
+        got=f"{response.status_code} {response.text[:200]}",
+    )

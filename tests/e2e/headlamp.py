@@ -1,0 +1,29 @@
+"""An image for the dashboard add-on: Headlamp if it was imported, otherwise a static web server."""
+
+from contextlib import closing, contextmanager
+
+from labtool.artifacts import debian, imported_images, missing_parts, oci
+from labtool.plan.addons.dashboard import DASHBOARD, PORT
+
+
+@contextmanager
+def headlamp_image(cli, directory):
+    if imported_images.for_add_on(DASHBOARD):
+        yield
+        return
+    name, layer, archive = DASHBOARD.images["headlamp"], directory / "files", directory / "image"
+    with closing(debian.Rootfs(missing_parts.rootfs_entry().path / debian.ROOTFS)) as rootfs:
+        writer = oci.LayerWriter(layer)
+        writer.from_rootfs(rootfs, "usr/bin/busybox")
+        writer.text("www/index.html", "Stand-in for Headlamp")
+        writer.close()
+        layout = oci.Layout(directory, rootfs, None)
+        serve = f"trap exit TERM; /usr/bin/busybox httpd -f -p {PORT} -h /www & wait"
+        layout.take([name], {"Entrypoint": ["/usr/bin/busybox", "sh", "-c", serve, "sh"]}, layer)
+        with archive.open("wb") as file:
+            layout.write(file)
+    cli.run("artifacts", "add", str(archive))
+    try:
+        yield
+    finally:
+        cli.run("artifacts", "remove", name)

@@ -1,0 +1,19 @@
+"""Add-ons whose images labtool does not build."""
+
+import pytest
+from plans import plan
+
+from labtool.errors import PreflightError
+from labtool.host import host_facts
+from labtool.plan.addons import ADD_ONS
+from labtool.preflight import image_access
+
+
+def test_an_unavailable_dashboard_image_points_to_the_ui():
+    offline = plan("1-node", proxy={"https": "http://proxy.example:3128"})
+    offline.spec["proxy"]["https"] = f"http://127.0.0.1:{host_facts.free_port()}"
+    with pytest.raises(PreflightError, match="cannot install add-on dashboard") as caught:
+        image_access.require_for_add_ons(offline, ADD_ONS.values())
+    assert "headlamp" in caught.value.cause
+    assert "labtool artifacts add" in caught.value.next_step
+    assert "labtool ui" in caught.value.next_step
