@@ -36,7 +36,7 @@ IMAGES = "var/lib/labtool/images.tar"
 _RECIPE = 3
 # Images that only a control plane runs.
 _CONTROL_PLANE = ("kube-apiserver:", "kube-controller-manager:", "kube-scheduler:", "etcd:")
-_TEXTS = ("etc/systemd/system/containerd.service", "etc/crictl.yaml")
+TEXTS = ("etc/systemd/system/containerd.service", "etc/crictl.yaml")
 _ETCD = ("etcd", "etcdctl", "etcdutl")
 _WITH_ETCD = (Role.MASTER, Role.ETCD)
 
@@ -92,7 +92,7 @@ def _write(target: Path, versions: Versions, role: Role, step: Step, cni: str) -
             _add(tar, empty_snapshot.PATH, 0o644, len(first), io.BytesIO(first))
         if role in CLUSTER:
             texts = templates(versions)
-            chosen = {path: texts[path] for path in _TEXTS} | imported_images.programs(cni)
+            chosen = {path: texts[path] for path in TEXTS} | imported_images.programs(cni)
             for path, (text, mode) in chosen.items():
                 _add(tar, path, mode, len(text), io.BytesIO(text))
             _add_images(tar, versions, needed(images(versions), role), step, cni)

@@ -44,9 +44,9 @@ def replace(topology: Topology, work: Work, name: str) -> Node:
         data = retire.has_data(work.provider, there, node)
         if standing(etcd.of(node), data=data) is not Standing.LEARNS:
             with work.console.step(f"Remove etcd member {name} and its data"):
-                _strike_out(work, there, node, etcd)
+                remove_member(work, there, node, etcd)
             etcd.add_learner(node)
-        listed = _listing_all(there, node)
+        listed = listing_all(there, node)
         lab.save(listed)
         play(work, "join", listed, [node])
         promote(work, etcd, listed, node)
@@ -79,7 +79,7 @@ def _asked(there: Topology, work: Work, name: str) -> Node:
     return node
 
 
-def _strike_out(work: Work, there: Topology, node: Node, etcd: Etcd) -> None:
+def remove_member(work: Work, there: Topology, node: Node, etcd: Etcd) -> None:
     """End a member, whether it is listed or not, and remove its data.
 
     The API server beside it, which asks it alone, ends first, so that load balancers have left it.
@@ -95,7 +95,7 @@ def _strike_out(work: Work, there: Topology, node: Node, etcd: Etcd) -> None:
     Hands(there, work.provider).run(node, _EMPTY)
 
 
-def _listing_all(there: Topology, node: Node) -> Topology:
+def listing_all(there: Topology, node: Node) -> Topology:
     """The lab, with a flag for this member that names all there are now: etcd compares them."""
     now = initial_cluster(there.etcd_members)
     if now == (node.joins or there.etcd_initial_cluster):
