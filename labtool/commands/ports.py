@@ -24,7 +24,7 @@ def command(console: Console, name: str | None, as_json: bool) -> None:  # noqa:
             "node": node.name,
             "component": component.name,
             "port": f"{port.number or 'any'}/{port.protocol}",
-            "listens on": str(port.bind),
+            "listens on": ", ".join(port.addresses) or str(port.bind),
             "TLS": "yes" if port.tls else "no",
             "client certificate": "required" if port.client_certificate else "-",
             "purpose": port.purpose,

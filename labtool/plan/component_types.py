@@ -58,6 +58,8 @@ class Port:
         client_certificate: a client without a certificate of the right CA gets nowhere.
         in_kernel: the kernel itself listens, so no process owns the socket.
         family: the address family without which nobody listens; empty for either.
+        addresses: the addresses that `extra_args` binds it to, in place of `bind`.
+        default: its number in the component table, if `extra_args` changed it.
     """
 
     number: int
@@ -68,6 +70,8 @@ class Port:
     client_certificate: bool = False
     in_kernel: bool = False
     family: str = ""
+    addresses: tuple[str, ...] = ()
+    default: int = 0
 
 
 @dataclass(frozen=True, slots=True)

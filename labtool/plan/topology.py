@@ -14,6 +14,7 @@ from labtool.errors import PreflightError
 from labtool.plan.addons import ADD_ONS, AddOn
 from labtool.plan.cni import NETWORKS, PodNetwork
 from labtool.plan.components import CLUSTER, COMPONENTS, Component, Role
+from labtool.plan.listeners import configured
 from labtool.plan.node import CLIENT_PORT, Node, client_url, initial_cluster
 from labtool.spec import networks, settings
 from labtool.spec.versions import Versions
@@ -239,7 +240,8 @@ class Topology:
         if node not in self.etcd_members:
             absent.add("etcd")
         here = (c for c in COMPONENTS if node.role in c.roles and c.name not in absent)
-        return tuple(c.among(self.families) for c in here)
+        extra_args = self.spec.get("extra_args", {})
+        return tuple(configured(c.among(self.families), extra_args) for c in here)
 
     @property
     def published_ports(self) -> list[dict[str, Any]]:

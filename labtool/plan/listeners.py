@@ -1,0 +1,84 @@
+"""Applies a lab's `extra_args` to the ports and health URLs of the component table."""
+
+from __future__ import annotations
+
+import urllib.parse
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from labtool.plan.component_types import Bind, Component, Port
+from labtool.spec.networks import in_url
+
+Flags = Mapping[str, str]
+WILDCARDS = frozenset({"0.0.0.0", "::"})  # noqa: S104 - only compared
+_SECTIONS = {
+    "kube-apiserver": "apiserver",
+    "kube-controller-manager": "controller_manager",
+    "kube-scheduler": "scheduler",
+}
+_KUBELET_READ_ONLY = Port(10255, "read-only API", Bind.ANY, tls=False)
+# By default port: the flags that set its address and its number. Number 0 disables it.
+_FLAGS = {
+    6443: ("bind-address", "secure-port"),
+    10257: ("bind-address", "secure-port"),
+    10259: ("bind-address", "secure-port"),
+    10250: ("address", "port"),
+    10255: ("address", "read-only-port"),
+    10248: ("healthz-bind-address", "healthz-port"),
+    8081: ("healthz-ip", "healthz-port"),
+}
+_URL_FLAGS = {2379: "listen-client-urls", 2380: "listen-peer-urls", 2381: "listen-metrics-urls"}
+
+
+def configured(component: Component, extra_args: Mapping[str, Flags]) -> Component:
+    """The component as it listens with these `extra_args`."""
+    flags = extra_args.get(_SECTIONS.get(component.name, component.name))
+    if not flags:
+        return component
+    optional = (_KUBELET_READ_ONLY,) if "read-only-port" in flags else ()
+    ports = tuple(new for port in (*component.ports, *optional) for new in _apply(port, flags))
+    return replace(component, ports=ports, health=_health(component.health, ports))
+
+
+def _apply(port: Port, flags: Flags) -> Iterator[Port]:
+    if urls := flags.get(_URL_FLAGS.get(port.number, "")):
+        yield from _from_urls(port, urls)
+        return
+    address, number = (flags.get(flag, "") for flag in _FLAGS.get(port.number, ("", "")))
+    if number != "0":
+        moved = int(number) if number.isdecimal() else port.number
+        yield _moved(port, moved, [address] if address else [])
+
+
+def _from_urls(port: Port, urls: str) -> Iterator[Port]:
+    hosts: dict[tuple[int, bool], list[str]] = {}
+    for text in urls.split(","):
+        try:
+            url = urllib.parse.urlsplit(text.strip())
+            if url.port and url.hostname:
+                host = "127.0.0.1" if url.hostname == "localhost" else url.hostname
+                hosts.setdefault((url.port, url.scheme == "https"), []).append(host)
+        except ValueError:
+            continue  # etcd rejects the URL with its own error message
+    for (number, tls), addresses in sorted(hosts.items(), key=lambda h: h[0][0] != port.number):
+        moved = _moved(port, number, addresses)
+        yield replace(moved, tls=tls, client_certificate=port.client_certificate and tls)
+
+
+def _moved(port: Port, number: int, addresses: list[str]) -> Port:
+    if number != port.number:
+        port = replace(port, number=number, default=port.number)
+    if WILDCARDS.intersection(addresses):
+        return replace(port, bind=Bind.ANY_FAMILY)
+    return replace(port, addresses=tuple(addresses))
+
+
+def _health(template: str, ports: tuple[Port, ...]) -> str:
+    """The health URL on the configured port; empty if that port is disabled."""
+    url = urllib.parse.urlsplit(template)
+    port = next((p for p in ports if (p.default or p.number) == url.port), None)
+    if port is None:
+        return ""
+    host = in_url(port.addresses[0]) if port.addresses else url.hostname
+    scheme = "https" if port.tls else "http"
+    return url._replace(scheme=scheme, netloc=f"{host}:{port.number}").geturl()
