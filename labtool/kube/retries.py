@@ -17,6 +17,8 @@ import httpx2
 from lightkube.core.exceptions import ApiError
 
 SECONDS = 30.0
+# The response extension that is true if the request was sent more than once.
+RETRIED = "labtool_retried"
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.2, 3.0
 
 _T = TypeVar("_T")
@@ -28,9 +30,13 @@ class RetryTransport(httpx2.BaseTransport):
     Args:
         inner: makes each request.
         seconds: after so many the last answer, or error, is what counts.
+        statuses: whether to retry on statuses such as 503, in addition to connection errors.
     """
 
-    def __init__(self, inner: httpx2.BaseTransport, seconds: float = SECONDS) -> None:
+    def __init__(
+        self, inner: httpx2.BaseTransport, seconds: float = SECONDS, *, statuses: bool = True
+    ) -> None:
+        self._statuses = statuses
         self._inner = inner
         self._seconds = seconds
 
@@ -48,7 +54,9 @@ class RetryTransport(httpx2.BaseTransport):
             else:
                 asked = _wait_of(response)
                 wait = pause if asked is None else asked
-                if not _is_undone(response, asked) or time.monotonic() + wait > deadline:
+                retry = self._statuses and _is_undone(response, asked)
+                if not retry or time.monotonic() + wait > deadline:
+                    response.extensions[RETRIED] = pause > _FIRST_PAUSE
                     return response
                 response.close()
             time.sleep(wait)

@@ -99,7 +99,7 @@ def test_what_other_programs_put_there_stays_and_is_never_used(
     cli.run(sys.argv[1:])
     assert ran == [["kubectl", "--context=labtool-blue", "get", "nodes", str(file_of(blue))]]
     assert api_client.client(blue)._client.config.cluster.server == blue.api_server
-    assert Api(file_of(blue), blue.context).server == blue.api_server
+    assert Api.of(blue).server == blue.api_server
     pki.write_admin_kubeconfig(pki.Store(file_of(blue).parent), blue.name, blue.api_server)
     assert file_of(blue).read_text(encoding="utf-8") == text
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
@@ -10,6 +9,7 @@ from typing import Any
 import httpx2
 import pytest
 
+from labtool.kube.retries import RetryTransport
 from labtool.plan.topology import Topology
 from labtool.verify.cluster.api import Api
 from labtool.verify.model import node_of
@@ -41,11 +41,7 @@ def talking_to() -> TalkingTo:
     """Make a client of an API that a function answers for."""
 
     def make(answer: Callable[[httpx2.Request], httpx2.Response]) -> Api:
-        api = Api.__new__(Api)
-        api.server, api._dead, api._lock = "https://lab", "", threading.Lock()
-        api._again_seconds = 5.0
-        api._create_timeout = httpx2.Timeout(12.0)
-        api._http = httpx2.Client(base_url=api.server, transport=httpx2.MockTransport(answer))
-        return api
+        transport = RetryTransport(httpx2.MockTransport(answer), 0.5, statuses=False)
+        return Api(httpx2.Client(base_url="https://lab", transport=transport))
 
     return make

@@ -175,7 +175,6 @@ def test_what_was_made_is_removed_after_the_api_was_away(
         return httpx2.Response(200 if there else 404, json={"items": []})
 
     api = talking_to(answer)
-    api._again_seconds = 0.0
     cluster = Cluster(three_masters, api, ["secret"])
     cluster.begin()
     cluster.made()
@@ -208,7 +207,6 @@ def test_an_api_that_was_never_there_has_nothing_of_ours(
         raise httpx2.ConnectError("refused")
 
     api = talking_to(answer)
-    api._again_seconds = 0.0
     cluster = Cluster(three_masters, api, ["secret"])
     cluster.begin()
     with pytest.raises(CheckFailed, match="did not respond"):

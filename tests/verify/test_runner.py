@@ -35,6 +35,9 @@ def give_kubeconfig(lab: Topology) -> None:
                 "cluster": {"server": server, "certificate-authority-data": crt},
             }
         ],
+        "contexts": [
+            {"name": lab.context, "context": {"cluster": lab.context, "user": lab.context}}
+        ],
         "users": [
             {"name": lab.context, "user": {"client-certificate-data": crt, "client-key-data": key}}
         ],

@@ -73,6 +73,14 @@ class Connection:
         """
         return self.plain(shlex.join([*self._elevated(), *argv]), stdin)
 
+    def command(self, argv: Sequence[str]) -> list[str]:
+        """The ssh command that `run` would start, for a caller that keeps the process open.
+
+        Raises:
+            ProviderError: the host is unreachable.
+        """
+        return self._argv(shlex.join([*self._elevated(), *argv]))
+
     def plain(self, line: str, stdin: bytes = b"") -> Executed:
         """Run a shell line as the user that logs in.
 

@@ -1,4 +1,4 @@
-"""The lab's API as verify uses it: plain objects over one pooled HTTPS client.
+"""The lab's API as verify uses it: plain objects over labtool.kube.api_client.
 
 Calls go to the address the kubeconfig names, the published port of the load
 balancer. Where the API doesn't answer, the first call finds out and all later ones
@@ -7,20 +7,17 @@ fail at once with the same sentence, so that a dead API costs seconds and not mi
 
 from __future__ import annotations
 
-import base64
 import contextlib
 import json
-import ssl
-import tempfile
-import threading
 import time
-from collections.abc import Callable, Iterator
-from pathlib import Path
+from collections.abc import Callable
 from typing import Any, cast
 
 import httpx2
-import yaml
 
+from labtool.errors import LabtoolError
+from labtool.kube import api_client, retries
+from labtool.plan.topology import Topology
 from labtool.verify.cluster import pod_streams
 from labtool.verify.cluster.pod_streams import EXEC_PROTOCOL, FORWARD_PROTOCOL
 from labtool.verify.model import CheckFailed
@@ -31,8 +28,6 @@ _SECONDS = 8.0
 _CREATE_SECONDS = 12.0
 _CONNECT_SECONDS = 3.0
 RETRY_SECONDS = 5.0
-# Marks the answer to a call that was made more than once.
-_AGAIN = "labtool_again"
 
 
 class ApiRefused(CheckFailed):
@@ -55,29 +50,32 @@ class Api:
     """A client of one lab.
 
     Args:
-        kubeconfig: where it is and who we are there.
-        name: of the cluster and the user in it.
+        http: the connection to it.
         patience: how many times longer than usual its machines take.
     """
 
-    def __init__(self, kubeconfig: Path, name: str, patience: int = 1) -> None:
-        config = yaml.safe_load(kubeconfig.read_text(encoding="utf-8"))
-        cluster = next(c["cluster"] for c in config["clusters"] if c["name"] == name)
-        user = next(u["user"] for u in config["users"] if u["name"] == name)
-        self.server = str(cluster["server"])
+    def __init__(self, http: httpx2.Client, patience: int = 1) -> None:
+        self.server = str(http.base_url).rstrip("/")
         connect = _CONNECT_SECONDS * patience
         self._create_timeout = httpx2.Timeout(_CREATE_SECONDS * patience, connect=connect)
-        self._http = httpx2.Client(
-            base_url=self.server,
-            verify=_context(cluster, user),
-            timeout=httpx2.Timeout(_SECONDS * patience, connect=connect),
-            trust_env=False,
-            limits=httpx2.Limits(max_connections=24, max_keepalive_connections=24),
-        )
+        self._http = http
+        self._http.timeout = httpx2.Timeout(_SECONDS * patience, connect=connect)
         self._dead = ""
         self._stream_seconds = _SECONDS * patience
         self._again_seconds = RETRY_SECONDS * patience
-        self._lock = threading.Lock()
+
+    @classmethod
+    def of(cls, topology: Topology) -> Api:
+        """Connect with the lab's kubeconfig.
+
+        Raises:
+            CheckFailed: the kubeconfig is missing or invalid.
+        """
+        try:
+            return cls(api_client.raw(topology, RETRY_SECONDS), topology.patience)
+        except (LabtoolError, OSError) as error:
+            reason = str(error).partition("\n")[0]
+            raise CheckFailed(f"cannot read the lab's kubeconfig: {reason}") from error
 
     @property
     def answers(self) -> bool:
@@ -98,36 +96,16 @@ class Api:
             raise self._no_answer()
         try:
             return self._http.request(method, path, **more)
-        except httpx2.TimeoutException as error:
+        except (httpx2.ReadTimeout, httpx2.WriteTimeout, httpx2.PoolTimeout) as error:
             # A slow answer to one call says nothing about the next one.
-            if not isinstance(error, httpx2.ConnectTimeout):
-                raise CheckFailed(
-                    f"API request timed out: {method} {path.split('?', maxsplit=1)[0]}",
-                    tried=f"{method} {self.server}{path}",
-                    got=error,
-                ) from error
-        except httpx2.HTTPError:
-            pass
-        return self._again(method, path, more)
-
-    def _again(self, method: str, path: str, more: dict[str, Any]) -> httpx2.Response:
-        """A balancer may be dropping a master just now: try a few times, then call it dead.
-
-        One thread tries at a time; what it finds holds for those that wait for it.
-        """
-        with self._lock:
-            end = time.monotonic() + self._again_seconds
-            while not self._dead:
-                try:
-                    reply = self._http.request(method, path, **more)
-                except httpx2.HTTPError as error:
-                    if time.monotonic() > end:
-                        self._dead = f"{type(error).__name__}: {error}"
-                    time.sleep(0.3)
-                else:
-                    reply.extensions[_AGAIN] = True
-                    return reply
-            raise self._no_answer()
+            raise CheckFailed(
+                f"API request timed out: {method} {path.split('?', maxsplit=1)[0]}",
+                tried=f"{method} {self.server}{path}",
+                got=error,
+            ) from error
+        except httpx2.HTTPError as error:
+            self._dead = f"{type(error).__name__}: {error}"
+            raise self._no_answer() from error
 
     def _no_answer(self) -> CheckFailed:
         return CheckFailed(
@@ -145,7 +123,7 @@ class Api:
             more.setdefault("headers", {"Content-Type": "application/json"})
         reply = self.response(method, path, **more)
         if reply.is_error:
-            again = _AGAIN in reply.extensions
+            again = bool(reply.extensions.get(retries.RETRIED))
             raise ApiRefused(method, path, reply.status_code, _message(reply), again=again)
         return cast("Json", reply.json())
 
@@ -253,22 +231,3 @@ def _message(reply: httpx2.Response) -> str:
     with contextlib.suppress(ValueError, AttributeError):
         return str(reply.json().get("message") or reply.text)
     return str(reply.text)
-
-
-def _context(cluster: Json, user: Json) -> ssl.SSLContext:
-    """TLS with the lab's CA and the kubeconfig's client certificate."""
-    ca = base64.b64decode(cluster["certificate-authority-data"]).decode()
-    context = ssl.create_default_context(cadata=ca)
-    with _key_file(user) as path:
-        context.load_cert_chain(path)
-    return context
-
-
-@contextlib.contextmanager
-def _key_file(user: Json) -> Iterator[str]:
-    """The client certificate and key as a file; OpenSSL takes no other form."""
-    with tempfile.NamedTemporaryFile(prefix="labtool-") as file:  # made with mode 0600
-        for part in ("client-certificate-data", "client-key-data"):
-            file.write(base64.b64decode(user[part]))
-        file.flush()
-        yield file.name

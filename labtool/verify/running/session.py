@@ -18,7 +18,6 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from labtool import paths
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.verify.cluster import admission
@@ -87,13 +86,7 @@ class Session:
         """The lab's API."""
         with self._lock:
             if self._api is None:
-                path = paths.lab_dir(self.topology.name) / "pki" / "admin.conf"
-                try:
-                    self._api = Api(path, self.topology.context, self.topology.patience)
-                except OSError as error:
-                    raise CheckFailed(
-                        f"cannot read the lab's kubeconfig {path}: {error}"
-                    ) from error
+                self._api = Api.of(self.topology)
             return self._api
 
     def _forget(self, nodes: Iterable[Node]) -> None:
@@ -233,6 +226,8 @@ class Session:
     def try_again(self) -> None:
         """Repeat the checks in doubt: forget what was seen on nodes, look there again, and act."""
         BUDGET.hurry()
+        if self._api is not None:
+            self._api.try_anew()
         rows = self.doubted
         self._forget(self.topology.nodes)
         self._look(rows)

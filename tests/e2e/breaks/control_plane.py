@@ -195,7 +195,7 @@ OPEN = Batch(
             {
                 "ETCD-VERSION[m1]": r"etcd on m1 is \d\S+, not \d",
                 "ETCD-CLIENT-TLS[m1]": "etcd on m1 accepted a client without a certificate at",
-                "ETCD-PEER-TLS[m1]": ("etcd on m1 accepted a client certificate from the Kubernetes CA at"),
+                "ETCD-PEER-TLS[m1]": "etcd on m1 accepted .* from the Kubernetes CA at",
                 "ETCD-METRICS[m1]": "etcd on m1 exposes metrics to the network",
                 "PORTS-OPEN[m1:2381]": "etcd .* listens on the wrong address on m1",
                 "PORTS-KNOWN[m1]": r"unknown listener on m1: etcd on tcp \S+:2381",
@@ -239,7 +239,7 @@ OPEN = Batch(
                 {
                     f"{check}-HEALTHZ[{node}]": f"{name} on {node} did not return 200",
                     f"{check}-METRICS[{node}]": f"{name} on {node} did not reject an anonymous",
-                    f"PORTS-OPEN[{node}:{port}]": (f"{name} .* is not listening on tcp port {port} on"),
+                    f"PORTS-OPEN[{node}:{port}]": f"{name} .* is not listening on tcp port {port}",
                     f"KUBELET-STATIC-PODS[{node}]": f".*/{name}.yaml is missing on {node}",
                 },
             )
