@@ -17,7 +17,7 @@
   tasks:
     - name: Check whether the node changed since the last run
       labtool.node.unchanged:
-        objects: "{{ node.name == lab.masters[0].name }}"
+        objects: "{{ node.name == lab.masters[0].name and 'blank' not in group_names }}"
       register: create_state
 
     - name: Skip nodes that are up to date
@@ -82,8 +82,30 @@
         name: load_balancer
         rolespec_validate: false
 
+# A blank lab ends here. Its user builds the cluster with kubeadm.
+- name: Prepare blank nodes for kubeadm
+  hosts: blank:!settled
+  gather_facts: false
+  any_errors_fatal: true
+  tasks:
+    - name: Enable the kubelet
+      ansible.builtin.import_role:
+        name: blank
+        rolespec_validate: false
+
+- name: Provide the CNI manifests in a blank lab
+  hosts: blank:!workers:!settled
+  gather_facts: false
+  any_errors_fatal: true
+  tasks:
+    - name: Write the CNI manifests
+      ansible.builtin.include_role:
+        name: "cni_{{ lab.spec.cni | replace('-', '_') }}"
+        rolespec_validate: false
+      when: lab.spec.cni != 'none'
+
 - name: Start the kubelet on control-plane nodes
-  hosts: masters:!settled
+  hosts: masters:!blank:!settled
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -94,7 +116,7 @@
 
 # On nodes of its own, or as static pods of the kubelets that have just been started.
 - name: Start etcd
-  hosts: etcd:!settled
+  hosts: etcd:!blank:!settled
   serial: "{{ 1 if groups['changing'] is defined else 0 }}"
   gather_facts: false
   any_errors_fatal: true
@@ -107,7 +129,7 @@
 # One API server fills the empty cluster quicker than three at once, which get into each
 # other's way; while it does, the others start.
 - name: Start the first control-plane node
-  hosts: bootstrap:!settled
+  hosts: bootstrap:!blank:!settled
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -120,7 +142,7 @@
       ansible.builtin.import_tasks: tasks/write_manifests.yml
 
 - name: Start the other control-plane nodes
-  hosts: masters:!bootstrap:!settled
+  hosts: masters:!bootstrap:!blank:!settled
   serial: "{{ 1 if groups['changing'] is defined else 0 }}"
   gather_facts: false
   any_errors_fatal: true
@@ -131,7 +153,7 @@
         rolespec_validate: false
 
 - name: Apply cluster objects and add-ons
-  hosts: bootstrap:!settled
+  hosts: bootstrap:!blank:!settled
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -141,7 +163,7 @@
         rolespec_validate: false
 
 - name: Start the kubelet on worker nodes
-  hosts: workers:!settled
+  hosts: workers:!blank:!settled
   gather_facts: false
   any_errors_fatal: true
   tasks:

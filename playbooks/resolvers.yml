@@ -3,7 +3,7 @@
 # others than it had; CoreDNS is restarted afterwards.
 
 - name: Set the upstream DNS servers for pods
-  hosts: cluster
+  hosts: cluster:!blank
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -13,7 +13,7 @@
         rolespec_validate: false
 
 - name: Update the CoreDNS forwarders
-  hosts: bootstrap
+  hosts: bootstrap:!blank
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -25,4 +25,14 @@
     - name: Apply the manifests
       ansible.builtin.import_role:
         name: addons
+        rolespec_validate: false
+
+- name: Set the upstream DNS servers in a blank lab
+  hosts: blank
+  gather_facts: false
+  any_errors_fatal: true
+  tasks:
+    - name: Write the kubelet's files
+      ansible.builtin.import_role:
+        name: blank
         rolespec_validate: false

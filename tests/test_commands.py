@@ -367,7 +367,7 @@ def test_status_fails_while_a_machine_stands_still(
     made = plan()
     engine.there, engine.state = [made], {"m2": "exited"}
     conditions = {"m1": "Ready", "m2": "NotReady", "m3": "Ready"}
-    monkeypatch.setattr(status, "_nodes", lambda _: (conditions, "ready"))
+    monkeypatch.setattr(status, "_nodes", lambda *_: (conditions, "ready"))
     nothing: dict[str, Any] = {key: {} for key in ("components", "etcd", "backends")}
     monkeypatch.setattr(lab_status, "look", lambda *_: nothing)
     assert run(monkeypatch, "status", "--json") == 1
@@ -384,6 +384,8 @@ def test_status_fails_while_a_machine_stands_still(
     engine.state, conditions["m2"] = {}, "Ready"
     assert run(monkeypatch, "status") == 0
     assert "load balancer" in capsys.readouterr().out
+    nothing["etcd"] = {"m3": {"role": lab_status.SILENT}}
+    assert run(monkeypatch, "status") == 1
 
 
 def test_status_of_a_stopped_lab_asks_no_api(
@@ -423,7 +425,7 @@ def test_ports_are_those_of_the_components(
     (etcd,) = [r for r in rows if (r["node"], r["port"]) == ("m1", "2379/tcp")]
     assert (etcd["component"], etcd["TLS"]) == ("etcd", "yes")
     assert etcd["client certificate"] == "required"
-    assert {r["component"] for r in rows if r["node"] == "lb1"} == {"haproxy", "docker-dns"}
+    assert {r["component"] for r in rows if r["node"] == "lb1"} == {"haproxy", "docker-dns", "ssh"}
     assert run(monkeypatch, "ports", "3-master") == 0
     assert "2379/tcp" in capsys.readouterr().out
 
@@ -536,6 +538,8 @@ def test_kubectl_that_is_nowhere_names_the_way(
     [
         (["m1"], ["3-master-m1", "bash", "-l"]),
         (["3-master", "m2"], ["3-master-m2", "bash", "-l"]),
+        (["m2", "ls", "-l"], ["3-master-m2", "ls", "-l"]),
+        (["3-master", "m2", "env", "--", "ls"], ["3-master-m2", "env", "--", "ls"]),
         (["m1", "--", "crictl", "ps", "-a"], ["3-master-m1", "crictl", "ps", "-a"]),
     ],
 )
@@ -548,7 +552,8 @@ def test_shell(
     """A shell, or one command; without a terminal none is asked for."""
     lab.save(plan())
     run(monkeypatch, "shell", *words)
-    assert replaced == [container_exec.command(end[0], end[1:])]
+    wrapped = ["sh", "-c", shell._RUN, end[0][-2:], *end[1:]]
+    assert replaced == [container_exec.command(end[0], wrapped)]
 
 
 @pytest.mark.parametrize("words", [[], ["a", "b", "c"], ["m9"]])
@@ -556,7 +561,6 @@ def test_shell_needs_a_node(words: list[str], monkeypatch: pytest.MonkeyPatch) -
     """That there is."""
     lab.save(plan())
     assert run(monkeypatch, "shell", *words) in {1, 2}
-    assert shell._split(["m1"]) == (["m1"], [])
 
 
 def reads(node: str, component: str, *, follow: bool = False) -> Sequence[str]:

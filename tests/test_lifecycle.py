@@ -353,7 +353,7 @@ def test_a_name_that_another_user_has_is_refused_with_one_that_is_free(world: Wo
     world.others = {"3-master": (Owner("bob@desk", "/home/bob/labs/3-master"), None)}
     typed = ["create", "3-master", "-f", "my lab.yaml"]
     with pytest.raises(
-        UsageError, match="lab 3-master already exists and is of bob@desk"
+        UsageError, match="lab 3-master already exists and is owned by bob@desk"
     ) as caught:
         lifecycle.create(lab_yaml.build({}), Console(typed=typed))
     own = owners.own_name("3-master")
@@ -372,7 +372,7 @@ def test_who_is_quicker_has_the_name(world: World, monkeypatch: pytest.MonkeyPat
             yield
 
     monkeypatch.setattr(lab, "planning", waited)
-    with pytest.raises(UsageError, match="lab 3-master already exists and is of bob@desk"):
+    with pytest.raises(UsageError, match="lab 3-master already exists and is owned by bob@desk"):
         create()
     assert world.did == []
 

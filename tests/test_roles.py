@@ -74,7 +74,7 @@ def test_an_upgrade_notes_no_machine_as_up_to_date_that_missed_a_role() -> None:
     named = {
         re.sub(r"{{.*}}", "*", name) for play in done for name, _ in plays.roles(play["tasks"])
     }
-    assert {*used()} - named == {"node_images"}
+    assert {*used()} - named == {"blank", "node_images"}
 
 
 def test_names_that_people_use_stay() -> None:

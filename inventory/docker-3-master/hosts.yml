@@ -77,6 +77,10 @@ all:
           kube_proxy: {}
           flannel: {}
         feature_gates: {}
+        blank: false
+        images: []
+        ports: []
+        mounts: []
         registries: {}
         proxy:
           http: ""
@@ -130,6 +134,7 @@ all:
         | from_json).nameservers }}
       virtual_address: ""
       schema: 1
+      image_resolver: ""
       state_dir: "{{ lookup('env', 'HOME') }}/.local/state/labtool/labs/3-master"
       masters:
       - name: m1
@@ -235,6 +240,8 @@ all:
         masters: {}
         workers: {}
     remote:
+      hosts: {}
+    blank:
       hosts: {}
     settled:
       hosts: {}

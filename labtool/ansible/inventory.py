@@ -16,6 +16,7 @@ import yaml
 
 from labtool.paths import asset, collections_path, control_dir, private_dir
 from labtool.pki.rotation import signing_pair
+from labtool.plan import sockets
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.spec import networks, versions
@@ -63,6 +64,8 @@ def lab_variable(
     ca = state / "pki" / "ca.crt"
     return {
         **{k: v for k, v in topology.as_dict().items() if k != "nodes"},
+        "spec": {**topology.spec, "registries": sockets.registries(topology)},
+        "image_resolver": sockets.image_resolver(topology),
         "state_dir": str(state),
         "masters": [node_variable(n) for n in topology.masters],
         "workers": [node_variable(n) for n in topology.workers],
@@ -139,6 +142,7 @@ def build(
     children["cluster"] = {"children": {"masters": {}, "workers": {}}}
     # Groups that plays name and that may be empty, so that Ansible knows them.
     children["remote"] = {"hosts": {n.machine: {} for n in topology.nodes if topology.over_ssh}}
+    children["blank"] = {"hosts": {n.machine: {} for n in topology.cluster_nodes if topology.blank}}
     children["settled"] = {"hosts": {}}
     if topology.over_ssh:
         children["remote"]["vars"] = _over_ssh(state)

@@ -12,6 +12,7 @@ import json
 import lzma
 import platform
 import shutil
+import sys
 import tarfile
 import zlib
 from collections.abc import Iterator
@@ -22,6 +23,11 @@ from typing import Any
 
 from labtool.artifacts import store
 from labtool.errors import UsageError
+
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
@@ -53,11 +59,13 @@ _PACKED: dict[bytes, Any] = {
     b"\x1f\x8b": gzip.open,
     b"BZh": bz2.open,
     b"\xfd7zXZ\x00": lzma.open,
+    b"\x28\xb5\x2f\xfd": zstd.open,
+    b"\x50\x2a\x4d\x18": zstd.open,  # pzstd starts with a skippable frame
 }
-_ZSTD = b"\x28\xb5\x2f\xfd"
 # How a file shows that it was cut short, or that its disk or a download changed it.
 DAMAGES = (
     tarfile.TarError, EOFError, KeyError, ValueError, zlib.error, lzma.LZMAError, gzip.BadGzipFile,
+    zstd.ZstdError,
 )  # fmt: skip
 
 
@@ -66,15 +74,10 @@ def unpacked(file: Path) -> Iterator[Path]:
     """The archive as a plain tar: the file itself, or a copy in the cache while it is used.
 
     Raises:
-        UsageError: it is packed in a way that can't be read here, or is damaged.
+        UsageError: it is damaged.
     """
     with file.open("rb") as source:
         start = source.read(8)
-    if start.startswith(_ZSTD):
-        raise UsageError(
-            f"{file} is compressed with zstd, which is not supported",
-            next_step=f"zstd -d {file}, then use the decompressed file",
-        )
     opened = next((how for sign, how in _PACKED.items() if start.startswith(sign)), None)
     if opened is None:
         yield file
@@ -186,11 +189,3 @@ def member(tar: tarfile.TarFile, name: str) -> bytes:
     if file is None:
         raise KeyError(name)
     return file.read()
-
-
-def full_name(name: str) -> str:
-    """A name as containerd keeps it: with a registry and a repository's owner."""
-    first, slash, _ = name.partition("/")
-    if slash and ("." in first or ":" in first or first == "localhost"):
-        return name
-    return f"docker.io/{name}" if slash else f"docker.io/library/{name}"

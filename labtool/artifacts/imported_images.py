@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from labtool.artifacts import archives, store
-from labtool.artifacts.archives import Saved, full_name
+from labtool.artifacts.archives import Saved
 from labtool.artifacts.debian import clean
 from labtool.artifacts.flatten import merge
 from labtool.artifacts.store import MANIFEST, Entry
@@ -23,6 +23,7 @@ from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.plan.addons import ADD_ONS, AddOn
 from labtool.plan.cni import NETWORKS
+from labtool.spec.image_names import full_name
 
 _PREFIX = "image-"
 # Of those that labtool built itself: an earlier one that has the same cache would take others for

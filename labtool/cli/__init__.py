@@ -34,7 +34,7 @@ _SECTIONS = {
     "Manage labs": ("create", "list", "status", "delete", "stop", "start", "restart"),
     "Work in a lab": ("kubectl", "kubeconfig", "shell", "ssh", "cp", "logs", "image"),
     "Inspect and verify": ("verify", "ui", "trace", "diagram", "explain", "ports", "diff"),
-    "Operate a cluster": ("node", "addon", "upgrade", "certs", "etcd"),
+    "Operate a cluster": ("node", "addon", "upgrade", "packages", "certs", "etcd"),
     "Practise": ("learn", "scenario", "exam"),
     "Save and restore": ("save", "load", "saves"),
     "Set up the host": ("doctor", "artifacts", "bundle"),

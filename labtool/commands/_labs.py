@@ -4,14 +4,29 @@ from __future__ import annotations
 
 from collections.abc import Container
 
+import click
+
 from labtool.console import Console
 from labtool.errors import ProviderError, UsageError
 from labtool.etcd.drill import timed_faults
+from labtool.kube import blank
 from labtool.machines import Provider
 from labtool.machines.docker import DockerProvider
 from labtool.machines.ssh import SshProvider
 from labtool.plan.topology import Topology
 from labtool.state import lab
+
+# Commands that would overwrite what kubeadm wrote in a blank lab, and their manual equivalents.
+_NOT_FOR_BLANK = {
+    "addon add": "kubectl apply",
+    "addon remove": "kubectl delete",
+    "certs": "kubeadm certs",
+    "etcd recover": "etcdutl snapshot restore",
+    "etcd replace": "kubeadm reset and kubeadm join",
+    "etcd restore": "etcdutl snapshot restore",
+    "node": "kubeadm join or kubeadm reset",
+    "upgrade": "kubeadm upgrade",
+}
 
 
 def of(topology: Topology) -> Provider:
@@ -83,4 +98,19 @@ def healed(topology: Topology) -> Provider:
     """
     provider = of(topology)
     timed_faults.heal_left(topology, provider, Console())
+    if topology.blank:
+        _reject_managed_command(topology)
+        blank.connect(topology, provider)
     return provider
+
+
+def _reject_managed_command(topology: Topology) -> None:
+    context = click.get_current_context(silent=True)
+    typed = context.command_path.removeprefix(context.find_root().command_path) if context else ""
+    for command, instead in _NOT_FOR_BLANK.items():
+        if f"{typed} ".startswith(f" {command} "):
+            raise UsageError(
+                f"labtool {command} is not available in lab {topology.name}, "
+                "which was created with --blank",
+                next_step=f"use {instead} on a node (docs/kubeadm.md)",
+            )

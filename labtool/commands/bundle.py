@@ -10,7 +10,11 @@ from labtool.artifacts import missing_parts
 from labtool.commands.load import wanted
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.kube import image_load
+from labtool.spec import lab_yaml
+from labtool.spec.lab_spec import LabSpec
 from labtool.spec.versions import DEFAULT, RELEASES, resolve
+from labtool.state import lab
 
 
 @click.group()
@@ -29,28 +33,48 @@ Examples:
 )
 @click.argument("file", type=click.Path(path_type=Path))
 @click.option("--save", "saves", multiple=True, metavar="[LAB/]NAME", help="Include a save.")
+@click.option("--kubernetes", metavar="V", help=f"Kubernetes version (default: {DEFAULT}).")
+@click.option("--image", "images", multiple=True, metavar="NAME", help="Include an image.")
 @click.option(
-    "--kubernetes", default=DEFAULT, show_default=True, metavar="V", help="Kubernetes version."
-)
+    "-f", "--file", "config", type=click.Path(path_type=Path),
+    help="Use the Kubernetes version and images of this lab.yaml.",
+)  # fmt: skip
 @click.option("--replace", is_flag=True, help="Overwrite the file.")
 @click.pass_obj
-def create(
-    console: Console, file: Path, saves: tuple[str, ...], kubernetes: str, *, replace: bool
+def create(  # noqa: PLR0913 - one for each option
+    console: Console,
+    file: Path,
+    *,
+    saves: tuple[str, ...],
+    kubernetes: str | None,
+    images: tuple[str, ...],
+    config: Path | None,
+    replace: bool,
 ) -> None:
-    """Write the binaries, node image and saves to FILE."""
+    """Write the binaries, node image, saves and preloaded images to FILE.
+
+    Without --file or --image, the bundle includes the `images:` of all your labs.
+    """
     from labtool.saves import offline_bundle  # noqa: PLC0415 - the engine's SDK, only here
 
-    release = resolve(kubernetes)
+    spec = lab_yaml.load(config, {}) if config else LabSpec()
+    release = resolve(kubernetes or spec.kubernetes)
     if release is None:
         raise UsageError(
             f"unsupported version: --kubernetes {kubernetes}",
             next_step=f"use one of: {', '.join(RELEASES)}",
         )
     chosen = [wanted(name.split("/")) for name in saves]
-    made = offline_bundle.create(file, RELEASES[release], chosen, console, replace=replace)
+    labs = [*(() if config or images else lab.known()), *(save.topology for save in chosen)]
+    names = {*spec.images, *lab_yaml.build({"images": list(images)}).images}
+    names.update(*(one.spec.get("images", ()) for one in labs))
+    pulled = image_load.pull(sorted(names), console)
+    made = offline_bundle.create(
+        file, RELEASES[release], chosen, console, replace=replace, images=pulled
+    )
     console.say(
         f"{file}: {file.stat().st_size / 1e6:.0f} MB, unpacked {made.size / 1e6:.0f} MB; "
-        f"Kubernetes {release} and {len(chosen)} saves"
+        f"Kubernetes {release}, {len(names)} images and {len(chosen)} saves"
     )
     console.say(f"next, on the target host: labtool bundle load {file.name}")
 

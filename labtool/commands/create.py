@@ -10,9 +10,11 @@ from typing import Any
 import click
 
 from labtool import lifecycle
+from labtool.commands import _labs
 from labtool.commands.kubeconfig import report
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.kube import blank
 from labtool.kubeconfig import user_config
 from labtool.paths import asset
 from labtool.spec import downloads, lab_yaml
@@ -33,6 +35,7 @@ Examples:
   labtool create -f lab.yaml              from a file (docs/lab-yaml.md)
   labtool create --config kind.yaml       from a kind configuration
   labtool create --set ports=8080:30080   with a NodePort at 127.0.0.1:8080
+  labtool create --blank                  nodes for kubeadm init (docs/kubeadm.md)
   labtool create --cni calico             with another CNI plugin (docs/cni.md)
   labtool create --addon metrics          with metrics-server (docs/addons.md)
   labtool create --addons cka             with the add-ons for the CKA exam
@@ -58,6 +61,8 @@ Examples:
     "--addon", "--addons", "addons", multiple=True, metavar="NAME",
     help="Enable an add-on (see labtool addon list) or the cka set. Removes unlisted add-ons.",
 )  # fmt: skip
+@click.option("--image", "images", multiple=True, metavar="NAME", help="Preload an image.")
+@click.option("--blank", is_flag=True, help="Only prepare the nodes; run kubeadm yourself.")
 @click.option("--runtime", help="Container runtime: containerd.")
 @click.option("--proxy-mode", help="kube-proxy mode: nftables (default) or iptables.")
 @click.option("--source", help="Source of the binaries: auto (default), release or build.")
@@ -83,7 +88,7 @@ def command(
         console.say(f"Created the nodes and inventory of lab {made.name}: {lab.state(made)}")
         console.say(f"next: ANSIBLE_CONFIG={lab.state(made)}/ansible.cfg ansible-playbook {play}")
         return
-    if not no_kubeconfig:
+    if not no_kubeconfig and not made.blank:
         report(console, made.context, user_config.merge(lab.kubeconfig(made), made.context))
     for port in made.published_ports:
         console.say(
@@ -92,6 +97,10 @@ def command(
     elapsed = time.monotonic() - began
     what = "ready" if created.changed else "already running, 0 changed"
     console.say(f"Lab {made.name} is {what} ({elapsed:.1f} s).")
+    if made.blank and not blank.connect(made, _labs.of(made)):
+        console.say(f"Control-plane endpoint: {made.endpoint}   pod CIDR: {made.pod_cidr}")
+        console.say(f"next: {blank.init_command(made)}")
+        return
     console.say(f"next: labtool kubectl {made.name} -- get nodes   or   labtool verify {made.name}")
 
 
@@ -109,8 +118,9 @@ def asked(options: Mapping[str, Any]) -> LabSpec:
             over_ssh["inventory"] = str(inventory.absolute())
         over_ssh |= {"accept_new": True} if options["accept_new"] else {}
         values.setdefault("provider", "ssh")
-    if options["addons"]:
-        values["addons"] = list(options["addons"])
+    values |= {field: list(options[field]) for field in ("addons", "images") if options[field]}
+    if options["blank"]:
+        values["blank"] = True
     if options["source"]:
         _put(values, ["downloads", "source"], options["source"])
     file = options["file"]
@@ -132,7 +142,11 @@ def _set(values: dict[str, Any], settings: Iterable[str]) -> None:
                 f"--set {setting}: the name must not be empty; is a variable unset?",
                 next_step="omit the name to name the lab after its topology",
             )
-        _put(values, key.split("."), value)
+        keys = key.split(".")
+        if keys[0] == "registries" and keys[2:]:
+            # A registry's name contains dots.
+            keys[1:-1] = [".".join(keys[1:-1])]
+        _put(values, keys, value)
 
 
 def _put(values: dict[str, Any], keys: list[str], value: str) -> None:

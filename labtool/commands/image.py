@@ -1,10 +1,13 @@
-"""labtool image: bring a container image to all nodes."""
+"""labtool image: Load container images into all nodes."""
 
 from __future__ import annotations
+
+from contextlib import ExitStack
 
 import click
 
 from labtool.commands import _labs
+from labtool.commands._lab_argument import choose
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.kube import image_load
@@ -14,31 +17,39 @@ from labtool.state.operations import Kind
 
 @click.group()
 def command() -> None:
-    """Container images on a lab's nodes."""
+    """Manage container images on a lab's nodes."""
 
 
 @command.command(
     "load",
     epilog="""\b
 Examples:
-  labtool image load my/app:1.2            from this machine's Docker, to all nodes of the only lab
-  labtool image load 3-master my/app:1.2
-  labtool image load app.tar               an archive made by docker save, or an OCI archive""",
+  labtool image load my/app:1.2               from Docker
+  labtool image load 3-master my/app:1.2 nginx:1.27
+  labtool image load a.tar b.tar.zst          Docker or OCI archives
+  podman save my/app:1.2 | labtool image load -""",
 )
-@click.argument("words", nargs=-1, metavar="[LAB] IMAGE|ARCHIVE")
+@click.argument("words", nargs=-1, metavar="[LAB] IMAGE|ARCHIVE...")
 @click.pass_obj
 def load(console: Console, words: tuple[str, ...]) -> None:
-    """Bring an image to every node, so that pods start without a registry.
+    """Load images into every node, so that pods start without a registry.
 
-    Give it a tag other than `latest`, or set imagePullPolicy: IfNotPresent; else the kubelet
-    asks a registry all the same.
+    Archives may be compressed with gzip, bzip2, xz or zstd. Use a tag other than `latest`, or set
+    imagePullPolicy: IfNotPresent. Otherwise the kubelet still contacts the registry.
     """
-    if len(words) not in {1, 2}:
-        raise UsageError("which image?", next_step="labtool image load my/app:1.2")
-    topology, provider = _labs.find(words[0] if len(words) > 1 else None)
+    if not words:
+        raise UsageError("missing image or archive", next_step="labtool image load my/app:1.2")
+    # The last word is always an image, even if a lab has the same name.
+    topology, first = choose(words[:-1], "labtool image load LAB IMAGE...")
+    provider = _labs.of(topology)
     # Images are no part of what these change.
     beside = {Kind.RESTORE, Kind.NODES, Kind.MEMBER, Kind.UPGRADE}
-    with operations.lock(topology.name, beside), console.step(f"Load {words[-1]}") as step:
-        with image_load.archive(words[-1]) as file:
-            loaded = image_load.load(topology, provider, file, step.update)
-        step.update(f"on {', '.join(loaded)}" if loaded else "all nodes have it")
+    with operations.lock(topology.name, beside), ExitStack() as stack:
+        # Read everything first, so that a typo in the last argument changes nothing.
+        with console.step("Read images", leaves=False):
+            sources = dict.fromkeys((*first, words[-1]))
+            files = {source: stack.enter_context(image_load.archive(source)) for source in sources}
+        for source, file in files.items():
+            with console.step(f"Load {source}") as step:
+                loaded = image_load.load(topology, provider, file, step.update)
+                step.update(f"on {', '.join(loaded)}" if loaded else "already present")

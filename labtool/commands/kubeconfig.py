@@ -8,6 +8,7 @@ import click
 
 from labtool.console import Console
 from labtool.kubeconfig import user_config
+from labtool.plan.topology import Topology
 from labtool.state import lab
 
 
@@ -20,12 +21,23 @@ def command(console: Console, name: str | None, *, as_text: bool) -> None:
 
     Respects KUBECONFIG and keeps all other entries.
     """
-    found = lab.find(name)
+    found = find_cluster(name)
     own = lab.kubeconfig(found)
     if as_text:
         console.raw(own.read_text(encoding="utf-8"))
         return
     report(console, found.context, user_config.merge(own, found.context))
+
+
+def find_cluster(name: str | None) -> Topology:
+    """Find a lab and make sure that its kubeconfig matches its cluster."""
+    topology = lab.find(name)
+    if topology.blank:
+        from labtool.commands import _labs  # noqa: PLC0415 - the Docker SDK is slow to import
+        from labtool.kube import blank  # noqa: PLC0415
+
+        blank.require_cluster(topology, _labs.of(topology))
+    return topology
 
 
 def report(console: Console, context: str, placed: user_config.Placed) -> None:

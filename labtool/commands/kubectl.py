@@ -14,6 +14,7 @@ from labtool import artifacts
 from labtool.artifacts import store
 from labtool.artifacts.store import Entry
 from labtool.commands._empty_values import require_name
+from labtool.commands.kubeconfig import find_cluster
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.kubeconfig import user_config
@@ -39,7 +40,7 @@ Examples:
 def command(console: Console, words: tuple[str, ...]) -> None:
     """Run kubectl with the lab's kubeconfig and Kubernetes version."""
     name, arguments = split_at_dashes(words, sys.argv)
-    topology = lab.find(name)
+    topology = find_cluster(name)
     own = lab.kubeconfig(topology)
     binary = _program(topology, console)
     # Another program may have selected its own cluster in it. Only then, as plugins take no flags.

@@ -6,6 +6,7 @@ import click
 from rich.table import Column
 
 from labtool.console import Console, table
+from labtool.plan import sockets
 from labtool.state import lab
 
 
@@ -30,7 +31,7 @@ def command(console: Console, name: str | None, as_json: bool) -> None:  # noqa:
             "purpose": port.purpose,
         }
         for node in topology.nodes
-        for component in topology.components(node)
+        for component in (*topology.components(node), *sockets.on(topology, node))
         for port in component.ports
     ]
     if as_json:

@@ -1,4 +1,4 @@
-"""labtool shell: open a shell on a node."""
+"""labtool shell: Open a shell or run a command on a node."""
 
 from __future__ import annotations
 
@@ -9,38 +9,55 @@ import click
 
 from labtool.commands import _labs
 from labtool.commands._empty_values import require_name
-from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.state import lab
+
+# SSH hosts and nodes of older labs have no ~/.kube/config. As with ssh, a command given as one
+# argument is a command line.
+_RUN = """
+[ -e ~/.kube/config ] || [ ! -e /etc/kubernetes/admin.conf ] ||
+  export KUBECONFIG=/etc/kubernetes/admin.conf
+[ $# != 1 ] || [ -x "$1" ] || exec bash -c "$1"
+exec "$@"
+"""
 
 
 @click.command(
     context_settings={"ignore_unknown_options": True},
     epilog="""\b
 Examples:
-  labtool shell m1                     a shell on m1 of the only lab
+  labtool shell m1
   labtool shell 3-master m2
-  labtool shell m1 -- crictl ps        one command, no shell""",
+  labtool shell m1 -- kubectl get nodes
+  labtool ssh m1 'crictl ps | grep etcd'""",
 )
 @click.argument("words", nargs=-1, type=click.UNPROCESSED, metavar="[LAB] NODE [-- COMMAND]")
-@click.pass_obj
-def command(console: Console, words: tuple[str, ...]) -> None:
-    """Open a shell on a node, with kubectl, crictl, etcdctl and ctr ready to use."""
-    del console
-    names, rest = _split(list(words))
-    require_name(names)
-    if not names or len(names) > 2:  # noqa: PLR2004 - [LAB] NODE
-        raise UsageError("which node?", next_step="labtool shell m1")
-    topology = lab.find(names[0] if len(names) > 1 else None)
-    node = topology.node(names[-1])
+def command(words: tuple[str, ...]) -> None:
+    """Open a root shell or run a command on a node.
+
+    kubectl, kubeadm, crictl, etcdctl and ctr are installed.
+    """
+    name, node_name, rest = _split(list(words))
+    topology = lab.find(name)
+    node = topology.node(node_name)
     terminal = sys.stdin.isatty() and sys.stdout.isatty()
-    wanted = rest or ["bash", "-l"]
+    wanted = ["sh", "-c", _RUN, node.name, *(rest or ["bash", "-l"])]
     argv = _labs.of(topology).argv(topology, node, wanted, terminal=terminal)
     sys.stdout.flush()
     os.execvp(argv[0], argv)  # noqa: S606 - this is the point
 
 
-def _split(words: list[str]) -> tuple[list[str], list[str]]:
-    typed = sys.argv
-    after = typed[typed.index("--") + 1 :] if "--" in typed else []
-    return words[: len(words) - len(after)], after
+def _split(words: list[str]) -> tuple[str | None, str, list[str]]:
+    """The lab, the node and the command. click drops the first `--`, so sys.argv decides."""
+    after = sys.argv[sys.argv.index("--") + 1 :] if "--" in sys.argv else []
+    before = words[: len(words) - len(after)]
+    require_name(before[:2])
+    if not before:
+        raise UsageError("missing node name", next_step="labtool shell m1")
+    labs = lab.known()
+    nodes = {name for one in labs for n in one.nodes for name in (n.name, n.machine)}
+    has_lab = len(before) > 1 and before[0] not in nodes - {one.name for one in labs}
+    name = before.pop(0) if has_lab else None
+    node, *start = before
+    # After the start of a command, as in `kubectl exec web -- ls`, the dashes are part of it.
+    return name, node, [*start, *(["--"] if start and after else []), *after]

@@ -18,6 +18,7 @@ from labtool.commands._lab_argument import tell_of_removed
 from labtool.commands.list import summary
 from labtool.console import Console, table
 from labtool.errors import UsageError
+from labtool.kube import blank
 from labtool.machines import Provider
 from labtool.plan.components import CONTROL_PLANE
 from labtool.plan.topology import Topology
@@ -26,6 +27,7 @@ from labtool.verify.causes import words
 from labtool.verify.causes.model import Cause
 
 _PAUSE_SECONDS = 1.0
+_NO_CLUSTER = "not initialized"
 _GOOD = frozenset({"running", "Ready", "ready", "leader", "follower", "UP", "-"})
 
 
@@ -45,7 +47,8 @@ Examples:
 def command(console: Console, name: str | None, as_json: bool, watch: bool) -> None:  # noqa: FBT001
     """Show the status of each node and the likely cause of any failure.
 
-    Exits with 1 if a node is not running or not Ready. With --watch, exits with 0.
+    Exits with 1 if a node is not running or not Ready, or if an API server or etcd member is down.
+    With --watch, exits with 0.
     """
     topology, provider = _labs.find(name)
     if watch:
@@ -53,14 +56,16 @@ def command(console: Console, name: str | None, as_json: bool, watch: bool) -> N
             _follow(console, topology.name, as_json=as_json)
         return
     machines = provider.states(topology)
-    nodes, api = _nodes(topology) if "running" in machines.values() else ({}, "stopped")
+    nodes, api = _nodes(topology, provider) if "running" in machines.values() else ({}, "stopped")
+    if api == _NO_CLUSTER:
+        console.say(f"next: {blank.init_command(topology)}")
     rows = _rows(topology, machines, nodes)
     state = summary(topology, machines)
     tell_of_removed(console, topology, provider)
     unfinished = operations.unfinished(topology.name)
     for operation in unfinished:
         console.warn(str(operation))
-    causes = _causes(topology, provider, nodes, running=api != "stopped")
+    causes, down = _causes(topology, provider, nodes, running=api not in {"stopped", _NO_CLUSTER})
     if as_json:
         seen = {"lab": topology.name, "state": state, "api": api, "nodes": rows}
         seen |= {"unfinished": [one.as_dict() for one in unfinished]}
@@ -73,19 +78,22 @@ def command(console: Console, name: str | None, as_json: bool, watch: bool) -> N
     healthy = api == "ready" and all(
         r["machine"] == "running" and r["kubernetes"] in {"Ready", "-"} for r in rows
     )
-    click.get_current_context().exit(0 if healthy else 1)
+    click.get_current_context().exit(0 if healthy and not down else 1)
 
 
 def _causes(
     topology: Topology, provider: Provider, nodes: dict[str, str], *, running: bool
-) -> tuple[Cause, ...]:
-    """What is wrong by one look at every component."""
+) -> tuple[tuple[Cause, ...], bool]:
+    """The likely causes of any failure, and whether an API server or etcd member is down."""
     from labtool.kube import lab_status  # noqa: PLC0415 - the Kubernetes client, only here
     from labtool.verify.causes import glance  # noqa: PLC0415 - as above
 
     seen = lab_status.look(topology, provider) if running else {}
+    states = {one["kube-apiserver"] for one in seen.get("components", {}).values()}
+    states |= {member["role"] for member in seen.get("etcd", {}).values()}
+    down = topology.reached_directly and bool(states - {*_GOOD, "learner"})
     # That was asked with more patience.
-    return glance.find(topology, provider, seen and {**seen, "kubernetes": nodes})
+    return glance.find(topology, provider, seen and {**seen, "kubernetes": nodes}), down
 
 
 def _rows(
@@ -120,7 +128,7 @@ def _word(text: str) -> Text:
     return Text(text, style=style)
 
 
-def _nodes(topology: Topology) -> tuple[dict[str, str], str]:
+def _nodes(topology: Topology, provider: Provider) -> tuple[dict[str, str], str]:
     """Each node's condition by name, and one word for the API."""
     import httpx2  # noqa: PLC0415 - only where something runs
     from lightkube.core.exceptions import ApiError  # noqa: PLC0415
@@ -128,6 +136,8 @@ def _nodes(topology: Topology) -> tuple[dict[str, str], str]:
 
     from labtool.kube import api_client, readiness  # noqa: PLC0415
 
+    if topology.blank and not blank.connect(topology, provider):
+        return {}, _NO_CLUSTER
     try:
         with api_client.client(topology, again=0) as api:
             found = list(api.list(Node))

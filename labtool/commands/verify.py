@@ -11,6 +11,7 @@ from labtool import verify
 from labtool.commands import _labs
 from labtool.commands._lab_argument import choose, tell_of_removed
 from labtool.console import Console, table
+from labtool.kube import blank
 from labtool.plan.topology import Topology
 
 
@@ -69,6 +70,8 @@ def command(  # noqa: PLR0913 - one for each option
         _list(topology, selection, also, console, as_json=as_json)
         return 0
     tell_of_removed(console, topology, _labs.of(topology))
+    if topology.blank:
+        topology = blank.require_cluster(topology, _labs.of(topology))
     report = verify.run(topology, selection, console, report_dir, also, every=every)
     if as_json:
         console.data(report.as_dict())

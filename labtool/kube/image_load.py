@@ -4,18 +4,24 @@ from __future__ import annotations
 
 import contextlib
 import json
+import shutil
+import sys
+import tarfile
 import urllib.parse
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
+from typing import IO
 
 from labtool import parallel
-from labtool.artifacts import archives, store
+from labtool.artifacts import archives, imported_images, store
+from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.host import endpoint
+from labtool.host import endpoint, engine
 from labtool.machines import Provider
 from labtool.machines.files import feed
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
+from labtool.spec.image_names import full_name, with_tag
 
 _CRICTL = ["crictl", "images", "-o", "json"]
 # One platform and no other that this processor could run: an archive may list more than it has.
@@ -30,24 +36,77 @@ def archive(source: str) -> Iterator[Path]:
     """The archive of an image, as a plain tar: a file, or what the engine saves under that name.
 
     Args:
-        source: path of a docker or OCI archive, or an image's name or id in the local engine.
+        source: a Docker or OCI archive, a pipe (`-` for stdin), an OCI layout directory, or the
+            name or ID of an image in Docker.
 
     Raises:
         UsageError: it is neither, or no pod could name it.
     """
-    if Path(source).is_file():
-        with archives.unpacked(Path(source)) as plain:
+    with store.scratch("image") as folder:
+        file = Path(source)
+        if not file.is_file():
+            file = folder / "image.tar"
+            with file.open("wb") as target:
+                _save(source, target)
+        with archives.unpacked(file) as plain:
             archives.named(plain, source)
             yield plain
-        return
-    names = _names(source)
-    with store.scratch("image") as folder:
-        plain = folder / "image.tar"
-        with plain.open("wb") as saved:
-            endpoint.download(
-                f"/images/get?{urllib.parse.urlencode([('names', n) for n in names])}", saved
-            )
-        yield plain
+
+
+def _save(source: str, target: IO[bytes]) -> None:
+    path = Path(source)
+    if source == "-":
+        shutil.copyfileobj(sys.stdin.buffer, target)
+    elif path.is_fifo():
+        with path.open("rb") as pipe:
+            shutil.copyfileobj(pipe, target)
+    elif (path / "oci-layout").is_file():
+        with tarfile.open(fileobj=target, mode="w", dereference=True) as tar:
+            for entry in path.iterdir():
+                tar.add(entry, entry.name)
+    else:
+        query = urllib.parse.urlencode([("names", name) for name in _names(source)])
+        endpoint.download(f"/images/get?{query}", target)
+
+
+def pull(images: Sequence[str], console: Console) -> list[str]:
+    """Have Docker pull the images that it lacks, except those built into the node image.
+
+    Returns:
+        Docker's names for the images.
+
+    Raises:
+        LabtoolError: an image cannot be pulled.
+    """
+    built_in = {name for one in imported_images.everything() for name in one.names}
+    wanted = [image for image in images if image not in built_in]
+    for image in (image for image in wanted if not engine.has_image(image)):
+        from docker.errors import DockerException  # noqa: PLC0415 - slow to import
+
+        try:
+            with console.step(f"Pull {image}"):
+                engine.client().images.pull(image)
+        except (DockerException, OSError) as error:
+            raise LabtoolError(
+                f"failed to pull image {image}",
+                cause=str(getattr(error, "explanation", error)),
+                next_step="check the name; if you are offline, first run labtool bundle load FILE "
+                "or docker load -i FILE",
+            ) from error
+    return [_names(image)[0] for image in wanted]
+
+
+def preload(topology: Topology, provider: Provider, console: Console) -> int:
+    """Load each image in the lab's `images` that a node lacks; return how many were loaded."""
+    if not (images := topology.spec.get("images")):
+        return 0
+    listed = parallel.each(lambda node: _images(topology, provider, node), topology.cluster_nodes)
+    everywhere = set(images).intersection(*(set().union(*one.values()) for one in listed))
+    missing = pull([image for image in images if image not in everywhere], console)
+    for image in missing:
+        with console.step(f"Load {image}") as step, archive(image) as file:
+            step.update(f"on {', '.join(load(topology, provider, file, step.update))}")
+    return len(missing)
 
 
 def _names(source: str) -> list[str]:
@@ -56,18 +115,18 @@ def _names(source: str) -> list[str]:
         about = json.loads(endpoint.ask(f"/images/{urllib.parse.quote(source)}/json")[1])
     except OSError as error:  # also where there is no engine, as with a lab over SSH
         raise UsageError(
-            f"{source} is neither a file nor an image of this machine's engine",
+            f"{source} is neither a file nor an image in Docker",
             cause=str(error),
-            next_step=f"docker pull {source}, or name an archive made by docker save",
+            next_step=f"docker pull {source}, or pass an archive from docker save",
         ) from error
     tags: list[str] = about.get("RepoTags") or []
     if not tags:
         raise UsageError(
-            f"image {source} has no name, by which pods could ask for it",
+            f"image {source} has no name that pods could use",
             next_step=f"docker tag {source} my/app:1, then labtool image load my/app:1",
         )
-    asked = archives.full_name(source if ":" in source.rpartition("/")[2] else f"{source}:latest")
-    return [tag for tag in tags if archives.full_name(tag) == asked] or tags
+    asked = full_name(with_tag(source))
+    return [tag for tag in tags if full_name(tag) == asked] or tags
 
 
 def load(
@@ -96,7 +155,7 @@ def load(
         done = feed(provider, topology, node, _IMPORT, file)
         if done.code:
             raise LabtoolError(
-                f"{node.name} did not take the images of {file}",
+                f"failed to import the images on {node.name}",
                 cause=(done.error or done.output).strip()[-2000:],
                 next_step=f"labtool shell {topology.name} {node.name} -- crictl images",
             )
@@ -106,15 +165,19 @@ def load(
     return [n.name for n, new in zip(topology.cluster_nodes, took, strict=True) if new]
 
 
+def _images(topology: Topology, provider: Provider, node: Node) -> dict[str, set[str]]:
+    """The names of a node's images by ID; empty if containerd does not respond."""
+    listed = provider.execute(topology, node, _CRICTL)
+    images = [] if listed.code else json.loads(listed.output)["images"]
+    return {image["id"]: set(image["repoTags"]) for image in images}
+
+
 def _has(
     topology: Topology, provider: Provider, node: Node, wanted: dict[str, tuple[str, ...]]
 ) -> bool:
     """Whether a node has all these images, under all their names."""
-    listed = provider.execute(topology, node, _CRICTL)
-    if listed.code:
-        return False
-    there = {i["id"]: set(i["repoTags"]) for i in json.loads(listed.output)["images"]}
+    there = _images(topology, provider, node)
     return all(
-        digest in there and {archives.full_name(n) for n in names} <= there[digest]
+        digest in there and {full_name(n) for n in names} <= there[digest]
         for digest, names in wanted.items()
     )

@@ -40,7 +40,8 @@ def follow(topology: Topology, console: Console) -> int:
         # What people changed on their nodes is none of this.
         outcome = Playbook("resolvers", state).start(keep_changed=True).follow(step.update)
         # A pod has those that its node had when it began.
-        restart_workloads.restart(then, step.update, only=("coredns",))
+        if not topology.blank:
+            restart_workloads.restart(then, step.update, only=("coredns",))
         lab.save(then)
         step.update("")
     return len(outcome.changed)

@@ -10,7 +10,9 @@ from dataclasses import replace
 from labtool import parallel
 from labtool.console import Console
 from labtool.errors import ProviderError
+from labtool.kube import blank
 from labtool.machines import Provider
+from labtool.machines.docker import DockerProvider
 from labtool.plan.node import Node
 from labtool.plan.restarted import Restarted
 from labtool.plan.topology import Topology
@@ -29,7 +31,8 @@ def power_on(
         restarted = provider.start(topology, machines)
         step.update("etcd members")
         off = [n for n in machines if n in topology.etcd_members and states[n.name] != "running"]
-        parallel.each(lambda n: readiness.wait_for_member(topology, n), off)
+        if not topology.blank:
+            parallel.each(lambda n: readiness.wait_for_member(topology, n), off)
         step.update("")
 
     return replace(restarted, wake=waker(topology, provider))
@@ -52,6 +55,13 @@ def wait_ready(topology: Topology, console: Console, restarted: Restarted | None
     from labtool.etcd_client import alarms  # noqa: PLC0415
     from labtool.kube import readiness  # noqa: PLC0415
 
+    if topology.blank:
+        # Only a restart is waited for, and only on the nodes that the user has joined.
+        built = blank.joined(topology, DockerProvider()) if restarted and restarted.nodes else None
+        if not built or not restarted:
+            return
+        topology, names = built, {node.name for node in built.nodes}
+        restarted = replace(restarted, nodes=restarted.nodes & names)
     with console.step("Cluster ready") as step:
         readiness.wait_ready(topology, step.update, restarted)
         step.update(f"{len(topology.cluster_nodes)} nodes")

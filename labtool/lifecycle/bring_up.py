@@ -17,7 +17,7 @@ from labtool.ansible import inventory
 from labtool.ansible.playbook import Outcome, Playbook
 from labtool.console import Console
 from labtool.etcd.drill import timed_faults
-from labtool.kube import name_servers, power
+from labtool.kube import image_load, name_servers, power
 from labtool.lifecycle import rebuild
 from labtool.lifecycle.decide import decide
 from labtool.lifecycle.switch_on import switch_on
@@ -72,6 +72,7 @@ def create(spec: LabSpec, console: Console, *, machines_only: bool = False) -> C
         if not machines_only:
             with _nothing_left(provider, topology if new else None):
                 _have_add_ons(spec, topology, console)
+                image_load.pull(spec.images if new else (), console)
         made = bring_up(topology, provider, console, new=new, machines_only=machines_only)
     rebuild.replace_lost(made.topology, provider, console, made.lost)
     if machines_only or "addons" not in spec.model_fields_set:
@@ -104,7 +105,7 @@ def bring_up(
         return Created(topology, new, len(_machines(there, provider, console)))
     existing = any(state != "missing" for state in states.values())
     outcome, made = _make(there, provider, state, console, existing=existing)
-    if not new and outcome.rekeyed:
+    if not new and outcome.rekeyed and not topology.blank:
         from labtool.certs import install  # noqa: PLC0415 - the Kubernetes client, only here
 
         install.use_new_keys(there, provider, store, console)
@@ -113,13 +114,14 @@ def bring_up(
         from labtool.kube import addon_change  # noqa: PLC0415 - as above
 
         addon_change.bring_images(there, provider, console)
+    loaded = image_load.preload(there, provider, console)
     power.wait_ready(there, console, _both(there, provider, restarted, rebuilt))
     lab.mark_ready(topology)
     operations.end(topology.name, Kind.REBUILD)
     # While a machine is missing, not all can be told; the next command does it.
     told = 0 if lost else name_servers.follow(topology, console)
     (state / "logs" / "tasks.json").write_text(json.dumps(outcome.seconds, indent=1))
-    changed = len(made) + started + len(outcome.changed) + told
+    changed = len(made) + started + len(outcome.changed) + told + loaded
     return Created(topology, new, changed, lost)
 
 

@@ -26,7 +26,7 @@ def begin_rebuild(topology: Topology, gone: Removed) -> tuple[Topology, tuple[st
         The lab without those members of etcd that are to get their data from the others; these;
         and since when what the API says of the new machines counts.
     """
-    if topology.over_ssh or not lab.is_ready(topology):
+    if topology.over_ssh or topology.blank or not lab.is_ready(topology):
         return topology, (), Restarted()
     if half := operations.find(topology.name, Kind.MEMBER):
         # It may have no data yet, or no vote: the API server beside it would be waited for in vain.

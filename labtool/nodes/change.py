@@ -13,7 +13,7 @@ from labtool.ansible.playbook import Outcome, Playbook
 from labtool.certs import install as certified
 from labtool.console import Console
 from labtool.errors import LabBusyError, UsageError
-from labtool.kube import addon_change, power
+from labtool.kube import addon_change, image_load, power
 from labtool.machines import Provider
 from labtool.nodes import node_objects, volumes
 from labtool.nodes.etcd_members import SYNC_SECONDS
@@ -132,6 +132,7 @@ def converge(
         volumes.make_folders(work.provider, there, fresh)
         # Pods of add-ons wait for them there, and the lab for these pods.
         addon_change.bring_images(there, work.provider, work.console)
+        image_load.preload(there, work.provider, work.console)
     power.wait_ready(there, work.console)
 
 

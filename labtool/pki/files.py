@@ -8,6 +8,7 @@ from typing import Any
 from cryptography import x509
 
 from labtool.kubeconfig import user_config
+from labtool.pki import user_access
 from labtool.pki.cert_specs import (
     KUBELET_PKI,
     PKI,
@@ -33,6 +34,18 @@ def node_files(store: Store, lab: dict[str, Any], node: dict[str, Any]) -> list[
         lab: the inventory's `lab` variable.
         node: the inventory's `node` variable of this machine.
     """
+    # Accounts and sshd on SSH hosts belong to their owner.
+    if lab["spec"]["provider"] == "ssh":
+        return _cluster_files(store, lab, node)
+    access = user_access.ssh_files(store, lab)
+    if lab["spec"].get("blank"):
+        return access
+    if node["role"] in {"master", "worker"}:
+        access += user_access.kubeconfig_files(store, lab, node["name"])
+    return _cluster_files(store, lab, node) + access
+
+
+def _cluster_files(store: Store, lab: dict[str, Any], node: dict[str, Any]) -> list[NodeFile]:
     ca = store.authority("ca").certificate
     if node["role"] == "load_balancer":
         return [NodeFile("/etc/haproxy/ca.crt", ca)]

@@ -27,15 +27,15 @@ class Names:
         return cls(name, name, name)
 
 
-def compose_kubeconfig(ca: bytes, server: str, user: dict[str, str], names: Names) -> bytes:
-    """A kubeconfig of one cluster, one user and one context, as YAML.
+def compose_kubeconfig(ca: bytes | str, server: str, user: dict[str, str], names: Names) -> bytes:
+    """A kubeconfig of one cluster, one user and one context; `ca` is PEM data or a path.
 
     Source: client-go, tools/clientcmd/api/v1.
     """
-    cluster = {
-        "certificate-authority-data": base64.b64encode(ca).decode(),
-        "server": server,
-    }
+    if isinstance(ca, str):
+        cluster = {"certificate-authority": ca, "server": server}
+    else:
+        cluster = {"certificate-authority-data": base64.b64encode(ca).decode(), "server": server}
     data = {
         "apiVersion": "v1",
         "kind": "Config",

@@ -132,7 +132,9 @@ class Topology:
         """The API's URL for clients on this host (docs/load-balancers.md argues it)."""
         if self.over_ssh:
             return f"https://{self.spec['ssh']['api'] or self.endpoint}"
-        at = self.endpoint if self.virtual_address else f"127.0.0.1:{self.api_port}"
+        # kubeadm's API server certificate is not valid for 127.0.0.1.
+        direct = self.virtual_address or self.blank
+        at = self.endpoint if direct else f"127.0.0.1:{self.api_port}"
         return f"https://{at}"
 
     @property
@@ -168,7 +170,7 @@ class Topology:
     @property
     def policy_enforcer(self) -> str:
         """The component that enforces NetworkPolicies; empty where nothing does."""
-        wanted = self.spec.get("network_policies", "none") != "none"
+        wanted = self.spec.get("network_policies", "none") != "none" and not self.blank
         if self.cni.enforces_policies or (wanted and self.versions.kube_network_policies):
             return self.cni.enforcer
         return ""

@@ -47,7 +47,7 @@ class Contents:
 
     Attributes:
         machine: the processor, as `uname -m` has it.
-        images: the names of the node images.
+        images: the names of the node images and preloaded images, as Docker lists them.
         kept: all files.
     """
 
@@ -86,8 +86,14 @@ class Contents:
 # -- written ---------------------------------------------------------------------------------
 
 
-def create(
-    file: Path, versions: Versions, saves: Sequence[Save], console: Console, *, replace: bool
+def create(  # noqa: PLR0913 - one for each kind of content
+    file: Path,
+    versions: Versions,
+    saves: Sequence[Save],
+    console: Console,
+    *,
+    replace: bool,
+    images: Sequence[str] = (),
 ) -> Contents:
     """Write a bundle that only its owner can read: a save holds every key of its lab.
 
@@ -103,12 +109,12 @@ def create(
         raise UsageError(
             f"{file} already exists", next_step="choose another name, or use --replace"
         )
-    tags = {artifacts.ensure_node_image(versions, console)}
+    tags = {artifacts.ensure_node_image(versions, console), *images}
     # Of a save whose own image is gone it is the one over which it is loaded.
     tags |= {tag for save in saves for tag in earlier.images(save, console).values()}
     artifacts.build_parts(versions, console)
     with _scratch() as scratch:
-        with console.step("Export node images") as step:
+        with console.step("Export images") as step:
             for number, tag in enumerate(sorted(tags)):
                 step.update(tag)
                 engines.export_image(tag, scratch / "images" / f"{number}.tar")
@@ -213,7 +219,7 @@ def load(file: Path, console: Console) -> Contents:
                 ) from error
             except OSError as error:
                 raise LabtoolError(f"cannot read {file}", cause=str(error)) from error
-        with console.step("Import node images") as step:
+        with console.step("Import images") as step:
             for number, tag in enumerate(contents.images):
                 if not engine.has_image(tag):
                     step.update(tag)

@@ -12,6 +12,7 @@ from labtool.plan.cni import NETWORKS
 from labtool.spec import addon_names, host_access, names, networks, versions
 from labtool.spec.downloads import Downloads
 from labtool.spec.fields import Strict
+from labtool.spec.image_names import ImageName
 from labtool.spec.settings import ExtraArgs, FeatureGates, Overrides, Proxy, Registries
 from labtool.spec.topology_word import parse_topology
 
@@ -128,6 +129,9 @@ class LabSpec(Strict):
         "docker", description="run nodes as containers, or use existing hosts over SSH"
     )
     ssh: Ssh = Ssh()
+    blank: bool = Field(
+        default=False, description="only prepare the nodes for kubeadm (docs/kubeadm.md)"
+    )
     kubernetes: str = Field(versions.DEFAULT, description="version, such as v1.37 or v1.37.3")
     cni: NetworkName = Field(versions.DEFAULT_CNI, description="CNI plugin (docs/cni.md)")
     calico: Calico = Calico()
@@ -162,6 +166,9 @@ class LabSpec(Strict):
     )
     extra_args: ExtraArgs = ExtraArgs()
     feature_gates: FeatureGates = Field({})
+    images: tuple[ImageName, ...] = Field(
+        (), description="images to preload on every node, such as nginx (docs/registries.md)"
+    )
     registries: Registries = Field({})
     proxy: Proxy = Proxy()
     # No part of what a lab is, and so not kept with it.
@@ -246,6 +253,20 @@ class LabSpec(Strict):
         if NETWORKS[self.cni].enforces_policies and self.network_policies != "fail-closed":
             raise ValueError(
                 f"{self.cni.title()} enforces NetworkPolicies natively: omit network_policies"
+            )
+        return self
+
+    @model_validator(mode="after")
+    def _left_to_kubeadm(self) -> LabSpec:
+        if not self.blank:
+            return self
+        if self.provider != "docker" or self.etcd:
+            raise ValueError("blank requires provider docker and a topology with stacked etcd")
+        fields = ("addons", "extra_args", "feature_gates", "network_policies", "pki")
+        if given := [f for f in fields if getattr(self, f) != LabSpec.model_fields[f].default]:
+            raise ValueError(
+                f"blank cannot be combined with {', '.join(given)}: "
+                "configure the cluster yourself with kubeadm and kubectl"
             )
         return self
 

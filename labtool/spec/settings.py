@@ -23,11 +23,12 @@ from labtool.spec.fields import (
     absolute,
     read_login,
 )
+from labtool.spec.image_names import REGISTRY_HOST
 
 # Fields of lab.yaml that `create` applies to a lab that is there.
 CHANGEABLE = (
     "pki.extra_sans", "overrides", "extra_args", "feature_gates", "registries", "proxy", "patience",
-    "addons",
+    "addons", "images",
 )  # fmt: skip
 _NODE_IMAGE = "node_image"
 
@@ -152,7 +153,9 @@ class ExtraArgs(Strict):
 
 
 def _registry_host(name: str) -> str:
-    if not re.fullmatch(r"[a-z0-9]([a-z0-9.-]*[a-z0-9])?(:\d{1,5})?", name):
+    if "://" in name:
+        raise ValueError("omit the scheme from the registry name; for HTTP, set plain_http: true")
+    if not re.fullmatch(REGISTRY_HOST, name):
         raise ValueError("invalid registry: use host[:port], such as docker.io or reg.test:5000")
     return name
 
@@ -167,6 +170,7 @@ class Registry(Strict):
         (), description="URLs to try in order, before the registry itself"
     )
     ca: ReadableFile = Field("", description="PEM file with the CA of the registry and its mirrors")
+    plain_http: bool = Field(default=False, description="connect to the registry without TLS")
     skip_verify: bool = Field(default=False, description="skip TLS certificate verification")
     credentials: LoginFile = Field(
         "", description="a file with `username:` and `password:`, mode 0600"

@@ -34,6 +34,14 @@ set -eu
 # Done before, and the archive removed already.
 if [ ! -e {_ARCHIVE} ] && [ "$(cat {RECORDS}/bundle)" = "$1" ]; then exit 0; fi
 {unpack(_ARCHIVE, f"--exclude={IMAGES}")}
+# On container nodes these binaries are packages, and dpkg must know their new version.
+if [ -x /usr/local/sbin/labtool-packages ]; then
+  labtool-packages /usr/local/bin
+  held=$(apt-mark showhold)
+  printf 'usr/bin/%s\\n' kubeadm kubectl kubelet >> {RECORDS}/programs
+  dpkg --install /var/cache/labtool/apt/*_"$(kubeadm version --output=short | tr -d v)"-*.deb
+  [ -z "$held" ] || apt-mark hold $held
+fi
 printf %s "$1" > {RECORDS}/bundle
 """
 # A program whose file was replaced runs on as it was; so what runs is compared, not remembered.

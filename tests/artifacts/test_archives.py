@@ -17,6 +17,7 @@ import pytest
 from labtool.artifacts import archives
 from labtool.artifacts.archives import Saved
 from labtool.errors import UsageError
+from labtool.spec.image_names import full_name
 
 ID = "a" * 64
 
@@ -90,7 +91,7 @@ def test_what_is_no_archive_of_images(tmp_path: Path) -> None:
 )
 def test_names_in_full(name: str, full: str) -> None:
     """As containerd has them."""
-    assert archives.full_name(name) == full
+    assert full_name(name) == full
 
 
 def test_an_archive_that_lists_more_platforms_than_it_has(
@@ -148,5 +149,5 @@ def test_a_packed_archive_that_can_not_be_read(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="failed to decompress"), archives.unpacked(tmp_path / "c"):
         pass
     (tmp_path / "b").write_bytes(b"\x28\xb5\x2f\xfd and more")
-    with pytest.raises(UsageError, match="zstd -d"), archives.unpacked(tmp_path / "b"):
+    with pytest.raises(UsageError, match="failed to decompress"), archives.unpacked(tmp_path / "b"):
         pass

@@ -73,7 +73,7 @@ def test_what_is_renewed(
     """The lab may be left out; days may be negative."""
     assert run(*words) == 0
     assert asked == [("lab", wanted)]
-    assert "2 certificates issued on 2 machines" in capsys.readouterr().err
+    assert "2 certificates issued on 2 nodes" in capsys.readouterr().err
 
 
 def test_which_ca(

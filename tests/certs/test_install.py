@@ -33,7 +33,7 @@ def test_the_api_talks_to_its_kubelet_with_its_new_certificate(
     install.reach_kubelet(step, planned.node("m1"))
     assert asked == ["https://172.30.0.11:6443/api/v1/nodes/m1/proxy/healthz"]
     answer |= {"status": 503, "body": "dial tcp: refused"}
-    with pytest.raises(WaitTimeoutError, match="m1 doesn't reach its kubelet") as failed:
+    with pytest.raises(WaitTimeoutError, match="m1 cannot reach its kubelet") as failed:
         install.reach_kubelet(step, planned.node("m1"))
     assert failed.value.cause == "dial tcp: refused"
 

@@ -8,6 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+import kubeadm
 import pytest
 from harness import RELEASE, CommandLine, Lab, Labs, assert_no_trace
 from headlamp import headlamp_image
@@ -35,6 +36,7 @@ _SHARED = (
         "cilium_lab",
         "addons_lab",
         "cloud_lab",
+        "kubeadm_lab",
     ),
     "ha_lab",  # last, since the restart of the engine wants it
 )
@@ -154,6 +156,12 @@ def small_lab(labs: Labs, tmp_path_factory: pytest.TempPathFactory) -> Lab:
     (folder / "ansible.cfg").write_text(HOSTILE_CFG, encoding="utf-8")
     settings = ("--set", "pki.algorithm=rsa", "--proxy-mode", "iptables")
     return labs.create("1-node", "small", *settings, env=HOSTILE, cwd=folder)
+
+
+@pytest.fixture(scope="session")
+def kubeadm_lab(labs: Labs) -> Lab:
+    """Three control-plane nodes and a worker, joined with kubeadm in a blank lab."""
+    return kubeadm.build_cluster(labs.create("3-master-1-worker", "kubeadm", "--blank"))
 
 
 @pytest.fixture(scope="session")

@@ -249,10 +249,10 @@ def test_an_image_of_ones_own_runs_on_every_node(
     small_lab.kubectl("run", "own", f"--image={own_image}", "--restart=Never")
     small_lab.await_condition("Ready", "pod/own")
     small_lab.remove_pod("own")
-    assert "all nodes have it" in small_lab.cli.run(*load, own_image).err
+    assert "already present" in small_lab.cli.run(*load, own_image).err
     file = tmp_path / "own.tar"
     engine("save", "-o", str(file), own_image)
-    assert "all nodes have it" in small_lab.cli.run(*load, str(file)).err
+    assert "already present" in small_lab.cli.run(*load, str(file)).err
     small_lab.on("m1", "crictl", "rmi", own_image)
     assert "on m1" in small_lab.cli.run(*load, str(file)).err
     refused = small_lab.cli.run(*load, "labtool-test/none:1", code=2)

@@ -131,4 +131,4 @@ def _is_a_lab_like_any_other(stock: Machines, cli: CommandLine, create: tuple[st
     assert shown.strip() == "0"
     assert "cannot start or stop the SSH hosts" in cli.run("stop", stock.name, code=2).err
     other = cli.run(*create[:3], "--name", f"{stock.name}-2", "--accept-new", code=1).err
-    assert f"belongs to lab {stock.name} already" in other
+    assert f"already belongs to lab {stock.name}" in other

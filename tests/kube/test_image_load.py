@@ -83,7 +83,7 @@ def test_only_nodes_that_lack_it_take_it(
     assert image_load.load(lab(), provider, file, lambda _: None) == loaded
     (tmp_path / "docker").write_text("#!/bin/sh\necho no space left >&2\nexit 1\n")
     if loaded:
-        with pytest.raises(LabtoolError, match="m1 did not take") as caught:
+        with pytest.raises(LabtoolError, match="failed to import the images on m1") as caught:
             image_load.load(lab(), provider, file, lambda _: None)
         assert caught.value.cause == "no space left"
 

@@ -142,7 +142,7 @@ def test_what_passes_is_waited_for(etcd: Callable[[Answer], Etcd], three_masters
     answers = [no("etcdserver: unhealthy cluster"), no("etcdserver: unhealthy cluster"), ok()]
     etcd(lambda *_: answers.pop(0)).add_learner(three_masters.node("m3"))
     assert answers == []
-    with pytest.raises(LabtoolError, match="etcd rejected: member add") as error:
+    with pytest.raises(LabtoolError, match="etcd rejected the request: member add") as error:
         etcd(lambda *_: no("etcdserver: too many learners")).add_learner(three_masters.node("m3"))
     assert "too many" in error.value.cause
     with pytest.raises(LabtoolError, match="etcd rejected"):

@@ -487,7 +487,7 @@ def test_a_second_lost_voter_is_told_before_anything_is_done(world: World) -> No
     there = planned("5-master")
     world.begin(there)
     world.dead = {"m4", "m5"}
-    with pytest.raises(LabtoolError, match="while m5 doesn't answer") as error:
+    with pytest.raises(LabtoolError, match="while m5 is not responding") as error:
         remove.replace(there, work_in(world), "m4", DRAINING)
     assert "labtool node remove lab m5" in error.value.next_step
     with pytest.raises(UsageError, match="the remaining 4 of 5 voting members"):
@@ -511,7 +511,7 @@ def test_t38_strangers_in_the_way_are_named_and_taken_out(
     work = Work(cast("Provider", FakeProvider(world)), Console())
     add.add(there, work, Role.MASTER, 1)
     said = capsys.readouterr().err
-    assert "Taking learner (not started) at https://172.30.0.99:2380 out of etcd" in said
+    assert "Removing unknown learner (not started) at https://172.30.0.99:2380 from etcd" in said
     assert "learner old at https://172.30.0.98:2380" in said
     world.members.append(replace(stale, learner=False))
     world.dead = set()
@@ -573,7 +573,7 @@ def test_a_member_that_is_half_replaced_is_known(world: World, at: str) -> None:
             anew.replace(there, work_in(world), "m2")
         (left,) = operations.unfinished(there.name)
         assert left.resume_command == "labtool etcd replace lab m2 --yes"
-        with pytest.raises(UsageError, match="member of m2 is half replaced"):
+        with pytest.raises(UsageError, match="member m2 must be finished first"):
             anew._asked(there, work_in(world), "m3")
         way(there, work_in(world), "m2", *([DRAINING] if way is remove.replace else []))
         assert operations.unfinished(there.name) == []
@@ -603,7 +603,7 @@ def test_a_machine_that_dies_while_it_joins_is_told(world: World) -> None:
     there = planned("3-master")
     world.begin(there)
     world.dies = "m4"
-    with pytest.raises(LabtoolError, match="machine lab-m4 is exited while its member") as error:
+    with pytest.raises(LabtoolError, match="lab-m4 is exited, so its etcd member") as error:
         add.add(there, work_in(world), Role.MASTER, 1)
     assert error.value.cause == "its last words"
     assert names(there) == ["lb1", "m1", "m2", "m3"]
@@ -681,10 +681,10 @@ def test_what_has_no_member_to_replace_is_refused(world: World) -> None:
     """Before anything is done."""
     there = planned("3-master-1-worker")
     world.begin(there)
-    with pytest.raises(UsageError, match="w1 holds no member of etcd; there are m1, m2, m3"):
+    with pytest.raises(UsageError, match=r"w1 is not an etcd member \(members: m1, m2, m3"):
         anew.replace(there, work_in(world), "w1")
     world.states["m2"] = "exited"
-    with pytest.raises(UsageError, match="machine lab-m2 is exited") as error:
+    with pytest.raises(UsageError, match="node lab-m2 is exited") as error:
         anew.replace(there, work_in(world), "m2")
     assert "labtool node replace lab m2" in error.value.next_step
     journal.write(there, NodeChange(Verb.ADD, (plan_m4(there),)))

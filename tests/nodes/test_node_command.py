@@ -93,7 +93,7 @@ def test_a_replaced_member_may_take_its_time(
     [
         (("add",), "expected one role"),
         (("add", "load_balancer"), "unknown role 'load_balancer'"),
-        (("add", "lab", "boss"), "there are master, worker, etcd"),
+        (("add", "lab", "boss"), "available roles: master, worker, etcd"),
         (("add", "worker", "--count", "0"), "0 is not in the range"),
         (("remove",), "expected one node"),
         (("remove", "w1", "--force"), "next: labtool node remove w1 --force --yes"),

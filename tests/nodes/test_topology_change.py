@@ -95,8 +95,8 @@ def test_what_cannot_be_is_refused(word: str, role: Role, count: int, words: str
         ("3-master", "lb1", ["m1", "m2", "m3"], "is a load balancer and cannot be removed"),
         ("1-master-1-worker", "m1", ["m1"], "the last control-plane node of lab lab"),
         ("1-master-1-etcd", "e1", [], "the last etcd member"),
-        ("3-master", "m1", ["m1", "m2"], "without m1, 2 of the 3 voters"),
-        ("3-master-3-etcd", "e1", ["e1", "e2"], "without e1, 2 of the 3 voters"),
+        ("3-master", "m1", ["m1", "m2"], "removing m1 .* 2 of 3 voting"),
+        ("3-master-3-etcd", "e1", ["e1", "e2"], "removing e1 .* 2 of 3 voting"),
     ],
 )
 def test_what_a_lab_needs_stays(word: str, name: str, alive: list[str], words: str) -> None:

@@ -61,7 +61,12 @@ def files_of(store: Store, planned: Topology, name: str, state: Path) -> dict[st
     node = built["hosts"][planned.node(name).machine]["node"]
     made = pki.node_files(store, built["vars"]["lab"], node)
     assert len({f.path for f in made}) == len(made)
-    return {f.path: f for f in made}
+    # The user's credentials are covered by test_user_access.py.
+    return {
+        f.path: f
+        for f in made
+        if not f.path.startswith(("/etc/ssh/", "/root/", "/var/lib/labtool/"))
+    }
 
 
 def certificate(file: NodeFile | bytes) -> x509.Certificate:

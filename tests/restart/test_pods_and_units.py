@@ -131,7 +131,9 @@ def test_what_does_not_come_back_is_said(made: Machines, three_masters: Topology
     """Which component on which machine, and where to look."""
     made.status = 500
     restart = Restart(PROVIDER, three_masters, three_masters.node("m2"), patient=True)
-    with pytest.raises(WaitTimeoutError, match="kube-scheduler on m2 did not serve") as failed:
+    with pytest.raises(
+        WaitTimeoutError, match="kube-scheduler on m2 did not become ready"
+    ) as failed:
         restart.components({"kube-scheduler"}, lambda _: None)
     assert failed.value.next_step == "labtool logs 3-master m2 kube-scheduler"
     assert "10259/readyz: 500" in failed.value.cause or "10259/healthz: 500" in failed.value.cause

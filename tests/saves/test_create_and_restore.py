@@ -359,7 +359,7 @@ def test_a_save_takes_no_other_users_place(
 ) -> None:
     """Whose lab has the same name."""
     monkeypatch.setattr(world, "theirs", {"small": (Owner("bob@desk", "/home/bob"), None)})
-    with pytest.raises(UsageError, match="lab small already exists and is of bob@desk"):
+    with pytest.raises(UsageError, match="lab small already exists and is owned by bob@desk"):
         restore.load(keep(), QUIET)
     assert not [did for did in world.did if did.startswith("delete")]
 

@@ -191,4 +191,4 @@ def test_a_kubelet_that_does_not_come(tmp_path: Path, monkeypatch: pytest.Monkey
     what = change("3-master", tmp_path)
     with pytest.raises(WaitTimeoutError, match="m1 was not Ready with kubelet") as caught:
         machine_step._wait_for_kubelet(what, what.now.node("m1"))
-    assert caught.value.cause == f"it is {OLD}, not Ready"
+    assert caught.value.cause == f"current state: {OLD}, not Ready"

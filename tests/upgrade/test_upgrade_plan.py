@@ -85,7 +85,7 @@ def test_what_is_refused(now: str, asked: str, words: str) -> None:
     said = str(caught.value)
     assert words in said
     assert "labtool upgrade 1-node --to v1.3" in said or "labtool create --kubernetes" in said
-    if "offered" not in words:
+    if "supported" not in words:
         assert "version-skew-policy" in said
         assert "policy.go" in said
 

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from labtool.plan import sockets
 from labtool.plan.components import Bind, Component, Port, RunsAs
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -76,9 +77,10 @@ def in_table(listener: Listener, topology: Topology, node: Node) -> bool:
     if listener.address == ENGINE_RESOLVER:
         engine = any(c.runs_as is RunsAs.ENGINE for c in topology.components(node))
         return engine and not listener.process
+    optional = [(c, port) for c in sockets.on(topology, node) for port in c.ports]
     return any(
         matches(listener, component, port) and listener.address in allowed(port, topology, node)
-        for component, port in table(topology, node)
+        for component, port in (*table(topology, node), *optional)
     )
 
 

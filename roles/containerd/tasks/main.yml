@@ -5,6 +5,7 @@
     role: containerd
     modes:
       /etc/systemd/system/containerd.service.d/http-proxy.env: "0600"
+      /usr/local/sbin/: "0755"
     units:
       - name: containerd.service
         # What is in certs.d is read at each pull.

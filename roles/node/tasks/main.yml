@@ -3,6 +3,8 @@
 - name: Configure kernel parameters and runtime directories
   labtool.node.deploy:
     role: node
+    modes:
+      /usr/local/sbin/: "0755"
     commands:
       # Ours alone: a machine's owner may have other values now than files say, or a file that the
       # kernel refuses.

@@ -119,7 +119,7 @@ def test_machines_that_lack_nothing_are_taken() -> None:
     ("wrong", "said"),
     [
         ({"sudo": False}, "sudo asks for a password"),
-        ({"system": "arch"}, "runs arch; the roles know debian and ubuntu"),
+        ({"system": "arch"}, "runs arch; the roles support debian and ubuntu"),
         ({"architecture": "riscv64"}, "is riscv64, but the binaries are built for"),
         ({"systemd": False}, "systemd is not PID 1"),
         ({"clock": -601.0}, "its clock is 601 s behind"),
@@ -158,10 +158,10 @@ def test_a_machine_that_kubeadm_reset_has_left_is_freed_by_one_message() -> None
 @pytest.mark.parametrize(
     ("files", "cure"),
     [
-        (["/etc/kubernetes/admin.conf"], "or kubeadm reset if"),
-        (["/var/lib/etcd/member"], "or rm -r /var/lib/etcd if"),
+        (["/etc/kubernetes/admin.conf"], "cluster: kubeadm reset"),
+        (["/var/lib/etcd/member"], "cluster: rm -r /var/lib/etcd"),
         (["/etc/kubernetes/admin.conf", "/var/lib/etcd/member"], "reset, then rm -r /var/lib/etcd"),
-        (["/var/lib/rancher/k3s"], "or k3s-uninstall.sh if"),
+        (["/var/lib/rancher/k3s"], "cluster: k3s-uninstall.sh"),
     ],
 )
 def test_each_kind_of_cluster_has_its_own_way_to_go(files: list[str], cure: str) -> None:

@@ -1,0 +1,40 @@
+"""labtool cp: Copy files to, from or between nodes."""
+
+from __future__ import annotations
+
+import click
+
+from labtool.commands import _labs
+from labtool.console import Console
+from labtool.errors import UsageError
+from labtool.machines import copy, require_running
+
+
+@click.command(
+    epilog="""\b
+Examples:
+  labtool cp pod.yaml m1:                       to root's home directory
+  labtool cp 3-master m1:/etc/kubernetes/manifests .
+  labtool cp m1:/root/a.yaml m1:/root/b.yaml m2:/tmp/"""
+)
+@click.argument("words", nargs=-1, metavar="[LAB] SOURCE... DESTINATION")
+@click.option("-r", "--recursive", is_flag=True, hidden=True, expose_value=False)
+@click.pass_obj
+def command(console: Console, words: tuple[str, ...]) -> None:
+    """Copy files and directories, like scp -r.
+
+    Write a path on a node as NODE:PATH, and a local path that contains a colon as ./PATH.
+    """
+    has_lab = bool(words[2:]) and words[0] in _labs.labs()
+    paths = words[1:] if has_lab else words
+    topology, provider = _labs.find(words[0] if has_lab else None)
+    locations = [copy.Location.parse(topology, path) for path in paths]
+    nodes = sorted({location.node.name for location in locations if location.node})
+    if not locations[1:] or not nodes:
+        raise UsageError(
+            "expected a source and a destination, at least one of them as NODE:PATH",
+            next_step=f"labtool cp {topology.name} FILE {topology.masters[0].name}:/root/",
+        )
+    require_running(topology, provider, nodes)
+    with console.step(f"Copy to {paths[-1]}"):
+        copy.copy(provider, topology, locations[:-1], locations[-1])

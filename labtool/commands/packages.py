@@ -1,0 +1,42 @@
+"""labtool packages: Offer another Kubernetes version to apt on the nodes."""
+
+from __future__ import annotations
+
+import click
+
+from labtool.commands import _labs
+from labtool.commands._lab_argument import choose
+from labtool.console import Console
+from labtool.errors import UsageError
+from labtool.spec.versions import RELEASES, resolve
+from labtool.state import operations
+
+
+@click.group()
+def command() -> None:
+    """Manage the nodes' offline apt repository of kubeadm, kubectl and kubelet."""
+
+
+@command.command(
+    epilog="\b\nExamples:\n  labtool packages add 1.37\n  labtool packages add 3-master v1.37.3"
+)
+@click.argument("words", nargs=-1, metavar="[LAB] VERSION")
+@click.pass_obj
+def add(console: Console, words: tuple[str, ...]) -> None:
+    """Add a version's packages and images, for a manual `kubeadm upgrade`.
+
+    Nothing is installed or restarted. See docs/kubeadm.md.
+    """
+    from labtool.upgrade import packages  # noqa: PLC0415 - slow to import
+
+    topology, rest = choose(words, "labtool packages add LAB VERSION")
+    version = " ".join(rest)
+    release = resolve(version.lower())
+    if release is None:
+        raise UsageError(
+            f"unsupported Kubernetes version {version!r}" if rest else "missing Kubernetes version",
+            next_step=f"use one of: {', '.join(RELEASES)}",
+        )
+    with operations.lock(topology.name):
+        packages.add(topology, _labs.of(topology), console, RELEASES[release])
+    console.say(f"next, on a node: apt-get install -y kubeadm='{release.removeprefix('v')}-*'")

@@ -1,0 +1,82 @@
+"""Credentials for the user on container nodes: SSH between nodes, and `~/.kube/config`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from filelock import FileLock
+
+from labtool.paths import private_dir, write_private
+from labtool.pki.cert_specs import ADMINS, PKI, CertSpec
+from labtool.pki.kubeconfigs import Names, compose_kubeconfig
+from labtool.pki.store import Store
+from labtool.plan.node import PLACES
+from labtool.render import NodeFile
+from labtool.spec import networks
+
+_SSH = "/etc/ssh/labtool"
+_ADMIN = CertSpec("/var/lib/labtool/shell-admin", "ca", "kubernetes-admin", ADMINS)
+# An IdentityFile replaces the defaults, so they are listed again.
+_SSH_CONFIG = f"""\
+Host {{hosts}}
+    IdentityFile {_SSH}/id_ed25519
+    IdentityFile ~/.ssh/id_ed25519
+    IdentityFile ~/.ssh/id_rsa
+    GlobalKnownHostsFile {_SSH}/known_hosts
+"""
+
+
+def ssh_files(store: Store, lab: dict[str, Any]) -> list[NodeFile]:
+    """The keys and client settings that let root log in to every node of the lab."""
+    # Patterns instead of names, so that adding a node changes nothing on the others.
+    names = [f"{prefix}{number}" for prefix, _ in PLACES.values() for number in ("?", "??")]
+    subnets = [cidr.partition("/")[0].removesuffix("0") for cidr in networks.parts(lab["subnet"])]
+    hosts = [*names, f"{lab['name']}-*", "localhost", *(f"{subnet}*" for subnet in subnets)]
+    user_key, user_public = _ssh_key(store, "id_ed25519")
+    host_key, host_public = _ssh_key(store, "host_key")
+    config = _SSH_CONFIG.format(hosts=" ".join(hosts))
+    return [
+        NodeFile(f"{_SSH}/id_ed25519", user_key, 0o600),
+        NodeFile(f"{_SSH}/host_key", host_key, 0o600),
+        NodeFile(f"{_SSH}/authorized_keys/root", user_public),
+        NodeFile(f"{_SSH}/known_hosts", f"{','.join(hosts)} ".encode() + host_public),
+        NodeFile("/etc/ssh/ssh_config.d/labtool.conf", config.encode()),
+    ]
+
+
+def _ssh_key(store: Store, name: str) -> tuple[bytes, bytes]:
+    """A private and a public key in OpenSSH format, generated on first use."""
+    private = private_dir(store.folder / "ssh") / name
+    public = private.with_suffix(".pub")
+    with FileLock(store.folder / ".lock", timeout=60):
+        if not (private.exists() and public.exists()):
+            key = Ed25519PrivateKey.generate()
+            pem = key.private_bytes(
+                serialization.Encoding.PEM,
+                serialization.PrivateFormat.OpenSSH,
+                serialization.NoEncryption(),
+            )
+            line = key.public_key().public_bytes(
+                serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH
+            )
+            write_private(private, pem, lasting=True)
+            write_private(public, line + b"\n", lasting=True)
+    return private.read_bytes(), public.read_bytes()
+
+
+def kubeconfig_files(store: Store, lab: dict[str, Any], node: str) -> list[NodeFile]:
+    """`~/.kube/config` and its client certificate.
+
+    The kubeconfig is written once and then belongs to the user. It refers to the certificates
+    by path, so it keeps working when labtool renews them or rotates the CA.
+    """
+    pair, pem = store.leaf(node, _ADMIN), f"{_ADMIN.path}.pem"
+    user = {"client-certificate": pem, "client-key": pem}
+    server, names = f"https://{lab['endpoint']}", Names.of(_ADMIN.common_name)
+    config = compose_kubeconfig(f"{PKI}/ca.crt", server, user, names)
+    return [
+        NodeFile(pem, pair.certificate + pair.key, 0o600),
+        NodeFile("/root/.kube/config", config, 0o600, once=True),
+    ]

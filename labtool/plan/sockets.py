@@ -1,0 +1,49 @@
+"""Socket-activated services on nodes. The cluster does not depend on them."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from labtool.plan.component_types import CLUSTER, EVERYWHERE, Bind, Component, Port, RunsAs
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.spec.networks import host_port
+from labtool.spec.settings import Registry
+
+_SSH = Component(
+    name="ssh",
+    check="HOST",
+    roles=EVERYWHERE,
+    runs_as=RunsAs.SYSTEMD_UNIT,
+    process="systemd",
+    where="/etc/systemd/system/ssh.socket",
+    ports=(Port(22, "SSH between nodes", Bind.ANY_FAMILY, tls=False),),
+)
+_RESOLVER = Component(
+    name="image-resolver",
+    check="RUNTIME",
+    roles=CLUSTER,
+    runs_as=RunsAs.SYSTEMD_UNIT,
+    process="systemd",
+    where="/etc/systemd/system/image-resolver.socket",
+    ports=(Port(10011, "resolves the tags of preloaded images", Bind.LOOPBACK, tls=False),),
+)
+
+
+def on(topology: Topology, node: Node) -> list[Component]:
+    """The sockets that may listen on a node. Older node images have no SSH server."""
+    enabled = ((_SSH, not topology.over_ssh), (_RESOLVER, bool(image_resolver(topology))))
+    return [socket for socket, wanted in enabled if wanted and node.role in socket.roles]
+
+
+def image_resolver(topology: Topology) -> str:
+    """The resolver's address and port; empty if the lab preloads no images."""
+    (port,) = _RESOLVER.ports
+    return host_port(topology.loopback, port.number) if topology.spec.get("images") else ""
+
+
+def registries(topology: Topology) -> dict[str, Any]:
+    """The configured registries, plus those that containerd must look up in the resolver."""
+    hosts = (image.partition("/")[0] for image in topology.spec.get("images", ()))
+    defaults = {host: Registry().model_dump(mode="json") for host in hosts}
+    return {**defaults, **topology.spec["registries"]}

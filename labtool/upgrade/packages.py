@@ -1,0 +1,77 @@
+"""Makes a Kubernetes version available to apt and kubeadm on every node, without a network."""
+
+from __future__ import annotations
+
+from labtool import parallel
+from labtool.artifacts import node_archive
+from labtool.artifacts.node_layer import PACKAGED
+from labtool.console import Console
+from labtool.errors import LabtoolError, UsageError
+from labtool.machines import Provider, require_running
+from labtool.machines.files import feed
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.spec.versions import Versions
+
+_TOOL = "/usr/local/sbin/labtool-packages"
+# Reads a node archive from stdin.
+_ADD = f"""
+work=$(mktemp -d -p /var/tmp)
+trap 'rm -rf "$work"' EXIT
+tar -xzf - -C "$work" {node_archive.IMAGES} {" ".join(f"usr/local/bin/{n}" for n in PACKAGED)}
+ctr --namespace=k8s.io images import --local "$work/{node_archive.IMAGES}"
+{_TOOL} "$work/usr/local/bin"
+"""
+_UPDATE = [
+    *("apt-get", "update", "--no-list-cleanup", "-oDir::Etc::SourceParts=-"),
+    "-oDir::Etc::SourceList=sources.list.d/labtool.list",
+]
+_PRESENT = f"""
+{_TOOL}
+ls /var/cache/labtool/apt/kubelet_"${{1#v}}"-*.entry
+crictl inspecti --quiet "registry.k8s.io/kube-proxy:$1"
+"""
+
+
+def add(topology: Topology, provider: Provider, console: Console, versions: Versions) -> None:
+    """Add a version's packages to each node's apt repository and import its images.
+
+    Raises:
+        UsageError: the nodes have no such repository, or one is stopped.
+        LabtoolError: a node failed.
+    """
+    if topology.over_ssh:
+        raise UsageError(
+            f"lab {topology.name} runs on SSH hosts, whose apt sources labtool does not manage",
+            next_step=f"labtool upgrade {topology.name} --to {versions.kubernetes}",
+        )
+    nodes = topology.cluster_nodes
+    require_running(topology, provider, [node.name for node in nodes])
+    if any(provider.execute(topology, node, ["test", "-x", _TOOL]).code for node in nodes):
+        raise UsageError(
+            f"lab {topology.name} has no apt repository yet",
+            next_step="run the original labtool create command again, then retry",
+        )
+    present = ["sh", "-ec", _PRESENT, "sh", versions.kubernetes]
+    with console.step("Check the apt repositories"):
+        checked = parallel.each(lambda node: provider.execute(topology, node, present), nodes)
+    archives = {
+        node: node_archive.ensure(versions, node.role, console, topology.cni.name)
+        for node, done in zip(nodes, checked, strict=True)
+        if done.code
+    }
+
+    def publish(node: Node) -> None:
+        archive = archives.get(node)
+        done = archive and feed(provider, topology, node, ["sh", "-ec", _ADD], archive.path)
+        if not done or not done.code:
+            done = provider.execute(topology, node, _UPDATE)
+        if done.code:
+            raise LabtoolError(
+                f"failed to add the {versions.kubernetes} packages on {node.name}",
+                cause=(done.error or done.output).strip()[-2000:],
+                next_step="fix the cause and retry",
+            )
+
+    with console.step(f"Add the {versions.kubernetes} packages and images"):
+        parallel.each(publish, nodes)

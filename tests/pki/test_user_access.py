@@ -1,0 +1,40 @@
+"""Which nodes get SSH keys and a kubeconfig for the user."""
+
+from plans import plan
+
+from labtool import pki
+from labtool.ansible import inventory
+
+KEY, KUBECONFIG = "/etc/ssh/labtool/id_ed25519", "/root/.kube/config"
+
+
+def files(state, node, **spec):
+    topology = plan("3-master-1-worker")
+    lab = inventory.lab_variable(topology, state)
+    lab["spec"] |= spec
+    found = pki.node_files(pki.Store(state), lab, inventory.node_variable(topology.node(node)))
+    return {file.path: file for file in found}
+
+
+def test_ssh_keys_are_shared_within_a_lab_only(tmp_path):
+    key = files(tmp_path / "a", "m1")[KEY]
+    assert key == files(tmp_path / "a", "lb1")[KEY]
+    assert key != files(tmp_path / "b", "m1")[KEY]
+
+
+def test_private_keys_are_readable_by_root_only(tmp_path):
+    assert {f.mode for f in files(tmp_path, "w1").values() if b"PRIVATE" in f.content} == {0o600}
+
+
+def test_only_kubernetes_nodes_get_a_kubeconfig_which_the_user_then_owns(tmp_path):
+    assert files(tmp_path, "w1")[KUBECONFIG].once
+    assert KUBECONFIG not in files(tmp_path, "lb1")
+
+
+def test_ssh_hosts_get_no_user_credentials(tmp_path):
+    paths = files(tmp_path, "m1", provider="ssh")
+    assert all(path.startswith(("/etc/kubernetes/", "/var/lib/kubelet/")) for path in paths)
+
+
+def test_blank_nodes_get_only_ssh_keys(tmp_path):
+    assert {path.split("/")[2] for path in files(tmp_path, "m1", blank=True)} == {"ssh"}
