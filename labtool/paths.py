@@ -22,9 +22,10 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Protocol, TypeVar
 
-from platformdirs import PlatformDirs
+from platformdirs.unix import Unix
 
-_DIRS = PlatformDirs("labtool", appauthor=False)
+# Also on macOS, so that the controller container uses the same paths.
+_DIRS = Unix("labtool", appauthor=False)
 _CONTROL_DIR_MAX = 48
 _PACKAGE = Path(__file__).resolve().parent
 _ASSETS = _PACKAGE / "_assets" if (_PACKAGE / "_assets").is_dir() else _PACKAGE.parent
@@ -131,6 +132,16 @@ def asset(name: str) -> Path:
     if not path.is_dir():
         raise FileNotFoundError(path)
     return path
+
+
+def lock_file() -> Path:
+    """The pinned Python dependencies."""
+    return _ASSETS / "requirements.lock"
+
+
+def source() -> tuple[Path, str]:
+    """The directory that contains the code and assets, and its path below a sys.path entry."""
+    return (_ASSETS, ".") if _PACKAGE.parent == _ASSETS else (_PACKAGE, _PACKAGE.name)
 
 
 def collections_path() -> Path:

@@ -9,7 +9,20 @@ import pytest
 
 # Markers in pyproject.toml, words after `./lab test`, and rows of a table in CONTRIBUTING.md.
 GROUPS = frozenset(
-    {"ha", "etcd", "certs", "nodes", "saves", "upgrade", "ssh", "cni", "drill", "learn", "addons"}
+    {
+        "ha",
+        "etcd",
+        "certs",
+        "nodes",
+        "saves",
+        "upgrade",
+        "ssh",
+        "cni",
+        "drill",
+        "learn",
+        "addons",
+        "engines",
+    }
 )
 # What every change can break. What is added here is paid for by everybody, each time.
 CORE = frozenset(

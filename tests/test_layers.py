@@ -28,6 +28,7 @@ ORDER = (
     "kubeconfig",
     "render",
     "host",
+    "controller",
     "plan",
     "pki",
     "state",

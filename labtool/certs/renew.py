@@ -220,5 +220,5 @@ def _issue(task: _Task, machine: str, leaf: CertSpec) -> bool:
 
 def refresh_kubeconfigs(step: InstallStep) -> None:
     """Bring the kubeconfig in the state folder up to date, and the user's where the lab is in."""
-    own = pki.write_admin_kubeconfig(step.store, step.topology.name, step.topology.api_server)
-    user_config.refresh(own, step.topology.context)
+    pki.write_admin_kubeconfig(step.store, step.topology.name, step.topology.api_server)
+    user_config.refresh(lab.published_kubeconfig(step.topology), step.topology.context)

@@ -21,7 +21,7 @@ from typing import Any, NoReturn
 import click
 
 from labtool import __version__, paths
-from labtool.cli import signals
+from labtool.cli import dispatch, signals
 from labtool.commands._empty_values import require_values
 from labtool.console import Console
 from labtool.errors import LabtoolError
@@ -129,6 +129,8 @@ def run(argv: list[str] | None = None) -> int:  # noqa: PLR0911 - one return an 
     console = Console()
     words = sys.argv[1:] if argv is None else argv
     try:
+        if dispatch.uses_controller(words):
+            return dispatch.run_in_controller(words)
         result: Any = root.main(words, prog_name="labtool", standalone_mode=False, obj=words)
     except (click.exceptions.Abort, KeyboardInterrupt) as error:
         # click raises its own from that of the command, which may know better.

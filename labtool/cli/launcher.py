@@ -15,6 +15,7 @@ from typing import Any
 import click
 
 from labtool import cli
+from labtool.cli import dispatch
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.preflight import host_setup
@@ -39,7 +40,7 @@ def run(argv: list[str] | None) -> int:
     words = [word for word in own if not word.startswith("-")]
     asks_for_help = not {"-h", "--help"}.isdisjoint(own)
     try:
-        if words and not asks_for_help:
+        if words and not asks_for_help and not dispatch.uses_controller(own):
             _prepare(words, own, install=install)
     except KeyboardInterrupt:
         Console().error("interrupted; run the same command again to resume")
@@ -90,14 +91,9 @@ def _asked(words: list[str], own: list[str]) -> LabSpec | None:
     """
     with suppress(click.ClickException, LabtoolError):
         if words[0] == "create":
-            from labtool.commands import create  # noqa: PLC0415 - as the command line does
-
-            options = _options(create.command, "create", own)
-            if options["file"] and not options["file"].is_file():
-                options["file"] = None  # a pipe is read once, and by the command
-            return create.asked(options)
+            return dispatch.requested_lab(own)
         if words[:2] == ["artifacts", "build"]:
-            from labtool.commands import artifacts  # noqa: PLC0415 - as above
+            from labtool.commands import artifacts  # noqa: PLC0415 - slow to import
 
             options = _options(artifacts.build, "build", own)
             source = {"source": options["source"]} if options["source"] else {}

@@ -14,6 +14,7 @@ from labtool.commands import _labs
 from labtool.commands.kubeconfig import report
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.host import location
 from labtool.kube import blank
 from labtool.kubeconfig import user_config
 from labtool.paths import asset
@@ -89,7 +90,11 @@ def command(
         console.say(f"next: ANSIBLE_CONFIG={lab.state(made)}/ansible.cfg ansible-playbook {play}")
         return
     if not no_kubeconfig and not made.blank:
-        report(console, made.context, user_config.merge(lab.kubeconfig(made), made.context))
+        report(
+            console, made.context, user_config.merge(lab.published_kubeconfig(made), made.context)
+        )
+    if made.virtual_address and location.in_controller():
+        console.warn("the virtual IP is reachable only inside the Docker VM; use labtool kubectl")
     for port in made.published_ports:
         console.say(
             "Published 127.0.0.1:{host_port} -> {node}:{node_port}/{protocol}".format(**port)

@@ -22,7 +22,7 @@ def command(console: Console, name: str | None, *, as_text: bool) -> None:
     Respects KUBECONFIG and keeps all other entries.
     """
     found = find_cluster(name)
-    own = lab.kubeconfig(found)
+    own = lab.published_kubeconfig(found)
     if as_text:
         console.raw(own.read_text(encoding="utf-8"))
         return

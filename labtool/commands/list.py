@@ -46,7 +46,7 @@ def command(console: Console, as_json: bool) -> None:  # noqa: FBT001 - click pa
             "nodes": len(t.nodes),
             "kubernetes": t.versions.kubernetes,
             "subnet": t.subnet,
-            "api": t.api_server,
+            "api": t.published_api,
             "saves": catalog.names(t.name),
             "unfinished": [one.as_dict() for one in operations.unfinished(t.name)],
             "owner": owner.who,

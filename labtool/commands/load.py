@@ -57,7 +57,7 @@ def command(
     loaded = restore.load(save, console)
     topology = loaded.topology
     if not no_kubeconfig:
-        own, context = lab.kubeconfig(topology), topology.context
+        own, context = lab.published_kubeconfig(topology), topology.context
         if not user_config.refresh(own, context):
             report(console, context, user_config.merge(own, context))
     when = f"as of {save.made[:19].replace('T', ' ')} UTC"

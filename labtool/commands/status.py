@@ -114,7 +114,7 @@ def _rows(
 def _headline(topology: Topology, state: str, api: str) -> str:
     return (
         f"{topology.name}: {state}, Kubernetes {topology.versions.kubernetes}, "
-        f"API {topology.api_server} {api}"
+        f"API {topology.published_api} {api}"
     )
 
 

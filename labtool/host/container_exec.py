@@ -20,6 +20,7 @@ import threading
 import tty
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext, suppress
+from http.client import HTTPException
 from typing import Any
 
 from labtool.host import endpoint
@@ -40,6 +41,7 @@ class Exec:
         argv: the command, without a shell.
         stdin: whether it is given input.
         terminal: whether it gets a terminal, on which output and errors are one.
+        environment: additional variables, as NAME=VALUE.
 
     Raises:
         EngineError: the container isn't there or doesn't run, or the engine refuses.
@@ -47,25 +49,29 @@ class Exec:
     """
 
     def __init__(
-        self, container: str, argv: Sequence[str], *, stdin: bool = False, terminal: bool = False
+        self,
+        container: str,
+        argv: Sequence[str],
+        *,
+        stdin: bool = False,
+        terminal: bool = False,
+        environment: Sequence[str] = (),
     ) -> None:
         wanted = {
             "Cmd": list(argv), "AttachStdin": stdin, "AttachStdout": True, "AttachStderr": True,
-            "Tty": terminal,
+            "Tty": terminal, "Env": list(environment),
         }  # fmt: skip
         _, made = endpoint.ask(f"/containers/{container}/exec", wanted, timeout=None)
-        self._id = str(json.loads(made)["Id"])
-        self._terminal = terminal
-        self._left = b""
-        self.socket = self._start()
+        self._path = f"/exec/{json.loads(made)['Id']}"
+        self.terminal = terminal
+        self.socket = self._open("start", json.dumps({"Detach": False, "Tty": terminal}))
 
-    def _start(self) -> socket.socket:
+    def _open(self, action: str, body: str) -> socket.socket:
         connection = endpoint.connection(endpoint.url(), None)
         connection.connect()
         sock: socket.socket = connection.sock
-        body = json.dumps({"Detach": False, "Tty": self._terminal})
         head = (
-            f"POST /exec/{self._id}/start HTTP/1.1", "Host: localhost", "Connection: Upgrade",
+            f"POST {self._path}/{action} HTTP/1.1", "Host: localhost", "Connection: Upgrade",
             "Upgrade: tcp", "Content-Type: application/json", f"Content-Length: {len(body)}",
         )  # fmt: skip
         sock.sendall("\r\n".join([*head, "", body]).encode())
@@ -104,7 +110,7 @@ class Exec:
 
     def frames(self) -> Iterator[tuple[int, bytes]]:
         """What it says, as it comes: STDOUT or STDERR, and the bytes."""
-        if self._terminal:
+        if self.terminal:
             while chunk := self._left or self.socket.recv(_CHUNK):
                 self._left = b""
                 yield STDOUT, chunk
@@ -115,15 +121,41 @@ class Exec:
 
     def resize(self, columns: int, lines: int) -> None:
         """Tell its terminal how large the user's is."""
-        endpoint.ask(f"/exec/{self._id}/resize?h={lines}&w={columns}", {})
+        endpoint.ask(f"{self._path}/resize?h={lines}&w={columns}", {})
 
     def code(self) -> int:
         """How it ended, once all is read."""
-        return int(json.loads(endpoint.ask(f"/exec/{self._id}/json")[1])["ExitCode"] or 0)
+        return int(json.loads(endpoint.ask(f"{self._path}/json")[1])["ExitCode"] or 0)
 
     def close(self) -> None:
         """Close the connection to the command."""
         self.socket.close()
+
+
+class Attached(Exec):
+    """The main process of a created container that removes itself; starts the container."""
+
+    def __init__(self, container: str, *, terminal: bool) -> None:
+        self._path = f"/containers/{container}"
+        self.terminal = terminal
+        self.socket = self._open("attach?stream=1&stdin=1&stdout=1&stderr=1", "")
+        # Wait before starting: the exit code disappears with the container.
+        self._waiting = endpoint.connection(endpoint.url(), None)
+        self._waiting.request("POST", f"{self._path}/wait?condition=removed")
+        self._result = self._waiting.getresponse()
+        endpoint.ask(f"{self._path}/start", method="POST", timeout=None)
+
+    def code(self) -> int:
+        """Wait for the exit code."""
+        try:
+            return int(json.loads(self._result.read())["StatusCode"])
+        except (HTTPException, ValueError) as error:
+            raise ConnectionError("the daemon closed the connection") from error
+
+    def close(self) -> None:
+        """Close both connections."""
+        super().close()
+        self._waiting.close()
 
 
 def run(container: str, argv: Sequence[str], data: bytes | None = None) -> tuple[int, bytes, bytes]:
@@ -169,11 +201,17 @@ def main(words: list[str]) -> int:
     except OSError as error:
         print(f"{container}: {error}", file=sys.stderr)  # noqa: T201 - a program of its own
         return _NOT_RUN
-    with _raw(running) if how == "-it" else nullcontext():
-        threading.Thread(target=_pass_input, args=(running,), daemon=True).start()
+    connect_streams(running, stdin=True)
+    return running.code()
+
+
+def connect_streams(running: Exec, *, stdin: bool) -> None:
+    """Connect a command to this process's streams until its output ends."""
+    with _raw(running) if running.terminal else nullcontext():
+        if stdin:
+            threading.Thread(target=_pass_input, args=(running,), daemon=True).start()
         for stream, chunk in running.frames():
             _write(stream, chunk)
-    return running.code()
 
 
 def _write(stream: int, chunk: bytes) -> None:

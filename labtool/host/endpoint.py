@@ -100,7 +100,12 @@ def connection(where: str, timeout: float | None) -> http.client.HTTPConnection:
 
 
 def ask(
-    path: str, body: dict[str, Any] | None = None, *, where: str = "", timeout: float | None = 10
+    path: str,
+    body: dict[str, Any] | None = None,
+    *,
+    where: str = "",
+    timeout: float | None = 10,
+    method: str = "GET",
 ) -> tuple[http.client.HTTPResponse, bytes]:
     """Get a path of the engine's API, or post to it: the answer's head, and its body.
 
@@ -112,7 +117,7 @@ def ask(
     asked = connection(where or url(), timeout)
     try:
         if body is None:
-            asked.request("GET", path)
+            asked.request(method, path)
         else:
             asked.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
         response = asked.getresponse()

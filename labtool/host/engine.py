@@ -13,7 +13,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Any
 
 from labtool.errors import PreflightError
-from labtool.host import endpoint, suitability
+from labtool.host import endpoint, location, suitability
 
 if TYPE_CHECKING:
     import docker
@@ -26,7 +26,7 @@ class Answer(StrEnum):
 
     READY = "ready"
     DENIED = "permission denied"
-    SILENT = "no answer"
+    SILENT = "no response"
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,6 +57,7 @@ class EngineFacts:
     stopped: tuple[str, ...] = ()
     unsuited: str = ""
     limits_memory: bool = True
+    podman: bool = False
 
     @property
     def labs(self) -> frozenset[str]:
@@ -116,6 +117,15 @@ def api_version() -> str:
     return response.getheader("Api-Version") or "auto"
 
 
+def is_podman(where: str | None = None) -> bool:
+    """Whether the daemon is Podman's Docker-compatible service."""
+    try:
+        response, _ = endpoint.ask("/_ping", where=where or url())
+    except (OSError, http.client.HTTPException):
+        return False
+    return bool(response.getheader("Libpod-Api-Version"))
+
+
 def facts(where: str | None = None, *, timeout: float = 10) -> EngineFacts:
     """Ask the engine for everything the checks need; never raises."""
     place = where or url()
@@ -125,21 +135,23 @@ def facts(where: str | None = None, *, timeout: float = 10) -> EngineFacts:
     if answer is not Answer.READY:
         return EngineFacts(url=place, answer=answer, detail=detail)
     try:
-        head, _ = endpoint.ask("/_ping", where=place, timeout=timeout)
         info = _get(place, "/info", timeout)
         networks = _get(place, "/networks", timeout)
         containers = _get(place, "/containers/json?all=1", timeout)
     except (OSError, http.client.HTTPException, ValueError) as error:
         return EngineFacts(url=place, answer=Answer.SILENT, detail=str(error))
+    # A container's root file system is on the daemon's disk.
+    root_dir = "/" if location.in_controller() else str(info.get("DockerRootDir", ""))
     return EngineFacts(
         url=place,
+        podman=is_podman(place),
         answer=answer,
         version=str(info.get("ServerVersion", "")),
-        root_dir=str(info.get("DockerRootDir", "")),
+        root_dir=root_dir,
         storage_driver=str(info.get("Driver", "")),
         cgroup_version=int(info.get("CgroupVersion") or 1),
         memory_bytes=int(info.get("MemTotal", 0)),
-        is_local=place.startswith("unix://") and _is_folder(str(info.get("DockerRootDir"))),
+        is_local=place.startswith("unix://") and _is_folder(root_dir),
         subnets=_subnets(networks),
         owners=tuple(
             (name.removeprefix("/"), (c.get("Labels") or {}).get(LAB_LABEL, ""))
@@ -147,7 +159,7 @@ def facts(where: str | None = None, *, timeout: float = 10) -> EngineFacts:
             for name in c.get("Names") or ()
         ),
         stopped=_stopped(containers),
-        unsuited=suitability.complaint(place, dict(head.getheaders()), info),
+        unsuited=suitability.complaint(info, networks),
         limits_memory=bool(info.get("MemoryLimit", True)),
     )
 
@@ -168,13 +180,33 @@ def require_suited() -> None:
         raise unsuited_error(found)
 
 
+def require_rootful() -> None:
+    """Stop unless the daemon responds and can run the controller container."""
+    try:
+        why = suitability.by_address(url()) or suitability.by_privileges(_get(url(), "/info", 30))
+    except (OSError, http.client.HTTPException, ValueError) as error:
+        raise PreflightError(
+            f"cannot connect to the Docker daemon at {url()}",
+            cause=str(error),
+            next_step="start Docker Desktop or run colima start, then check docker context ls",
+        ) from error
+    if why:
+        raise unsuited_error(EngineFacts(url(), Answer.READY, unsuited=why))
+
+
 def unsuited_error(found: EngineFacts) -> PreflightError:
     """The engine is none that labs can be made on."""
     return PreflightError(
-        f"no lab can be made on the engine at {found.url}",
+        f"cannot create labs on the Docker daemon at {found.url}",
         cause=found.unsuited,
         next_step=suitability.way_out(found.url, found.unsuited),
     )
+
+
+def architecture() -> str:
+    """The daemon's CPU architecture, as `uname -m` prints it."""
+    name = str(_get(url(), "/info", 10)["Architecture"])
+    return {"amd64": "x86_64", "arm64": "aarch64"}.get(name, name)  # Podman uses Go's names
 
 
 def has_image(tag: str, where: str | None = None) -> bool:

@@ -31,14 +31,17 @@ class Changes:
     volumes: tuple[str, ...]
 
 
-def changes(rows: Iterable[dict[str, Any]], volumes: Iterable[str]) -> Changes:
+def changes(
+    rows: Iterable[dict[str, Any]], volumes: Iterable[str], binds: Iterable[str] = ()
+) -> Changes:
     """Read what the engine says of a container.
 
     Args:
         rows: its list of changed paths; kind 2 is a removed one.
         volumes: where its volumes are mounted.
+        binds: where host paths are mounted; a load must not overwrite those.
     """
-    apart = (*_IN_MEMORY, *volumes)
+    apart = (*_IN_MEMORY, *volumes, *binds)
     own = [r for r in rows if r["Path"] not in _ENGINES_OWN and not _below(r["Path"], apart)]
     there = {r["Path"] for r in own if r["Kind"] != _REMOVED}
     removed = {r["Path"] for r in own if r["Kind"] == _REMOVED}

@@ -41,6 +41,18 @@ def _shares(topology: Topology, node: Node) -> int:
     return _SHARES if node.role is Role.WORKER else _SHARES * max(1, len(topology.workers) // 2)
 
 
+def _port_bindings(topology: Topology, node: Node) -> dict[str, list[tuple[str, int]]]:
+    """The host addresses of each published port of a node."""
+    bindings = {}
+    if node == topology.api_machine:
+        bindings[f"{API_PORT}/tcp"] = [("127.0.0.1", topology.api_port)]
+    for port in topology.published_ports:
+        if port["node"] == node.name:
+            key = f"{port['node_port']}/{port['protocol']}"
+            bindings.setdefault(key, []).append(("127.0.0.1", port["host_port"]))
+    return bindings
+
+
 def create(
     api: APIClient, topology: Topology, node: Node, allowed: dict[str, Any], image: str
 ) -> None:
@@ -63,7 +75,11 @@ def create(
         for c in topology.components(node)
         if c.name in _VOLUMES
     ]
-    publishes = node == topology.api_machine
+    mounts += [
+        Mount(m["node_path"], m["host_path"], type="bind", read_only=m["read_only"])
+        for m in topology.mounts(node)
+    ]
+    ports = _port_bindings(topology, node)
     addresses = docker_networks.addresses(topology, node)
     host_config = api.create_host_config(
         mounts=mounts,
@@ -71,7 +87,7 @@ def create(
         cgroupns="private",
         init=False,  # systemd must be PID 1, whatever daemon.json says
         restart_policy={"Name": "unless-stopped"},
-        port_bindings={API_PORT: ("127.0.0.1", topology.api_port)} if publishes else {},
+        port_bindings=ports,
         network_mode=topology.name,
         cpu_shares=_shares(topology, node),
         # The engine gives IPv6 to the one card, and loopback and the pods' bridge need it too.
@@ -93,7 +109,7 @@ def create(
             labels={**labels, LABEL_ISOLATION: str(docker_isolation.REVISION)},
             entrypoint=docker_isolation.entrypoint(),
             environment=docker_isolation.environment(topology),
-            ports=[API_PORT] if publishes else [],
+            ports={port: {} for port in ports},
             stop_signal="SIGRTMIN+3",
             host_config=host_config,
             networking_config={"EndpointsConfig": {topology.name: endpoint}},

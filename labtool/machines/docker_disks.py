@@ -149,7 +149,8 @@ class PausedMachines:
         """What makes a machine differ from its image."""
         mounts = self._api.inspect_container(node.machine)["Mounts"]
         volumes = [m["Destination"] for m in mounts if m["Type"] == "volume"]
-        return docker_changes.changes(self._api.diff(node.machine) or (), volumes)
+        binds = [m["Destination"] for m in mounts if m["Type"] == "bind"]
+        return docker_changes.changes(self._api.diff(node.machine) or (), volumes, binds)
 
     def stage(self, node: Node, found: Changes, target: Path) -> None:
         """Write a machine's changes into an archive, and put its volumes aside in the engine.

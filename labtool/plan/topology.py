@@ -11,6 +11,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from labtool.errors import PreflightError
+from labtool.host import location
 from labtool.plan.addons import ADD_ONS, AddOn
 from labtool.plan.cni import NETWORKS, PodNetwork
 from labtool.plan.components import CLUSTER, COMPONENTS, Component, Role
@@ -129,6 +130,12 @@ class Topology:
 
     @property
     def api_server(self) -> str:
+        """The API's URL for this process. Ports may be published only outside the daemon's VM."""
+        direct = location.in_controller() and not self.over_ssh
+        return f"https://{self.endpoint}" if direct else self.published_api
+
+    @property
+    def published_api(self) -> str:
         """The API's URL for clients on this host (docs/load-balancers.md argues it)."""
         if self.over_ssh:
             return f"https://{self.spec['ssh']['api'] or self.endpoint}"

@@ -10,22 +10,26 @@ import hashlib
 import json
 import platform
 import re
+import shutil
 import tarfile
-import zlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from io import BytesIO
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
+
+from isal import igzip, igzip_threaded, isal_zlib
 
 from labtool import __version__, artifacts, paths
 from labtool.artifacts import addon_images, builder, imported_images, missing_parts, store
 from labtool.artifacts import engine_images as engines
 from labtool.artifacts.parts import parts
 from labtool.console import Console
+from labtool.controller import image as controller_image
 from labtool.errors import LabtoolError, UsageError
-from labtool.host import engine
+from labtool.host import engine, location
 from labtool.host.resources import require_room
 from labtool.saves import archive, earlier
 from labtool.saves.catalog import Kept, Save
@@ -33,6 +37,7 @@ from labtool.spec.versions import Versions
 
 CONTENTS = "contents.json"
 _SCHEMA = 1
+_CHUNK = 1 << 20
 # Of a program and of a file; others may read what a cache has.
 _MODE = 0o755
 # What says of itself that it is larger is no contents.json.
@@ -113,7 +118,13 @@ def create(  # noqa: PLR0913 - one for each kind of content
     # Of a save whose own image is gone it is the one over which it is loaded.
     tags |= {tag for save in saves for tag in earlier.images(save, console).values()}
     artifacts.build_parts(versions, console)
-    with _scratch() as scratch:
+    if location.in_controller():
+        tags.add(controller_image.tag())
+    with _scratch() as scratch, ThreadPoolExecutor(1) as pool:
+        # Hash the binaries while the daemon exports.
+        hashed = {
+            name: pool.submit(_kept, name, path) for name, path in _files(versions, scratch).items()
+        }
         with console.step("Export images") as step:
             for number, tag in enumerate(sorted(tags)):
                 step.update(tag)
@@ -124,7 +135,10 @@ def create(  # noqa: PLR0913 - one for each kind of content
         files = _files(versions, scratch)
         with console.step(f"Write {file.name}") as step:
             about = (__version__, versions.kubernetes, platform.machine(), tuple(sorted(tags)))
-            kept = tuple(_kept(name, path, step.update) for name, path in files.items())
+            kept = tuple(
+                hashed[name].result() if name in hashed else _kept(name, path)
+                for name, path in files.items()
+            )
             contents = Contents(*about, kept)
             require_room(file.absolute().parent, contents.size, "the bundle")
             _write(file, contents, files, step.update)
@@ -155,8 +169,7 @@ def _files(versions: Versions, scratch: Path) -> dict[str, Path]:
     return found
 
 
-def _kept(name: str, path: Path, tell: Callable[[str], None]) -> Kept:
-    tell(name)
+def _kept(name: str, path: Path) -> Kept:
     with path.open("rb") as file:
         return Kept(name, path.stat().st_size, hashlib.file_digest(file, "sha256").hexdigest())
 
@@ -168,15 +181,15 @@ def _write(
     try:
         partial.unlink(missing_ok=True)
         partial.touch(mode=0o600)
-        with tarfile.open(partial, "w:gz", compresslevel=1) as tar:
+        # ISA-L writes ordinary gzip, several times faster than zlib.
+        with igzip_threaded.open(partial, "wb", compresslevel=1, threads=-1) as out:  # type: ignore[no-untyped-call]
             about = json.dumps(asdict(contents), indent=1).encode()
-            tar.addfile(_member(CONTENTS, len(about)), BytesIO(about))
+            _add(out, CONTENTS, len(about), 0o600, BytesIO(about))
             for one in contents.kept:
                 tell(one.file)
-                info = _member(one.file, one.size)
-                info.mode = files[one.file].stat().st_mode & _MODE
                 with files[one.file].open("rb") as stream:
-                    tar.addfile(info, stream)
+                    _add(out, one.file, one.size, files[one.file].stat().st_mode & _MODE, stream)
+            out.write(bytes(2 * tarfile.BLOCKSIZE))
         partial.replace(file)
     except OSError as error:
         raise LabtoolError(f"failed to write {file}", cause=str(error)) from error
@@ -184,10 +197,13 @@ def _write(
         partial.unlink(missing_ok=True)
 
 
-def _member(name: str, size: int) -> tarfile.TarInfo:
+def _add(out: IO[bytes], name: str, size: int, mode: int, content: IO[bytes]) -> None:
+    """Append a tar entry; tarfile's streaming mode would copy each block several times."""
     info = tarfile.TarInfo(name)
-    info.size, info.mode = size, 0o600
-    return info
+    info.size, info.mode = size, mode
+    out.write(info.tobuf())
+    shutil.copyfileobj(content, out, _CHUNK)
+    out.write(bytes(-size % tarfile.BLOCKSIZE))
 
 
 # -- read ------------------------------------------------------------------------------------
@@ -205,20 +221,11 @@ def load(file: Path, console: Console) -> Contents:
     if answer is not engine.Answer.READY:
         raise engines.no_engine(why)
     with _scratch() as scratch:
-        with console.step(f"Read {file.name}") as step:
-            try:
-                with tarfile.open(file, "r|gz") as tar:
-                    contents = _contents(tar)
-                    _require_fit(file, contents)
-                    step.update(f"{contents.size / 1e6:.0f} MB")
-                    _unpack(tar, contents, scratch, step.update)
-            except (tarfile.TarError, zlib.error, EOFError, ValueError) as error:
-                raise UsageError(
-                    f"{file} is not a bundle, or is damaged: {error}",
-                    next_step="create one with: labtool bundle create FILE",
-                ) from error
-            except OSError as error:
-                raise LabtoolError(f"cannot read {file}", cause=str(error)) from error
+        with console.step(f"Read {file.name}") as step, _opened(file) as tar:
+            contents = _contents(tar)
+            _require_fit(file, contents, platform.machine())
+            step.update(f"{contents.size / 1e6:.0f} MB")
+            _unpack(tar, contents, scratch, step.update)
         with console.step("Import images") as step:
             for number, tag in enumerate(contents.images):
                 if not engine.has_image(tag):
@@ -232,6 +239,31 @@ def load(file: Path, console: Console) -> Contents:
     return contents
 
 
+def load_image(file: Path, tag: str, console: Console) -> None:
+    """Import one image, if the bundle has it. `load` itself may need the controller image."""
+    with _scratch() as scratch, _opened(file) as tar:
+        contents = _contents(tar)
+        if tag in contents.images:
+            _require_fit(file, contents, engine.architecture())
+            with console.step(f"Import {tag}") as step:
+                _unpack(tar, contents, scratch, step.update)
+                engines.load_image(scratch / "images" / f"{contents.images.index(tag)}.tar")
+
+
+@contextmanager
+def _opened(file: Path) -> Iterator[tarfile.TarFile]:
+    try:
+        with igzip.open(file) as data, tarfile.open(fileobj=data, mode="r|", bufsize=_CHUNK) as tar:  # type: ignore[no-untyped-call]
+            yield tar
+    except (tarfile.TarError, igzip.BadGzipFile, isal_zlib.error, EOFError, ValueError) as error:
+        raise UsageError(
+            f"{file} is not a bundle, or is damaged: {error}",
+            next_step="create one with: labtool bundle create FILE",
+        ) from error
+    except OSError as error:
+        raise LabtoolError(f"cannot read {file}", cause=str(error)) from error
+
+
 def _contents(tar: tarfile.TarFile) -> Contents:
     first = tar.next()
     stream = tar.extractfile(first) if first and first.size <= _CONTENTS_MAX else None
@@ -240,10 +272,10 @@ def _contents(tar: tarfile.TarFile) -> Contents:
     return Contents.read(stream.read())
 
 
-def _require_fit(file: Path, contents: Contents) -> None:
-    if contents.machine != platform.machine():
+def _require_fit(file: Path, contents: Contents, machine: str) -> None:
+    if contents.machine != machine:
         raise UsageError(
-            f"{file} is for {contents.machine} hosts; this host is {platform.machine()}",
+            f"{file} is for {contents.machine} hosts; this host is {machine}",
             next_step="create it on a host with this architecture: labtool bundle create FILE",
         )
     require_room(paths.cache_dir(), contents.size, "the unpacked bundle")
@@ -264,7 +296,7 @@ def _unpack(
         target.parent.mkdir(exist_ok=True)
         digest = hashlib.sha256()
         with target.open("wb") as out:
-            while chunk := stream.read(1 << 20):
+            while chunk := stream.read(_CHUNK):
                 digest.update(chunk)
                 out.write(chunk)
         if (target.stat().st_size, digest.hexdigest()) != (wanted.size, wanted.sha256):

@@ -152,7 +152,7 @@ def _adopt(topology: Topology, console: Console) -> Topology:
     port = topology.api_port
     if port and not host_facts.port_is_free(port):
         topology = replace(topology, api_port=host_facts.free_port())
-        console.say(f"Port {port} is in use; the API server is now at {topology.api_server}")
+        console.say(f"Port {port} is in use; the API server is now at {topology.published_api}")
     folder = lab.save(topology)
     inventory.write(topology, folder)
     store = pki.Store(folder / "pki", topology.spec["pki"]["algorithm"])

@@ -51,6 +51,17 @@ def kubeconfig(topology: Topology) -> Path:
     return own
 
 
+def published_kubeconfig(topology: Topology) -> Path:
+    """The kubeconfig for the user's own clients, which run outside the controller container."""
+    own = kubeconfig(topology)
+    if topology.api_server == topology.published_api:
+        return own
+    text = own.read_text(encoding="utf-8").replace(topology.api_server, topology.published_api)
+    published = own.with_name("published.conf")
+    paths.write_private(published, text.encode())
+    return published
+
+
 def etcd_client(topology: Topology, member: Node) -> tuple[Path, Path, Path]:
     """The CA to trust, and the certificate and key by which labtool itself comes to etcd.
 

@@ -6,7 +6,6 @@ import hashlib
 import json
 import os
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -58,24 +57,25 @@ def test_a_context_that_is_gone_is_no_other_engine(
 
 
 @pytest.mark.parametrize(
-    ("headers", "said", "why"),
+    ("info", "gateway", "why"),
     [
-        ({}, {"SecurityOptions": ["name=seccomp,profile=default"]}, ""),
-        ({"Libpod-Api-Version": "4.3.1"}, {}, "Podman"),
-        ({}, {"SecurityOptions": ["name=seccomp", "name=rootless"]}, "without root"),
-        ({}, {"SecurityOptions": ["name=userns"]}, "userns-remap"),
-        ({}, {"OperatingSystem": "Docker Desktop"}, "virtual machine of its own"),
-        ({}, {"KernelVersion": "6.8.0-colima"}, "another machine"),
-        ({}, {"MemTotal": 2 << 30}, "another machine"),
+        ({"SecurityOptions": ["name=seccomp,profile=default"]}, "", ""),
+        ({"Name": "host-of-a-dev-container"}, "127.0.0.1", ""),
+        ({"SecurityOptions": ["name=seccomp", "name=rootless"]}, "", "rootless"),
+        ({"SecurityOptions": ["name=userns"]}, "", "userns-remap"),
+        ({"OperatingSystem": "Docker Desktop"}, "127.0.0.1", "in a VM"),
+        ({"KernelVersion": "6.8.0-colima"}, "", "in a VM"),
+        ({"Name": "podman-machine"}, "", "in a VM"),
+        ({}, "198.51.100.1", "another network namespace"),
     ],
 )
-def test_engines_that_can_not_hold_a_lab(
-    headers: dict[str, str], said: dict[str, Any], why: str
-) -> None:
-    """By what they say of themselves; one behind a forwarded socket has another kernel."""
-    total = int(Path("/proc/meminfo").read_text().split()[1]) * 1024
-    here = {"KernelVersion": os.uname().release, "MemTotal": total}
-    found = suitability.complaint("unix:///x.sock", headers, here | said)
+def test_daemons_that_this_process_cannot_use(info, gateway, why):
+    local = {"KernelVersion": os.uname().release, "Name": os.uname().nodename}
+    bridge = {
+        "Options": {"com.docker.network.bridge.default_bridge": "true"},
+        "IPAM": {"Config": [{"Gateway": gateway}]},
+    }
+    found = suitability.complaint(local | info, [bridge] if gateway else [])
     assert bool(found) == bool(why)
     assert why in found
 
@@ -83,8 +83,8 @@ def test_engines_that_can_not_hold_a_lab(
 @pytest.mark.parametrize(
     ("where", "why"),
     [
-        ("ssh://ops@build.example", "another machine"),
-        ("tcp://198.51.100.1:2375", "another machine"),
+        ("ssh://ops@build.example", "another host"),
+        ("tcp://198.51.100.1:2375", "another host"),
         ("npipe:////./pipe/docker_engine", "WSL"),
     ],
 )
@@ -97,14 +97,6 @@ def test_an_engine_on_another_machine_is_not_even_asked(
     with pytest.raises(PreflightError, match=why) as caught:
         engine.require_suited()
     assert "unset DOCKER_HOST" in caught.value.next_step
-
-
-def test_docker_desktops_socket_in_wsl_must_go_before_another_engine_is_found() -> None:
-    """It stays whatever is installed beside it."""
-    why = suitability.complaint("", {}, {"OperatingSystem": "Docker Desktop"})
-    said = suitability.way_out(endpoint.DEFAULT_URL, why)
-    assert said.startswith("switch off Docker Desktop's WSL integration")
-    assert "integration" not in suitability.way_out(endpoint.DEFAULT_URL, "it runs without root")
 
 
 def test_another_users_engine_is_entered_by_no_group(monkeypatch: pytest.MonkeyPatch) -> None:

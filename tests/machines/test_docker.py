@@ -356,7 +356,7 @@ def test_only_the_api_is_published_and_on_loopback_only(
             for name, c in fake.containers_there.items()
             if name.startswith(word) and c["more"]["host_config"]["port_bindings"]
         }
-        assert published == {machine: {6443: ("127.0.0.1", 6443)}}
+        assert published == {machine: {"6443/tcp": [("127.0.0.1", 6443)]}}
 
 
 def test_two_balancers_publish_nothing_and_keep_their_address(

@@ -1,0 +1,113 @@
+"""Decides whether a command runs in this process or in the controller container."""
+
+# ruff: noqa: PLC0415 - every command passes through here, so imports are deferred
+from __future__ import annotations
+
+import json
+import platform
+from collections.abc import Sequence
+from contextlib import suppress
+from itertools import takewhile
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from labtool import paths
+from labtool.console import Console
+from labtool.errors import LabtoolError, PreflightError
+
+if TYPE_CHECKING:
+    from labtool.spec.lab_spec import LabSpec
+
+# Commands with these options do not involve a lab; --endpoints may name this host's loopback.
+_NATIVE_OPTIONS = frozenset({"-h", "--help", "--version", "--endpoints"})
+_ALL_LABS = frozenset({"list", "doctor", "artifacts", "bundle", "load", "saves"})
+
+
+def uses_controller(argv: Sequence[str]) -> bool:
+    """Whether the command must run in the controller container."""
+    words, options = _parse(argv)
+    if not words or options & _NATIVE_OPTIONS:
+        return False
+    from labtool.host import location
+
+    try:
+        if not location.needs_controller():
+            return False
+    except PreflightError:  # an unreadable Docker context matters only to commands that use it
+        return False
+    return platform.system() != "Linux" or not ("--local" in options or _targets_ssh(argv))
+
+
+def run_in_controller(argv: Sequence[str]) -> int:
+    """Run the command in the controller container and return its exit code."""
+    from labtool.controller import image, session
+    from labtool.host import engine
+
+    engine.require_rootful()
+    words, options = _parse(argv)
+    console = Console(quiet=bool(options & {"-q", "--quiet"}))
+    if words[:2] == ["bundle", "load"] and words[2:] and not engine.has_image(image.tag()):
+        from labtool.saves import offline_bundle
+
+        offline_bundle.load_image(Path(words[2]), image.tag(), console)
+    # An etcd drill listens on ports for its own use.
+    return session.run(argv, host_paths(argv), console, forward=words[0] != "etcd")
+
+
+def host_paths(argv: Sequence[str]) -> list[str]:
+    """The arguments and lab settings that may be paths on this host."""
+    command = _parse(argv)[0][0]
+    arguments = list(argv[argv.index(command) + 1 :])
+    if command == "kubectl" and "--" in arguments[:2]:
+        arguments.remove("--")
+    # Paths in a command for a node or pod are not the host's.
+    own = () if command in {"shell", "ssh"} else takewhile("--".__ne__, arguments)
+    found = [word.rpartition("=")[2] for word in own]
+    specs = list(_labs().values())
+    if spec := requested_lab(argv):
+        specs.append(spec.model_dump())
+    for one in specs:
+        found += [one.get("overrides", ""), *(m["host_path"] for m in one.get("mounts", ()))]
+    return [path for path in found if path]
+
+
+def requested_lab(argv: Sequence[str]) -> LabSpec | None:
+    """The lab that a `create` command describes; None for other or invalid commands."""
+    if _parse(argv)[0][:1] != ["create"]:
+        return None
+    from labtool.commands import create
+
+    with suppress(click.ClickException, LabtoolError):
+        arguments = list(argv[argv.index("create") + 1 :])
+        options = create.command.make_context("create", arguments).params
+        if options["file"] and not options["file"].is_file():
+            options["file"] = None  # a pipe can be read only once, by the command
+        return create.asked(options)
+    return None
+
+
+def _parse(argv: Sequence[str]) -> tuple[list[str], set[str]]:
+    """The words and the option names before `--`."""
+    own = list(takewhile("--".__ne__, argv))
+    options = {word.partition("=")[0] for word in own if word.startswith("-")}
+    return [word for word in own if not word.startswith("-")], options
+
+
+def _targets_ssh(argv: Sequence[str]) -> bool:
+    if spec := requested_lab(argv):
+        return spec.provider == "ssh"
+    command, *words = _parse(argv)[0]
+    labs = _labs()
+    targets = [labs[word] for word in words if word in labs] or list(labs.values())
+    return command not in _ALL_LABS and {one.get("provider") for one in targets} == {"ssh"}
+
+
+def _labs() -> dict[str, dict[str, Any]]:
+    """The stored settings of each lab, read without importing the models."""
+    found = {}
+    for file in paths.labs_dir().glob("*/topology.json"):
+        with suppress(OSError, ValueError, KeyError, TypeError):
+            found[file.parent.name] = json.loads(file.read_bytes())["spec"]
+    return found

@@ -1,0 +1,136 @@
+"""Builds the controller image: labtool's locked dependencies, without labtool itself."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import os
+import re
+import tarfile
+from contextlib import suppress
+from pathlib import Path
+
+from labtool import paths
+from labtool.console import Console, Step
+from labtool.errors import ArtifactError
+from labtool.host import container_exec, engine
+
+REPOSITORY = "labtool/controller"
+PYTHON = "/labtool/venv/bin/python"
+SOURCE = "/labtool/src"
+# Includes Go and gcc, for the components that have no release binaries.
+_BASE = "docker.io/library/golang:1.26-bookworm"
+_PLATFORM = {"python_version": "3.11", "python_full_version": "3.11.2", "sys_platform": "linux"}
+_BUILD_SECONDS = 3600
+_SCRIPT = f"""\
+export DEBIAN_FRONTEND=noninteractive
+apt-get update
+apt-get install -y --no-install-recommends ca-certificates iproute2 kmod less libseccomp-dev \
+    openssh-client pkg-config procps python3-venv socat vim-tiny
+update-ca-certificates
+python3 -m venv /labtool/venv
+{PYTHON} -m pip install --cert /etc/ssl/certs/ca-certificates.crt --no-cache-dir --no-deps \
+    --require-hashes --requirement /labtool/requirements.txt
+{PYTHON} -m pip check
+echo {SOURCE} >"$(echo /labtool/venv/lib/*/site-packages)/labtool.pth"
+install -d -m 755 /labtool
+install -d -m 1777 /labtool/tmp
+apt-get clean
+rm -rf /var/lib/apt/lists/*
+"""
+
+
+def tag() -> str:
+    """The image name, which changes with the dependencies."""
+    digest = hashlib.sha256(_SCRIPT.encode() + paths.lock_file().read_bytes())
+    return f"{REPOSITORY}:{digest.hexdigest()[:12]}"
+
+
+def ensure(console: Console) -> str:
+    """Build the image if the daemon lacks it, and return its name."""
+    if not engine.has_image(tag()):
+        with console.step("Build the controller image (first run only)") as step:
+            _build(os.environ.get("LABTOOL_CONTROLLER_BASE") or _BASE, step)
+    return tag()
+
+
+def _build(base: str, step: Step) -> None:
+    from docker.errors import DockerException  # noqa: PLC0415 - slow to import
+
+    try:
+        client = engine.client(timeout=_BUILD_SECONDS)
+        step.update(base)
+        builder = client.containers.run(
+            base,
+            entrypoint=["sleep", str(_BUILD_SECONDS)],
+            network_mode="host",
+            detach=True,
+            auto_remove=True,
+        )
+        try:
+            builder.put_archive("/", _inputs())
+            _install(str(builder.id), step)
+            builder.commit(*tag().split(":"))
+        finally:
+            builder.kill()
+    except (DockerException, OSError) as error:
+        raise _failed(str(error)) from error
+
+
+def _install(container: str, step: Step) -> None:
+    # These can contain passwords. The variables of an exec are not stored in the image.
+    names = [name for name in os.environ if name.upper().endswith(("_PROXY", "_INDEX_URL"))]
+    environment = [f"{name}={os.environ[name]}" for name in names]
+    running = container_exec.Exec(container, ["sh", "-euc", _SCRIPT], environment=environment)
+    lines = [""]
+    try:
+        for _, chunk in running.frames():
+            lines += chunk.decode(errors="replace").strip().splitlines()
+            step.update(lines[-1][:60])
+        if running.code():
+            raise _failed("\n".join(lines[-15:]))
+    finally:
+        running.close()
+
+
+def requirements() -> str:
+    """The entries of the lock file that labtool needs at run time."""
+    from importlib import metadata  # noqa: PLC0415 - slow to import
+
+    from packaging.requirements import Requirement  # noqa: PLC0415
+    from packaging.utils import canonicalize_name  # noqa: PLC0415
+
+    pending, seen = {("labtool", "")}, set[tuple[str, str]]()
+    while pending := pending - seen:
+        name, extra = pending.pop()
+        seen.add((name, extra))
+        with suppress(metadata.PackageNotFoundError):  # not needed by this host's Python
+            for needed in map(Requirement, metadata.requires(name) or ()):
+                if not needed.marker or needed.marker.evaluate({**_PLATFORM, "extra": extra}):
+                    pending |= {(canonicalize_name(needed.name), e) for e in ("", *needed.extras)}
+    entries = re.split(r"(?m)^(?=\w)", paths.lock_file().read_text(encoding="utf-8"))
+    return "".join(entry for entry in entries if (entry.partition("==")[0], "") in seen)
+
+
+def _inputs() -> bytes:
+    """A tar archive of the requirements and the user's additional CAs."""
+    files = {"labtool/requirements.txt": requirements().encode()}
+    for name in ("LABTOOL_CA", "PIP_CERT", "SSL_CERT_FILE"):
+        if (path := Path(os.environ.get(name, ""))).is_file():
+            files[f"usr/local/share/ca-certificates/{name}.crt"] = path.read_bytes()
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w") as tar:
+        for name, content in files.items():
+            info = tarfile.TarInfo(name)
+            info.size = len(content)
+            tar.addfile(info, io.BytesIO(content))
+    return buffer.getvalue()
+
+
+def _failed(cause: str) -> ArtifactError:
+    return ArtifactError(
+        "failed to build the controller image",
+        cause=cause,
+        next_step="check that containers can reach Docker Hub, Debian's mirrors and PyPI; "
+        "see docs/engines.md for mirrors and offline use",
+    )

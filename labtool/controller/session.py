@@ -1,0 +1,120 @@
+"""Runs one command in a new controller container, with this process's streams and signals."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import threading
+from collections.abc import Iterable, Sequence
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Any
+
+from labtool import paths
+from labtool.console import Console
+from labtool.controller import agent, image, shares, tunnels
+from labtool.errors import ProviderError
+from labtool.host import container_exec, endpoint, location
+
+LABEL = "labtool.controller"
+_PATH = "/labtool/venv/bin:/usr/local/go/bin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+
+def run(argv: Sequence[str], files: Iterable[str], console: Console, *, forward: bool) -> int:
+    """Run labtool in the container and return its exit code.
+
+    Args:
+        argv: the command line.
+        files: paths that the command may use outside the home and working directories.
+        console: where progress goes.
+        forward: whether to forward the ports that the command listens on.
+    """
+    tag = image.ensure(console)
+    directories = shares.directories(files)
+    try:
+        with shares.markers(directories) as markers:
+            config = _config(argv, directories, markers) | {"Image": tag}
+            container = json.loads(endpoint.ask("/containers/create", config, timeout=None)[1])[
+                "Id"
+            ]
+            try:
+                return _attend(container, config, console, forward=forward)
+            except BaseException:
+                with suppress(OSError):
+                    endpoint.ask(f"/containers/{container}?force=1", method="DELETE")
+                raise
+    except OSError as error:
+        if any(text in str(error).lower() for text in ("source path", "mounts denied", "statfs")):
+            raise agent.not_shared(str(error)) from error
+        raise ProviderError(
+            "failed to run the controller container",
+            cause=str(error),
+            next_step="check the daemon with docker info, then run the command again",
+        ) from error
+
+
+def _attend(container: str, config: dict[str, Any], console: Console, *, forward: bool) -> int:
+    def interrupt(*_: object) -> None:
+        with suppress(OSError):
+            endpoint.ask(f"/containers/{container}/kill?signal=SIGINT", {})
+
+    stdin = config["OpenStdin"]
+    with closing(container_exec.Attached(container, terminal=config["Tty"])) as running:
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            if signal.getsignal(number) is not signal.SIG_IGN:
+                signal.signal(number, interrupt)
+        # Short commands finish before they need a watcher.
+        watcher = threading.Timer(0.5, tunnels.follow, (container, console), {"forward": forward})
+        watcher.daemon = True
+        watcher.start()
+        try:
+            container_exec.connect_streams(running, stdin=stdin)
+        except BrokenPipeError:
+            interrupt()
+            return 0
+        return running.code()
+
+
+def _has_terminal() -> bool:
+    """Whether this is a foreground job with nothing redirected."""
+    with suppress(OSError):
+        return all(map(os.isatty, range(3))) and os.tcgetpgrp(0) == os.getpgrp()
+    return False
+
+
+def _config(argv: Sequence[str], directories: list[Path], markers: list[str]) -> dict[str, Any]:
+    user = os.environ.get("USER") or "labtool"
+    settings = json.dumps({"user": user, "markers": markers, "argv": argv})
+    environment = shares.environment() | location.controller_environment()
+    environment |= {"PATH": _PATH, "TMPDIR": "/labtool/tmp", "USER": user, "GOPATH": ""}
+    terminal = _has_terminal()
+    # In `labtool logs | less`, the keyboard belongs to the pager.
+    stdin = terminal or not os.isatty(0)
+    source, name = paths.source()
+    mounts = {str(path): str(path.resolve()) for path in directories}
+    mounts |= {str(Path(image.SOURCE, name)): str(source), agent.SOCKET: agent.SOCKET}
+    return {
+        "Entrypoint": [image.PYTHON, "-P", "-m", agent.__name__],
+        "Cmd": ["run", settings],
+        "Env": [f"{key}={value}" for key, value in environment.items()],
+        "WorkingDir": "/labtool/empty" if shares.is_system(Path.cwd()) else str(Path.cwd()),
+        # Labs record their owner as user@hostname.
+        "Hostname": "labtool-controller",
+        "Labels": {LABEL: user},
+        "Tty": terminal,
+        "OpenStdin": stdin,
+        "StdinOnce": stdin,
+        "HostConfig": {
+            "NetworkMode": "host",
+            # Concurrent commands check each other's PIDs before removing temporary files.
+            "PidMode": "host",
+            "Mounts": [{"Type": "bind", "Source": s, "Target": t} for t, s in mounts.items()],
+            "Binds": ["/lib/modules:/lib/modules:ro"],
+            "SecurityOpt": ["label=disable", "no-new-privileges"],
+            # The output can contain keys.
+            "LogConfig": {"Type": "none"},
+            "AutoRemove": True,
+            "Init": False,
+        },
+    }

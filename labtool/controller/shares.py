@@ -1,0 +1,79 @@
+"""Selects the directories and environment variables that the controller container gets.
+
+Directories are mounted at their own paths, so arguments and messages need no translation.
+"""
+
+from __future__ import annotations
+
+import os
+import tempfile
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from labtool import paths
+
+# The container needs its own version of these.
+_SYSTEM = (
+    "/bin", "/boot", "/dev", "/etc", "/labtool", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys",
+    "/usr", "/var/run", "/private/etc",
+)  # fmt: skip
+_PATH_VARIABLES = ("KUBECONFIG", "LABTOOL_CA", "LABTOOL_SCENARIOS")
+_PREFIXES = ("LABTOOL_", "LC_", "ETCDCTL_")
+_NAMES = frozenset({
+    "COLORTERM", "COLUMNS", "GOPROXY", "GOSUMDB", "HTTP_PROXY", "HTTPS_PROXY", "KUBECONFIG", "LANG",
+    "NO_COLOR", "NO_PROXY", "TERM", "TZ",
+})  # fmt: skip
+
+
+def environment() -> dict[str, str]:
+    """The user's variables that labtool reads."""
+    kept = {k: v for k, v in os.environ.items() if k.startswith(_PREFIXES) or k.upper() in _NAMES}
+    return kept | {
+        "HOME": str(Path.home()),
+        "XDG_STATE_HOME": str(paths.state_dir().parent),
+        "LABTOOL_CACHE": str(paths.cache_dir()),
+    }
+
+
+def directories(named: Iterable[str]) -> list[Path]:
+    """The outermost directories that contain the user's files and the named paths."""
+    wanted = [Path.home(), Path.cwd(), Path.home() / ".kube/config"]
+    wanted += [paths.private_dir(paths.state_dir()), paths.private_dir(paths.cache_dir())]
+    listed = [part for name in _PATH_VARIABLES for part in os.environ.get(name, "").split(":")]
+    wanted += [Path(name) for name in (*listed, *named) if name]
+    found = {
+        _existing_directory(Path(normalize(path)))
+        for path in wanted
+        for normalize in (os.path.abspath, os.path.realpath)
+    }
+    found = {path for path in found if not is_system(path)}
+    return sorted(path for path in found if found.isdisjoint(path.parents))
+
+
+def is_system(path: Path) -> bool:
+    """Whether mounting a directory would hide the container's own files."""
+    return any(path.is_relative_to(one) or Path(one).is_relative_to(path) for one in _SYSTEM)
+
+
+def _existing_directory(path: Path) -> Path:
+    return next(one for one in (path, *path.parents) if os.path.isdir(one))  # noqa: PTH112 - never raises
+
+
+@contextmanager
+def markers(mounted: Sequence[Path]) -> Iterator[list[str]]:
+    """Create temporary files by which the container can tell that directories are really shared.
+
+    If the VM has its own directory at the same path, such as /tmp, the mount succeeds, and
+    anything written there would be lost.
+    """
+    state = paths.state_dir()
+    names = []
+    with ExitStack() as stack:
+        for directory in (state, *(one for one in mounted if not state.is_relative_to(one))):
+            if os.access(directory, os.W_OK):  # otherwise it receives no output either
+                handle, name = tempfile.mkstemp(prefix=".labtool-", dir=directory)
+                os.close(handle)
+                stack.callback(Path(name).unlink, missing_ok=True)
+                names.append(name)
+        yield names

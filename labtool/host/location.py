@@ -1,0 +1,90 @@
+"""Determines whether the Docker daemon runs on this host or in a VM."""
+
+from __future__ import annotations
+
+import ipaddress
+import json
+import os
+import platform
+import socket
+from collections.abc import Iterable, Mapping
+from http.client import HTTPException
+from pathlib import Path
+from typing import Any
+
+from labtool.errors import UsageError
+from labtool.host import endpoint
+
+_MODE = "LABTOOL_CONTROLLER"
+# Set only in the controller container: the kernel release of the user's host.
+_CLIENT_KERNEL = "LABTOOL_CLIENT_KERNEL"
+
+
+def controller_environment() -> dict[str, str]:
+    """The variables that tell labtool that it runs in the controller container."""
+    return {_MODE: "never", _CLIENT_KERNEL: platform.release()}
+
+
+def in_controller() -> bool:
+    """Whether this process runs in the controller container."""
+    return _CLIENT_KERNEL in os.environ
+
+
+def in_dedicated_vm() -> bool:
+    """Whether this is the controller, and kernel settings here do not affect the user's host."""
+    return in_controller() and os.environ[_CLIENT_KERNEL] != platform.release()
+
+
+def mode() -> str:
+    """When to use the controller container: auto, always or never."""
+    value = os.environ.get(_MODE) or "auto"
+    if value not in {"auto", "always", "never"}:
+        raise UsageError(f"invalid {_MODE}={value}: use auto, always or never")
+    return value
+
+
+def needs_controller() -> bool:
+    """Whether commands must run in the controller container."""
+    if mode() != "auto":
+        return mode() == "always"
+    if platform.system() != "Linux":
+        return True
+    url = endpoint.url()
+    # The common case costs no request.
+    if url in endpoint.OWN_URLS and Path("/run/docker.pid").exists():
+        return False
+    if not url.startswith("unix://"):
+        return False
+    try:
+        info, networks = (json.loads(endpoint.ask(path)[1]) for path in ("/info", "/networks"))
+    except (OSError, HTTPException, ValueError):
+        return False  # the command reports this, if it needs the daemon
+    return not is_local(info, networks)
+
+
+def is_local(info: Mapping[str, Any], networks: Iterable[Mapping[str, Any]]) -> bool:
+    """Whether the daemon shares this process's kernel and network namespace.
+
+    WSL 2 distributions share a kernel and a hostname, so the default bridge is the better sign.
+    """
+    if info.get("KernelVersion") != platform.release():
+        return False
+    if "Docker Desktop" in str(info.get("OperatingSystem")):
+        return False
+    gateways = [
+        pool.get("Gateway") or str(ipaddress.ip_network(pool["Subnet"], strict=False)[1])
+        for network in networks
+        if (network.get("Options") or {}).get("com.docker.network.bridge.default_bridge") == "true"
+        for pool in network["IPAM"].get("Config") or ()
+    ]
+    return any(map(has_address, gateways)) if gateways else info.get("Name") == socket.gethostname()
+
+
+def has_address(host: str | None) -> bool:
+    """Whether a name or IPv4 address belongs to this host."""
+    with socket.socket() as probe:
+        try:
+            probe.bind((host or "localhost", 0))
+        except OSError:
+            return False
+    return True
