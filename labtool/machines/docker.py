@@ -185,6 +185,11 @@ class DockerProvider:
         patience |= {n.machine: _ETCD_STOP_SECONDS for n in running if n.role is Role.ETCD}
         self._each(lambda n: self._api.stop(n.machine, timeout=patience[n.machine]), running)
 
+    def pause(self, topology: Topology, machines: Sequence[Node]) -> None:
+        """Freeze every process of running nodes; `start` resumes them."""
+        states = self.states(topology)
+        self._each(self._api.pause, [n.machine for n in machines if states[n.name] == "running"])
+
     def delete(self, lab: str) -> list[str]:
         """Remove every container, volume and network with the lab's label.
 

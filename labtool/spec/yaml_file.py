@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import yaml
 
@@ -29,6 +32,13 @@ for _kind in ("int", "float", "timestamp"):
     _Loader.add_constructor(f"tag:yaml.org,2002:{_kind}", _Loader.construct_typed)
 
 
+class _ManifestLoader(yaml.SafeLoader):
+    """Leaves only dates as they were typed."""
+
+
+_ManifestLoader.add_constructor("tag:yaml.org,2002:timestamp", yaml.SafeLoader.construct_yaml_str)
+
+
 def read(path: Path) -> tuple[yaml.Node | None, Any]:
     """The file's nodes, which know their places, and its values; None twice for an empty file.
 
@@ -37,17 +47,43 @@ def read(path: Path) -> tuple[yaml.Node | None, Any]:
     """
     try:
         with path.open("rb") as file:
-            data = file.read(_MAX_KIB * 1024 + 1)
+            text = _text(file)
     except OSError as error:
         raise ValueError(f"cannot read the file: {error.strerror}") from error
-    if len(data) > _MAX_KIB * 1024:
-        raise ValueError(f"the file is larger than {_MAX_KIB} KiB")
-    text = TextFile.decode(data).text
-    try:
+    with _explaining(text):
         root = yaml.compose(text, Loader=_Loader)
         _count(root)
         # Each reads the text again: values are made by taking nodes apart.
         return root, yaml.load(text, Loader=_Loader)  # noqa: S506
+
+
+def read_manifests(file: IO[bytes]) -> list[Any]:
+    """The documents of a Kubernetes manifest in YAML or JSON, typed as kubectl types them.
+
+    Raises:
+        ValueError: it is too large, or is not text or YAML.
+    """
+    text = _text(file)
+    with _explaining(text):
+        with suppress(ValueError):
+            return [json.loads(text)]  # JSON may be indented with tabs, which YAML rejects
+        total = 0
+        for root in yaml.compose_all(text, _ManifestLoader):
+            total = _count(root, total)
+        return [one for one in yaml.load_all(text, _ManifestLoader) if one is not None]
+
+
+def _text(file: IO[bytes]) -> str:
+    data = file.read(_MAX_KIB * 1024 + 1)
+    if len(data) > _MAX_KIB * 1024:
+        raise ValueError(f"the file is larger than {_MAX_KIB} KiB")
+    return TextFile.decode(data).text
+
+
+@contextmanager
+def _explaining(text: str) -> Iterator[None]:
+    try:
+        yield
     except yaml.YAMLError as error:
         raise ValueError(_explained(error, text)) from error
     except RecursionError as error:
