@@ -2,6 +2,7 @@
 #   NODE ADDRESS          this machine's name and address
 #   M1 M2 W1 LB1 ...      the address of each machine of the lab
 #   MASTERS               the addresses of all masters
+#   ETCD_PEERS            the value of --initial-cluster for the etcd members
 #   API_ENDPOINT          host:port at which clients reach the API through the load balancer
 #   NS                    the namespace that the scenario has for itself
 #   DOMAIN                the domain of names in the cluster
@@ -185,14 +186,98 @@ fetch() {
 # restore_member SNAPSHOT: this machine's member of etcd begins with what a snapshot has, as one of all masters'.
 # No member may run anywhere meanwhile.
 restore_member() {
-  number=0 all=
-  for at in $MASTERS; do
-    number=$((number + 1)) all="$all,m$number=https://$at:2380"
-  done
   rm -rf /var/lib/etcd/member /var/lib/etcd/.restored
-  etcdutl snapshot restore "$1" --data-dir /var/lib/etcd/.restored --name "$NODE" --initial-cluster "${all#,}" \
+  etcdutl snapshot restore "$1" --data-dir /var/lib/etcd/.restored --name "$NODE" --initial-cluster "$ETCD_PEERS" \
     --initial-cluster-token restored --initial-advertise-peer-urls "https://$ADDRESS:2380" \
-    --bump-revision 1000000000 --mark-compacted
+    --bump-revision "${BUMP:-1000000000}" --mark-compacted
   mv /var/lib/etcd/.restored/member /var/lib/etcd/member
   rm -r /var/lib/etcd/.restored
+}
+
+# stop_control_plane: stop the kubelet and this node's control-plane pods
+stop_control_plane() {
+  systemctl stop kubelet
+  crictl pods -q --label tier=control-plane | xargs -r crictl --timeout=60s rmp -f >/dev/null
+}
+
+# deploy_server NAME [REPLICAS [POD_FIELDS]]: a Deployment in $NS that serves /hostname on port 8080
+deploy_server() {
+  kc -n "$NS" create --validate=false -f - <<END
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: $1, labels: {app: $1}}
+spec:
+  replicas: ${2:-1}
+  selector: {matchLabels: {app: $1}}
+  template:
+    metadata: {labels: {app: $1}}
+    spec: {terminationGracePeriodSeconds: 1, containers: [{name: $1, image: "$AGNHOST", args: [netexec]}],
+      $(echo ${3:-})}
+END
+}
+
+# await_rollout NAME...: wait for Deployments in $NS
+await_rollout() { kc -n "$NS" rollout status deployment "$@" --request-timeout=0 --timeout=$((90 * PACE))s; }
+
+# in_pod NAME COMMAND...: run a command in a pod of a Deployment in $NS
+in_pod() { kc -n "$NS" exec "deployment/$1" -- "${@:2}" 2>/dev/null; }
+
+# delete_cluster_bindings: delete ClusterRoleBindings made during the scenario for its accounts and its users $NS-*
+delete_cluster_bindings() {
+  local since name
+  any_api
+  since=$(kc get namespace "$NS" -o 'jsonpath={.metadata.creationTimestamp}' --ignore-not-found)
+  [ -n "$since" ] || return 0
+  for name in $(kc get clusterrolebindings -o json | jq -r --arg NS "$NS" --arg since "$since" '.items[] |
+    select(any(.subjects[]?; .namespace == $NS or (.name | test("^\($NS)-[a-z]|:\($NS):")))) |
+    .metadata | select(.creationTimestamp >= $since).name'); do
+    kc delete clusterrolebinding "$name"
+  done
+}
+
+# Each expect_ function fails the check with a message unless its condition is true.
+# expect_json OBJECT FILTER MESSAGE: a jq filter, which can use $NS, is true for an object or a list
+expect_json() {
+  local json
+  json=$(kc -n "$NS" get "$1" -o json) || exit 1
+  jq -e --arg NS "$NS" "$2" <<<"$json" >/dev/null 2>&1 || found "$3"
+}
+
+# expect_absent OBJECT: the object does not exist
+expect_absent() {
+  local name
+  name=$(kc -n "$NS" get "$1" -o name --ignore-not-found) || cannot "the API is unavailable"
+  test -z "$name" || found "$1 exists"
+}
+
+# expect_rollout NAME [REPLICAS]: a Deployment has only up-to-date, ready pods
+expect_rollout() {
+  expect_json "deployment/$1" ".status.observedGeneration == .metadata.generation and
+    ([.status | .replicas, .updatedReplicas, .readyReplicas] | unique) == [${2:-.spec.replicas}]" \
+    "$1 does not have ${2:-all} replicas up to date and ready"
+}
+
+# expect_node NAME: the node is Ready and schedulable
+expect_node() {
+  expect_json "node/$1" 'any(.status.conditions[]; .type == "Ready" and .status == "True") and
+    .spec.unschedulable != true' "$1 is NotReady or cordoned"
+}
+
+# expect_http NAME URL [CURL_FLAG...]: a pod of this Deployment responds with its hostname
+expect_http() { [[ $(curl -s -m 3 "${@:2}") = "$1"-* ]] || found "$2 is not served by $1"; }
+
+# expect_access yes|no USER 'VERB RESOURCE'...: the user's permissions in $NS
+expect_access() {
+  local action answer
+  for action in "${@:3}"; do
+    answer=$(kc -n "$NS" auth can-i $action --as="$2" 2>/dev/null) || true
+    test "${answer%% *}" = "$1" || found "can-i $action: $answer"
+  done
+}
+
+# expect_lines FILE LINES: a file has these lines, ignoring order, a BOM, blank lines and extra whitespace
+expect_lines() {
+  local tidy='{sub(/^\357\273\277/, ""); sub(/\r$/, ""); $1 = $1} NF'
+  test -f "$1" || found "$1 does not exist"
+  test "$(awk "$tidy" "$1" | sort)" = "$(awk "$tidy" <<<"$2" | sort)" || found "$1 has missing or unexpected lines"
 }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -27,6 +28,8 @@ SEEN_TIMES = 3
 SYMPTOM_SECONDS = 150
 RESET_SECONDS = 120
 GONE_SECONDS = 60
+# The variable, and the functions of words.sh that imply it.
+_NAMESPACED = re.compile(r"\$NS|\b(in_pod|expect_(json|rollout|access))\b")
 
 
 # -- beginning ---------------------------------------------------------------------------------
@@ -48,9 +51,9 @@ def start(topology: Topology, provider: Provider, scenario: Scenario, console: C
                 f"{scenario.id} requires a lab like {scenario.lab}: {topology.name} has {lacking}",
                 next_step=stage.remedy(scenario),
             )
-        _check_preconditions(stage, scenario)
         with console.step("Find a free namespace"):
             stage = replace(stage, namespace=_free_namespace(stage))
+        _check_preconditions(stage, scenario)
         library.keep(topology.name, scenario.folder)
         game = Game(str(scenario.folder), stage.namespace).save(topology.name)
         try:
@@ -120,7 +123,9 @@ def _prepare(stage: Stage, scenario: Scenario, game: Game) -> Game:
         for fault in scenario.reverted
     )
     # What is in the scenario's own namespace goes with it.
-    lasting = [(n, one) for n, one in enumerate(scenario.checks) if "$NS" not in one.look]
+    lasting = [
+        (n, one) for n, one in enumerate(scenario.checks) if not _NAMESPACED.search(one.look)
+    ]
     held = tuple(n for n, one in lasting if judging.judge(stage, one).state is State.RIGHT)
     return replace(game, kept=kept, held=held, uids=_uids(stage, scenario.keeps))
 

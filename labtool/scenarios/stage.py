@@ -192,6 +192,9 @@ class Stage:
             "NODE": node.name,
             "ADDRESS": node.address,
             "MASTERS": " ".join(one.address for one in topology.masters),
+            "ETCD_PEERS": ",".join(
+                f"{one.name}=https://{one.address}:2380" for one in topology.etcd_members
+            ),
             "API_ENDPOINT": topology.endpoint,
             "NS": self.namespace,
             "DOMAIN": topology.domain,

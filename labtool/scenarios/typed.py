@@ -17,7 +17,9 @@ _PLAIN = (
     (r"\$MANIFESTS\b", "/etc/kubernetes/manifests"),
     (r"\$\(\((\d+) \* PACE\)\)", r"\1"),
 )
-_FACT = re.compile(r"\$\{?((?:M|W|LB)\d+|NODE|ADDRESS|MASTERS|API_ENDPOINT|DOMAIN|AGNHOST)\b")
+_FACT = re.compile(
+    r"\$\{?((?:M|W|LB)\d+|NODE|ADDRESS|MASTERS|ETCD_PEERS|API_ENDPOINT|DOMAIN|AGNHOST)\b"
+)
 
 
 def words() -> Path:

@@ -1,16 +1,17 @@
 title:
-  en: The new version was accepted, and none of its pods appears
-  ru: Новую версию приняли, но ни одного её пода нет
+  en: A rollout is accepted but creates no pods
+  ru: Обновление принято, но новые поды не создаются
 story:
   en: >
-    In the namespace $NS a new version of the Deployment web was rolled out. kubectl said nothing wrong, but
-    the old pods still run and no new one comes. The limits that the namespace was given are to stay as they
-    are.
+    A new version of Deployment web was applied in namespace $NS. kubectl reported no error, but only the old pods
+    are running. Complete the rollout without changing the namespace's resource limits.
   ru: >
-    В пространстве имён $NS выкатили новую версию Deployment web. kubectl не сообщил об ошибке, но работают всё
-    те же старые поды, а новых нет. Ограничения, заданные для пространства имён, должны остаться прежними.
+    В пространстве имён $NS выкатили новую версию Deployment web. kubectl не сообщил об ошибке, но работают всё те
+    же старые поды, а новых нет. Завершите обновление, не меняя ограничения пространства имён.
 topology: 3-master
 domain: workloads
+competencies: [scheduling, rollouts]
+isolated: true
 minutes: 7
 begin: m1
 prepare:
@@ -31,49 +32,49 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: Both pods of web are of the new version, and ready
+      en: Both web pods run the new version and are ready
       ru: Оба пода web новой версии и готовы
     look: |
       any_api
       state=$(kc -n "$NS" get deployment web -o \
         'jsonpath={.status.updatedReplicas}/{.status.availableReplicas}/{.status.replicas}')
       version=$(kc -n "$NS" get deployment web -o 'jsonpath={..env[?(@.name=="VERSION")].value}')
-      test "$version" = 2 || found "the Deployment asks for another version"
+      test "$version" = 2 || found "the Deployment specifies a different version"
       test "$state" = 2/2/2 || found "new/ready/all pods: $state"
     advice:
-      en: the object between a Deployment and its pods, and its events
-      ru: объект между Deployment и его подами и события этого объекта
+      en: the events of the new ReplicaSet
+      ru: события нового ReplicaSet
   - points: 2
     where: m1
     claim:
-      en: The namespace has the limits that it was given
-      ru: У пространства имён те же ограничения, что были заданы
+      en: The namespace's quota is unchanged
+      ru: Квота пространства имён не изменилась
     look: |
       any_api
       hard=$(kc -n "$NS" get resourcequota team -o \
         'jsonpath={.spec.hard.limits\.cpu} {.spec.hard.limits\.memory}') || true
-      test "$hard" = "2 1Gi" || found "the quota allows ${hard:-nothing, since it is gone}"
+      test "$hard" = "2 1Gi" || found "the quota is ${hard:-missing}"
     advice:
-      en: what a pod must say where a quota counts limits
-      ru: что обязан указать под там, где квота считает limits
+      en: the fields that a quota on limits requires in a pod
+      ru: поля пода, обязательные при квоте на limits
 hints:
-  - en: A Deployment makes no pods. Who does, and what does it say?
-    ru: Deployment сам поды не создаёт. Кто это делает и что он сообщает?
-  - en: "`kubectl -n $NS describe replicaset` ends with events."
-    ru: "`kubectl -n $NS describe replicaset` заканчивается событиями."
-  - en: A quota on limits refuses pods that name none.
+  - en: A Deployment does not create pods directly. Inspect the object that does.
+    ru: Deployment не создаёт поды напрямую. Проверьте объект, который их создаёт.
+  - en: Read the events in `kubectl -n $NS describe replicaset`.
+    ru: Прочитайте события в `kubectl -n $NS describe replicaset`.
+  - en: A quota on limits rejects pods that do not specify limits.
     ru: Квота на limits не принимает поды, в которых limits не указаны.
-  - en: The ReplicaSet tries again ever more rarely; `kubectl rollout restart` makes it try at once.
+  - en: The ReplicaSet retries with exponential backoff; `kubectl rollout restart` retries immediately.
     ru: ReplicaSet повторяет попытки всё реже; `kubectl rollout restart` заставит его попробовать сразу.
 solutions:
   - name:
-      en: name limits in the Deployment
+      en: set limits in the Deployment
       ru: указать limits в Deployment
     steps:
       - where: m1
         do: kc -n "$NS" set resources deployment web --limits=cpu=200m,memory=64Mi
   - name:
-      en: give the namespace defaults
+      en: set namespace defaults with a LimitRange
       ru: задать значения по умолчанию для пространства имён
     steps:
       - where: m1
@@ -89,10 +90,10 @@ solutions:
           kc -n "$NS" rollout restart deployment web
 explanation:
   en: >
-    Admission refuses the pods, not the Deployment: the ReplicaSet tries, fails, and notes it in its events.
-    Where a quota has limits.cpu or limits.memory every container must name them, by itself or by a LimitRange's
-    defaults. kubernetes.io/docs/concepts/policy/resource-quotas
+    Admission rejects the pods, not the Deployment, so the error appears in the ReplicaSet's events. If a quota
+    includes limits.cpu or limits.memory, every container must set that limit or get a default from a LimitRange.
+    kubernetes.io/docs/concepts/policy/resource-quotas
   ru: >
-    Отказ получают поды, а не Deployment: ReplicaSet пробует, терпит неудачу и пишет об этом в свои события.
-    Если в квоте есть limits.cpu или limits.memory, их обязан указать каждый контейнер — сам или через значения
-    по умолчанию LimitRange. kubernetes.io/docs/concepts/policy/resource-quotas
+    Admission отклоняет поды, а не Deployment, поэтому ошибка видна в событиях ReplicaSet. Если в квоте есть
+    limits.cpu или limits.memory, их обязан указать каждый контейнер — сам или через значения по умолчанию
+    LimitRange. kubernetes.io/docs/concepts/policy/resource-quotas

@@ -1,15 +1,16 @@
 title:
-  en: All pods of web are on the same machine
-  ru: Все поды web оказались на одной машине
+  en: All web pods run on the same node
+  ru: Все поды web работают на одном узле
 story:
   en: >
-    The Deployment web in the namespace $NS has three pods, so that it survives the loss of a machine. But all
-    of them are on one. Have them on three machines, and have it stay so when they are replaced.
+    Deployment web in namespace $NS has three replicas to tolerate a node failure, but they all run on one node.
+    Spread them across three nodes, and make sure that replacement pods are spread too.
   ru: >
-    У Deployment web в пространстве имён $NS три пода, чтобы он перенёс потерю машины. Но все они на одной.
-    Сделайте так, чтобы они работали на трёх машинах и чтобы так оставалось, когда их заменят.
+    У Deployment web в пространстве имён $NS три реплики на случай отказа узла, но все они работают на одном узле.
+    Распределите их по трём узлам так, чтобы распределение сохранялось при замене подов.
 topology: 3-master
 domain: workloads
+competencies: [scheduling]
 minutes: 7
 begin: m1
 prepare:
@@ -45,45 +46,45 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: Three pods of web run, each on another machine
-      ru: Работают три пода web, каждый на своей машине
+      en: Three web pods run on different nodes
+      ru: Три пода web работают на разных узлах
     look: |
       any_api
       nodes=$(kc -n "$NS" get pods -l app=web -o json | jq -r '.items[] |
         select((.metadata.deletionTimestamp | not) and .status.phase == "Running") | .spec.nodeName')
-      test "$(echo "$nodes" | grep -c .)" = 3 || found "$(echo "$nodes" | grep -c .) pods run"
-      test "$(echo "$nodes" | sort -u | wc -l)" = 3 || found "they are on $(echo "$nodes" | sort -u | paste -sd' ')"
+      test "$(echo "$nodes" | grep -c .)" = 3 || found "$(echo "$nodes" | grep -c .) pods are running"
+      test "$(echo "$nodes" | sort -u | wc -l)" = 3 || found "the pods run on $(echo "$nodes" | sort -u | paste -sd' ')"
       state=$(kc -n "$NS" get deployment web -o \
         'jsonpath={.status.updatedReplicas}/{.status.availableReplicas}/{.status.replicas}')
-      test "$state" = 3/3/3 || found "the update hasn't ended: new/ready/all pods: $state"
+      test "$state" = 3/3/3 || found "the rollout is incomplete: new/ready/all pods: $state"
     advice:
-      en: what the pods ask of the machine that they come to
-      ru: чего поды требуют от машины, на которую попадают
+      en: the pods' scheduling constraints
+      ru: правила размещения подов
   - points: 2
     where: m1
     claim:
-      en: The Deployment itself asks for it
-      ru: Этого требует сам Deployment
+      en: The Deployment enforces the spread
+      ru: Распределение задано в Deployment
     look: |
       any_api
       kc -n "$NS" get deployment web -o json | jq -e '.spec.template.spec |
         [.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[]?.topologyKey,
          (.topologySpreadConstraints[]? | select(.whenUnsatisfiable == "DoNotSchedule").topologyKey)]
-        | index("kubernetes.io/hostname")' >/dev/null || found "nothing in it keeps its pods apart"
+        | index("kubernetes.io/hostname")' >/dev/null || found "the pod template has no spreading rule"
     advice:
-      en: whether new pods would be spread by a rule or by chance
-      ru: разойдутся ли новые поды по правилу или случайно
+      en: the scheduling rules in the pod template
+      ru: правила размещения в шаблоне пода
 hints:
-  - en: "`kubectl get deployment web -o yaml`: what stands under affinity?"
+  - en: Read the affinity section in `kubectl get deployment web -o yaml`.
     ru: "`kubectl get deployment web -o yaml`: что написано в affinity?"
-  - en: podAffinity brings pods together. Which word keeps them apart?
-    ru: podAffinity сводит поды вместе. Каким словом их разделяют?
-  - en: "podAntiAffinity, or topologySpreadConstraints. If no machine is free for a new pod: maxSurge 0."
-    ru: "podAntiAffinity или topologySpreadConstraints. Если для нового пода нет свободной машины: maxSurge 0."
+  - en: podAffinity co-locates pods. You need the opposite.
+    ru: podAffinity размещает поды вместе. Нужно обратное правило.
+  - en: Use podAntiAffinity or topologySpreadConstraints. If no node is free for an extra pod, set maxSurge to 0.
+    ru: podAntiAffinity или topologySpreadConstraints. Если для нового пода нет свободного узла, задайте maxSurge 0.
 solutions:
   - name:
-      en: pods that don't go where one of them is
-      ru: поды, которые не идут туда, где уже есть такой же
+      en: use pod anti-affinity
+      ru: использовать podAntiAffinity
     steps:
       - where: m1
         do: |
@@ -91,8 +92,8 @@ solutions:
             .spec.template.spec.affinity |= {podAntiAffinity: .podAffinity}' | kc replace -f -
           kc -n "$NS" rollout status deployment web --timeout=$((90 * PACE))s
   - name:
-      en: the same number of pods on each machine, give or take one
-      ru: на всех машинах поровну подов, с разницей не больше одного
+      en: use a topology spread constraint
+      ru: использовать topologySpreadConstraints
     steps:
       - where: m1
         do: |
@@ -103,12 +104,12 @@ solutions:
           kc -n "$NS" rollout status deployment web --timeout=$((90 * PACE))s
 explanation:
   en: >
-    Without a rule the scheduler prefers to spread pods, and promises nothing. A required podAntiAffinity allows
-    one pod on a machine, so that an update needs a free machine or maxSurge 0. topologySpreadConstraints only
-    ask for balance; matchLabelKeys has it count the pods of one version alone.
+    By default the scheduler prefers to spread pods but does not guarantee it. Required podAntiAffinity allows one
+    pod per node, so a rolling update needs a spare node or maxSurge 0. topologySpreadConstraints only limit the
+    skew; matchLabelKeys counts each revision separately.
     kubernetes.io/docs/concepts/scheduling-eviction/topology-spread-constraints
   ru: >
-    Без правила планировщик старается разносить поды, но ничего не обещает. Обязательная podAntiAffinity
-    допускает один под на машину, поэтому для обновления нужна свободная машина или maxSurge 0.
-    topologySpreadConstraints требуют лишь равновесия; с matchLabelKeys учитываются поды только одной версии.
+    Без правила планировщик старается разносить поды, но не гарантирует этого. Обязательная podAntiAffinity
+    допускает один под на узел, поэтому для обновления нужен свободный узел или maxSurge 0.
+    topologySpreadConstraints лишь ограничивают перекос; с matchLabelKeys учитываются поды только одной версии.
     kubernetes.io/docs/concepts/scheduling-eviction/topology-spread-constraints

@@ -1,20 +1,19 @@
 title:
-  en: '`helm upgrade` says "another operation is in progress", and nobody is at work'
-  ru: '`helm upgrade` отвечает «another operation is in progress», хотя никто не работает'
+  en: '`helm upgrade` fails with "another operation is in progress"'
+  ru: "`helm upgrade` завершается ошибкой «another operation is in progress»"
 story:
   en: >
-    The release web in the namespace $NS is installed from the chart /srv/$NS/chart on m1. The laptop from
-    which it was upgraded ran out of battery. Since then `helm upgrade` refuses to do anything: "another
-    operation (install/upgrade/rollback) is in progress". Have web run with two pods, by an upgrade with `--set
-    pods=2`.
+    Release web in namespace $NS was installed from the chart /srv/$NS/chart on m1. An upgrade was interrupted, and
+    `helm upgrade` now fails with "another operation (install/upgrade/rollback) is in progress". Upgrade the release
+    with `--set pods=2` so that web runs two pods.
   ru: >
-    Релиз web в пространстве имён $NS установлен из чарта /srv/$NS/chart на m1. Во время обновления у
-    ноутбука, с которого его запустили, села батарея. С тех пор `helm upgrade` ничего не делает: «another
-    operation (install/upgrade/rollback) is in progress». Обновите релиз с `--set pods=2`, чтобы web работал с
-    двумя подами.
+    Релиз web в пространстве имён $NS установлен из чарта /srv/$NS/chart на m1. Во время обновления у ноутбука, с
+    которого его запустили, села батарея. С тех пор `helm upgrade` завершается ошибкой: «another operation
+    (install/upgrade/rollback) is in progress». Обновите релиз с `--set pods=2`, чтобы web работал с двумя подами.
 topology: 1-node
 addons: [tools]
 domain: architecture
+competencies: [helm-kustomize]
 minutes: 8
 begin: m1
 prepare:
@@ -58,40 +57,40 @@ checks:
   - points: 2
     where: m1
     claim:
-      en: The newest revision of the release is deployed, with two pods asked for
+      en: The latest revision is deployed with pods=2
       ru: Последняя ревизия релиза развёрнута, и в ней запрошены два пода
     look: |
       any_api
       export KUBECONFIG=/etc/kubernetes/super-admin.conf
       said=$(helm -n "$NS" status web -o json 2>&1) || found "$(echo "$said" | tail -1 | cut -c1-160)"
       state=$(echo "$said" | jq -r .info.status)
-      test "$state" = deployed || found "it is $state"
-      test "$(helm -n "$NS" get values web --all -o json | jq .pods)" = 2 || found "it asks for another number of pods"
+      test "$state" = deployed || found "the release is $state"
+      test "$(helm -n "$NS" get values web --all -o json | jq .pods)" = 2 || found "the release does not set pods=2"
     advice:
-      en: the history of the release
-      ru: история релиза
+      en: the release history
+      ru: историю релиза
   - points: 2
     where: m1
     claim:
-      en: web has two pods that are ready, and no other
-      ru: У web два готовых пода и никаких других
+      en: web has exactly two pods, both ready
+      ru: У web ровно два пода, и оба готовы
     look: |
       any_api
       state=$(kc -n "$NS" get deployment web -o 'jsonpath={.status.readyReplicas} of {.status.replicas}')
-      test "$state" = "2 of 2" || found "$state are ready"
+      test "$state" = "2 of 2" || found "$state pods are ready"
     advice:
-      en: what the interrupted upgrade has changed already
+      en: the changes made by the interrupted upgrade
       ru: что успело изменить прерванное обновление
 hints:
-  - en: "`helm -n $NS history web` shows each revision of the release, and its state."
+  - en: "`helm -n $NS history web` shows the status of each revision."
     ru: "`helm -n $NS history web` показывает каждую ревизию релиза и её состояние."
-  - en: Revision 2 is pending-upgrade. Helm believes what stands there; it can't see whether somebody is at work.
-    ru: Ревизия 2 в состоянии pending-upgrade. Helm верит записи; работает ли кто-то, он не видит.
-  - en: "`helm rollback` leads to a revision that was deployed, and ends the state. Then upgrade again."
-    ru: "`helm rollback` возвращает к развёрнутой ревизии и завершает это состояние. Затем обновите снова."
+  - en: Revision 2 is pending-upgrade. Helm relies on this record and cannot tell that the client has exited.
+    ru: Ревизия 2 в состоянии pending-upgrade. Helm не знает, что клиент уже завершился.
+  - en: Run `helm rollback` to return to a deployed revision, then upgrade again.
+    ru: Вернитесь к развёрнутой ревизии командой `helm rollback` и повторите обновление.
 solutions:
   - name:
-      en: back to the last good revision, then the upgrade
+      en: roll back, then upgrade
       ru: вернуться к последней исправной ревизии и обновить
     steps:
       - where: m1
@@ -100,7 +99,7 @@ solutions:
           helm -n "$NS" rollback web 1
           helm -n "$NS" upgrade web "/srv/$NS/chart" --set pods=2
   - name:
-      en: remove the record of the interrupted revision, then the upgrade
+      en: delete the record of the interrupted revision, then upgrade
       ru: удалить запись о прерванной ревизии и обновить
     steps:
       - where: m1
@@ -110,10 +109,10 @@ solutions:
           helm -n "$NS" upgrade web "/srv/$NS/chart" --set pods=2
 explanation:
   en: >
-    Helm keeps each revision of a release as a Secret in its namespace, with its state. An upgrade writes
-    pending-upgrade first and deployed at the end; if it is killed in between, the first word stays. Make sure
-    that really nobody is at work before you roll back. helm.sh/docs/helm/helm_rollback
+    Helm stores each revision and its status as a Secret in the release's namespace. An upgrade sets the status to
+    pending-upgrade and changes it to deployed on completion, so a killed client leaves it pending. Before rolling
+    back, confirm that no upgrade is still running. helm.sh/docs/helm/helm_rollback
   ru: >
-    Каждую ревизию релиза Helm хранит как Secret в его пространстве имён, вместе с состоянием. Обновление
-    сначала записывает pending-upgrade, а в конце — deployed; если его прервать, остаётся первое. Прежде чем
-    откатывать, убедитесь, что действительно никто не работает. helm.sh/docs/helm/helm_rollback
+    Каждую ревизию релиза Helm хранит как Secret в его пространстве имён, вместе с состоянием. Обновление сначала
+    записывает pending-upgrade, а в конце — deployed; если его прервать, остаётся первое. Прежде чем откатывать,
+    убедитесь, что обновление больше не выполняется. helm.sh/docs/helm/helm_rollback

@@ -1,15 +1,16 @@
 title:
-  en: 'Every `kubectl` says "x509: certificate has expired or is not yet valid"'
-  ru: 'Любой `kubectl` отвечает «x509: certificate has expired or is not yet valid»'
+  en: '`kubectl` fails with "x509: certificate has expired or is not yet valid"'
+  ru: "`kubectl` завершается ошибкой «x509: certificate has expired or is not yet valid»"
 story:
   en: >
-    The cluster was made a year ago. Since this morning it answers nobody, neither through the load balancer nor
-    on the masters. Bring it back, on every master.
+    The cluster was created a year ago. Since this morning, clients cannot connect to the API, either directly or
+    through the load balancer. Restore access on every control-plane node.
   ru: >
-    Кластер создали год назад. С сегодняшнего утра он никому не отвечает — ни через балансировщик, ни на самих
-    мастерах. Верните его к работе, на каждом мастере.
+    Кластер создали год назад. С утра клиенты не могут подключиться к API ни напрямую, ни через балансировщик.
+    Восстановите доступ на каждом управляющем узле.
 topology: 3-master
 domain: architecture
+competencies: [lifecycle]
 minutes: 9
 begin: m1
 faults:
@@ -37,47 +38,46 @@ checks:
   - points: 3
     where: masters
     claim:
-      en: Every master shows a certificate that is valid for months, for its own address and the load balancer's
-      ru: Каждый мастер предъявляет сертификат, действительный ещё месяцы, для своего адреса и адреса балансировщика
+      en: Every API server certificate is valid for over a month and covers its node and the load balancer
+      ru: Сертификат каждого API-сервера действует больше месяца и включает адреса узла и балансировщика
     look: |
       curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null ||
-        found "a client that checks its certificate doesn't get an answer"
+        found "a request with TLS verification failed"
       curl -sf -m 5 --cacert $PKI/ca.crt --connect-to "$API_ENDPOINT:$ADDRESS:6443" \
-        "https://$API_ENDPOINT/readyz" >/dev/null || found "its certificate isn't for $API_ENDPOINT"
+        "https://$API_ENDPOINT/readyz" >/dev/null || found "the certificate does not cover $API_ENDPOINT"
       openssl s_client -connect "$ADDRESS:6443" </dev/null 2>/dev/null |
         openssl x509 -noout -checkend 2600000 >/dev/null ||
-        found "its certificate ends within a month"
+        found "the certificate expires within a month"
     advice:
-      en: until when the certificate that the API server shows is valid, and for which names
-      ru: до какого числа и для каких имён действителен сертификат, который предъявляет API-сервер
+      en: the expiry date and SANs of the serving certificate
+      ru: срок действия и SAN серверного сертификата
 hints:
-  - en: "`kubeadm certs check-expiration` lists all certificates of a master."
-    ru: "`kubeadm certs check-expiration` показывает все сертификаты мастера."
-  - en: The CA is valid for ten years, so that it can issue new ones.
+  - en: "`kubeadm certs check-expiration` lists the certificates on a node."
+    ru: "`kubeadm certs check-expiration` показывает все сертификаты узла."
+  - en: The CA is valid for ten years, so it can still sign new certificates.
     ru: CA действителен десять лет, поэтому он может выпустить новые.
-  - en: Each master has certificates of its own. What is renewed on m1 helps m1.
-    ru: У каждого мастера свои сертификаты. То, что обновлено на m1, помогает только m1.
+  - en: Each control-plane node has its own certificates. Renewing them on m1 fixes only m1.
+    ru: У каждого управляющего узла свои сертификаты. То, что обновлено на m1, помогает только m1.
 solutions:
   - name:
-      en: renew it by kubeadm, on each master
-      ru: обновить его через kubeadm на каждом мастере
+      en: renew the certificate with kubeadm on each node
+      ru: обновить сертификат через kubeadm на каждом узле
     steps:
       - {where: masters, do: kubeadm certs renew apiserver}
   - name:
-      en: issue another one for the same key and names
-      ru: выпустить новый для того же ключа и тех же имён
+      en: issue a new certificate with the same key and SANs
+      ru: выпустить сертификат с тем же ключом и SAN
     steps:
       - where: masters
         do: issue $PKI/apiserver.crt $PKI/ca /CN=kube-apiserver 365 "$(names $PKI/apiserver.crt)"
 explanation:
   en: >
-    kubeadm's certificates are valid for a year, and an upgrade renews them: whoever upgrades each year never
-    sees this. `kubeadm certs renew all` has to run on every master, and programs that read their certificate
-    only at their start have to be restarted; the API server reads its own anew. Kubelets renew their client
-    certificates by themselves. kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs
+    kubeadm certificates are valid for one year and are renewed by each upgrade. To renew them manually, run
+    `kubeadm certs renew all` on every control-plane node and restart the components that load certificates only at
+    startup. The API server reloads its serving certificate, and kubelets rotate their client certificates
+    automatically. kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs
   ru: >
-    Сертификаты kubeadm действительны год, а обновление кластера выпускает их заново: кто обновляется ежегодно,
-    с этим не сталкивается. `kubeadm certs renew all` нужно выполнить на каждом мастере и перезапустить
-    программы, которые читают сертификат только при запуске; API-сервер перечитывает свой сам. Свой клиентский
-    сертификат kubelet обновляет самостоятельно.
-    kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs
+    Сертификаты kubeadm действительны год, а обновление кластера выпускает их заново: кто обновляется ежегодно, с
+    этим не сталкивается. `kubeadm certs renew all` нужно выполнить на каждом управляющем узле и перезапустить
+    компоненты, которые читают сертификат только при запуске; API-сервер перечитывает свой сам. Свой клиентский
+    сертификат kubelet обновляет самостоятельно. kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs

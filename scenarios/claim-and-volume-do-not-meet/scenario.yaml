@@ -1,15 +1,16 @@
 title:
-  en: A claim is Pending, and the volume for it is right there
-  ru: Заявка в Pending, хотя том для неё есть
+  en: A PVC stays Pending although its volume exists
+  ru: PVC остаётся в Pending, хотя том существует
 story:
   en: >
-    For the archive in the namespace $NS a volume was made on m1, with last year's files on it. The claim
-    archive waits all the same, and the pod reader with it. Have reader read /archive/word.
+    A PersistentVolume on m1 contains last year's archive. In namespace $NS, PVC archive and pod reader are both
+    Pending. Make /archive/word on that volume readable from reader.
   ru: >
-    Для архива в пространстве имён $NS на m1 создали том с прошлогодними файлами. Но заявка archive ждёт, и
-    вместе с ней — под reader. Сделайте так, чтобы reader прочитал /archive/word.
+    Для архива в пространстве имён $NS на m1 создали том с прошлогодними файлами. Но PVC archive ждёт, и вместе с
+    ней — под reader. Сделайте так, чтобы reader прочитал /archive/word.
 topology: 1-node
 domain: storage
+competencies: [persistent-volumes]
 minutes: 6
 begin: m1
 prepare:
@@ -70,27 +71,27 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: The pod reader reads the file on the volume
+      en: Pod reader can read the file on the volume
       ru: Под reader читает файл на томе
     look: |
       any_api
-      test -s "/srv/$NS/word" || found "the file on the volume is gone"
-      word=$(kc -n "$NS" exec reader -- cat /archive/word 2>/dev/null) || found "reader can't read /archive/word"
-      test "$word" = "$(cat "/srv/$NS/word")" || found "it reads another file"
+      test -s "/srv/$NS/word" || found "the file on the volume is missing"
+      word=$(kc -n "$NS" exec reader -- cat /archive/word 2>/dev/null) || found "reader cannot read /archive/word"
+      test "$word" = "$(cat "/srv/$NS/word")" || found "reader sees a different file"
     advice:
-      en: what a claim and a volume must have in common
-      ru: что должно совпадать у заявки и тома
+      en: the fields that must match between a PVC and a PV
+      ru: что должно совпадать у PVC и тома
 hints:
-  - en: "`kubectl -n $NS describe pvc archive` says what the claim waits for."
-    ru: "`kubectl -n $NS describe pvc archive` говорит, чего ждёт заявка."
-  - en: Put size, access mode and class of both side by side.
-    ru: Сравните размер, режим доступа и класс обоих.
-  - en: The classes differ by one letter. A claim's can't be changed any more.
-    ru: Классы различаются одной буквой. У заявки его уже не изменить.
+  - en: "`kubectl -n $NS describe pvc archive` shows why the PVC is pending."
+    ru: "`kubectl -n $NS describe pvc archive` показывает, чего ждёт PVC."
+  - en: Compare the size, access modes and storage class of the PVC and the PV.
+    ru: Сравните размер, режим доступа и класс у PVC и PV.
+  - en: The class names differ by one letter. A PVC's class is immutable.
+    ru: Классы различаются одной буквой. У PVC его уже не изменить.
 solutions:
   - name:
-      en: the claim anew, with the volume's class
-      ru: создать заявку заново с классом тома
+      en: recreate the PVC with the volume's class
+      ru: создать PVC заново с классом тома
     steps:
       - where: m1
         do: |
@@ -103,20 +104,18 @@ solutions:
           kc -n "$NS" create -f /root/claim.json -f /root/reader.json
           rm /root/claim.json /root/reader.json
   - name:
-      en: give the volume the claim's class
-      ru: указать у тома класс из заявки
+      en: change the volume's class to match the PVC
+      ru: указать у тома класс из PVC
     steps:
       - where: m1
         do: |
           kc patch pv "$NS-archive" -p '{"spec": {"storageClassName": "archives"}}'
 explanation:
   en: >
-    A claim takes a volume whose class is the same, whose size is enough and which has its access modes. The
-    class is only a name: a StorageClass of that name need not exist for volumes that were made by hand. Once a
-    claim has a class, that stays; a volume's class can be changed.
-    kubernetes.io/docs/concepts/storage/persistent-volumes
+    A PVC binds to a PV with the same class, enough capacity and the requested access modes. For statically
+    provisioned volumes the class is only a name, and no StorageClass needs to exist. You can change the class of a
+    PV, but not of a PVC. kubernetes.io/docs/concepts/storage/persistent-volumes
   ru: >
-    Заявка берёт том с тем же классом, достаточного размера и с нужными режимами доступа. Класс — это просто
-    имя: для томов, созданных вручную, объекта StorageClass с таким именем может и не быть. Если класс в заявке
-    уже указан, изменить его нельзя, а класс тома — можно.
-    kubernetes.io/docs/concepts/storage/persistent-volumes
+    PVC связывается с томом того же класса, достаточного размера и с нужными режимами доступа. Класс — это просто
+    имя: для томов, созданных вручную, объекта StorageClass с таким именем может и не быть. Если класс в PVC уже
+    указан, изменить его нельзя, а класс тома — можно. kubernetes.io/docs/concepts/storage/persistent-volumes

@@ -1,15 +1,16 @@
 title:
-  en: 'Nothing answers on port 6443 of m1: "connection refused"'
-  ru: 'На порту 6443 узла m1 никто не отвечает: «connection refused»'
+  en: Port 6443 on m1 returns "connection refused"
+  ru: "Порт 6443 на m1 недоступен: «connection refused»"
 story:
   en: >
-    Yesterday somebody worked on the API server of m1. Since then nothing answers on its port 6443. Bring it
-    back, as strict as it was.
+    The API server on m1 was reconfigured yesterday and no longer listens on port 6443. Restore it without weakening
+    access control.
   ru: >
-    Вчера кто-то настраивал API-сервер на m1. С тех пор на его порту 6443 никто не отвечает. Верните его и
-    оставьте таким же строгим.
+    После вчерашней перенастройки API-сервер на m1 не слушает порт 6443. Восстановите его, не ослабляя контроль
+    доступа.
 topology: 1-node
 domain: troubleshooting
+competencies: [components]
 minutes: 6
 begin: m1
 faults:
@@ -31,32 +32,34 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: The API server of m1 is ready, and answers questions
+      en: The API server on m1 is ready and handles requests
       ru: API-сервер m1 готов и отвечает на запросы
     look: |
-      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null || found "it isn't ready"
-      kc get nodes >/dev/null 2>&1 || found "it is ready, but nodes can't be listed there"
+      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null ||
+        found "the API server is not ready"
+      kc get nodes >/dev/null 2>&1 || found "the API server cannot list nodes"
     advice:
-      en: what the container said last, before it ended
-      ru: что контейнер сообщил последним, прежде чем завершиться
+      en: the log of the exited container
+      ru: лог завершившегося контейнера
   - points: 2
     where: m1
     claim:
-      en: It refuses those who may do nothing
-      ru: Тем, кому ничего не разрешено, он отказывает
+      en: Users without permissions are denied
+      ru: Пользователи без прав получают отказ
     look: |
-      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null || found "it isn't ready"
-      ! kc auth can-i get secrets -A --as=nobody >/dev/null 2>&1 || found "a user without any rights may read Secrets"
+      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null ||
+        found "the API server is not ready"
+      ! kc auth can-i get secrets -A --as=nobody >/dev/null 2>&1 || found "an unprivileged user can read Secrets"
     advice:
-      en: who decides what a user may do, and where that is said
-      ru: кто решает, что можно пользователю, и где это задано
+      en: the API server's authorization settings
+      ru: настройки авторизации API-сервера
 hints:
-  - en: The API server is a container. Does it run? `crictl ps -a` shows also those that have ended.
+  - en: The API server runs in a container. `crictl ps -a` also lists exited containers.
     ru: API-сервер — это контейнер. Работает ли он? `crictl ps -a` показывает и завершившиеся.
-  - en: Its log, by `crictl logs` or in /var/log/pods, is short and names the reason.
-    ru: Его лог (`crictl logs` или /var/log/pods) короткий и называет причину.
-  - en: A flag in /etc/kubernetes/manifests/kube-apiserver.yaml is spelled in a way that the program doesn't know.
-    ru: Один флаг в /etc/kubernetes/manifests/kube-apiserver.yaml написан не так, как его знает программа.
+  - en: Read its log with `crictl logs` or in /var/log/pods.
+    ru: Прочитайте его лог через `crictl logs` или в /var/log/pods.
+  - en: A flag in /etc/kubernetes/manifests/kube-apiserver.yaml is misspelled.
+    ru: Один флаг в /etc/kubernetes/manifests/kube-apiserver.yaml написан с опечаткой.
 solutions:
   - name:
       en: correct the flag
@@ -67,8 +70,8 @@ solutions:
           edit $MANIFESTS/kube-apiserver.yaml 's/--authorisation-mode=/--authorization-mode=/'
           restart_pod kube-apiserver
   - name:
-      en: the same rules from a file, as newer releases have it
-      ru: те же правила из файла, как принято в новых версиях
+      en: use an authorization configuration file
+      ru: использовать файл конфигурации авторизации
     steps:
       - where: m1
         do: |
@@ -84,12 +87,12 @@ solutions:
           restart_pod kube-apiserver
 explanation:
   en: >
-    A program that is given a flag it doesn't know ends at once, and the kubelet starts it again and again.
-    While the API is away `kubectl` can't help: `crictl` and /var/log/pods can. Deleting the flag brings the API
-    server back too, but without --authorization-mode everybody who has a certificate or a token may do
-    everything. kubernetes.io/docs/reference/access-authn-authz/authorization
+    The API server exits on an unknown flag, and the kubelet keeps restarting it. While the API is down, use
+    `crictl` and /var/log/pods instead of `kubectl`. Deleting the flag also starts the server, but without
+    --authorization-mode every authenticated user has full access.
+    kubernetes.io/docs/reference/access-authn-authz/authorization
   ru: >
-    Программа, получившая неизвестный флаг, сразу завершается, а kubelet запускает её снова и снова. Пока API
-    нет, `kubectl` не поможет — помогут `crictl` и /var/log/pods. Если флаг просто удалить, API-сервер тоже
+    API-сервер, получивший неизвестный флаг, сразу завершается, а kubelet запускает его снова и снова. Пока API
+    недоступен, `kubectl` не поможет — помогут `crictl` и /var/log/pods. Если флаг просто удалить, API-сервер тоже
     поднимется, но без --authorization-mode любому, у кого есть сертификат или токен, разрешено всё.
     kubernetes.io/docs/reference/access-authn-authz/authorization

@@ -1,17 +1,17 @@
 title:
-  en: A pod is deleted, and is there again at once
+  en: A deleted pod reappears immediately
   ru: Под удаляют, а он сразу появляется снова
 story:
   en: >
-    Nobody needs the pod report-m1 in the namespace $NS any more. It belongs to no Deployment, DaemonSet or
-    Job, and yet it is back a moment after each `kubectl delete`. Have it gone for good. All other pods of m1
-    have to stay.
+    Pod report-m1 in namespace $NS is no longer needed. No Deployment, DaemonSet or Job owns it, yet it returns
+    after every `kubectl delete`. Remove it permanently and keep all other pods on m1 running.
   ru: >
-    Под report-m1 в пространстве имён $NS больше никому не нужен. Он не принадлежит ни Deployment, ни
-    DaemonSet, ни Job, но после каждого `kubectl delete` через мгновение появляется снова. Избавьтесь от него
-    насовсем. Все остальные поды на m1 должны остаться.
+    Под report-m1 в пространстве имён $NS больше никому не нужен. Он не принадлежит ни Deployment, ни DaemonSet, ни
+    Job, но после каждого `kubectl delete` через мгновение появляется снова. Удалите его окончательно. Все остальные
+    поды на m1 должны остаться.
 topology: 1-node
 domain: troubleshooting
+competencies: [self-healing]
 minutes: 5
 begin: m1
 prepare:
@@ -41,55 +41,55 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: The pod is gone, and so is its container
-      ru: Пода нет, и его контейнера тоже
+      en: The pod and its container are removed
+      ru: Под и его контейнер удалены
     look: |
-      ! crictl ps -q --name '^report$' | grep -q . || found "its container runs"
+      ! crictl ps -q --name '^report$' | grep -q . || found "the container is running"
       any_api
-      ! kc -n "$NS" get pods -o name | grep -q report || found "the API still shows it"
+      ! kc -n "$NS" get pods -o name | grep -q report || found "the pod still exists"
     advice:
-      en: who starts this pod, if it is none of the controllers
-      ru: кто запускает этот под, если не контроллеры
+      en: the pod's owner
+      ru: владельца пода
   - points: 1
     where: m1
     claim:
-      en: The other pods of that kind run, and m1 still starts them by itself
-      ru: Остальные поды этого рода работают, и m1 по-прежнему запускает их сам
+      en: m1 still runs its other static pods
+      ru: Остальные статические поды на m1 работают
     look: |
-      systemctl is-active --quiet kubelet || found "the kubelet doesn't run"
-      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null || found "the API server isn't ready"
+      systemctl is-active --quiet kubelet || found "the kubelet is not running"
+      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null ||
+        found "the API server is not ready"
       for name in kube-apiserver kube-controller-manager kube-scheduler; do
-        test -s "$MANIFESTS/$name.yaml" || found "nothing on m1 starts $name any more"
+        test -s "$MANIFESTS/$name.yaml" || found "m1 has no manifest for $name"
       done
     advice:
-      en: what else comes from the same place
-      ru: что ещё берётся из того же места
+      en: the other manifests in the same directory
+      ru: остальные манифесты в том же каталоге
 hints:
-  - en: Look at the pod's annotations and at its owner. Its name ends with that of the node.
+  - en: Inspect the pod's annotations and owner. Its name ends with the node name.
     ru: Посмотрите на аннотации пода и на его владельца. Имя пода заканчивается именем узла.
-  - en: A kubelet runs some pods without being told by the API, which only shows a mirror of them.
-    ru: Некоторые поды kubelet запускает сам, без указаний API; в API видно только их зеркало.
-  - en: They stand in the folder that staticPodPath in /var/lib/kubelet/config.yaml names.
-    ru: Они описаны в папке, которую называет staticPodPath в /var/lib/kubelet/config.yaml.
+  - en: The kubelet runs static pods independently of the API server, which shows only a mirror pod.
+    ru: Статические поды kubelet запускает независимо от API-сервера; в API виден только зеркальный под.
+  - en: staticPodPath in /var/lib/kubelet/config.yaml sets the manifest directory.
+    ru: Каталог манифестов задан в staticPodPath в /var/lib/kubelet/config.yaml.
 solutions:
   - name:
-      en: take its file out of the folder
-      ru: убрать его файл из папки
+      en: remove the manifest from the directory
+      ru: убрать его файл из каталога
     steps:
       - {where: m1, do: rm $MANIFESTS/report.yaml}
   - name:
-      en: keep the file there under a name that the kubelet passes over
+      en: rename the manifest so that the kubelet ignores it
       ru: оставить файл, но под именем, которое kubelet пропускает
     steps:
       - {where: m1, do: 'mv $MANIFESTS/report.yaml $MANIFESTS/.report.yaml'}
 explanation:
   en: >
-    What lies in /etc/kubernetes/manifests is run by the kubelet of that machine, whatever the API says. The pod
-    that the API shows is a mirror: deleting it deletes the picture. The annotation kubernetes.io/config.source
-    says file. Only names that begin with a dot are passed over; report.yaml.bak would run as well.
-    kubernetes.io/docs/tasks/configure-pod-container/static-pod
+    The kubelet runs every manifest in /etc/kubernetes/manifests. The API shows a mirror pod, annotated
+    kubernetes.io/config.source=file, and deleting it does not stop the containers. Only files starting with a dot
+    are ignored; report.yaml.bak would still run. kubernetes.io/docs/tasks/configure-pod-container/static-pod
   ru: >
-    Всё, что лежит в /etc/kubernetes/manifests, kubelet этой машины запускает, что бы ни говорил API. Под,
-    который виден в API, — зеркало: удаляя его, удаляют только отражение. В аннотации
-    kubernetes.io/config.source написано file. Пропускаются лишь имена, которые начинаются с точки;
-    report.yaml.bak тоже был бы запущен. kubernetes.io/docs/tasks/configure-pod-container/static-pod
+    Kubelet запускает все манифесты из /etc/kubernetes/manifests. В API виден зеркальный под с аннотацией
+    kubernetes.io/config.source=file; его удаление не останавливает контейнеры. Игнорируются только файлы, имя
+    которых начинается с точки: report.yaml.bak был бы запущен.
+    kubernetes.io/docs/tasks/configure-pod-container/static-pod

@@ -1,17 +1,18 @@
 title:
-  en: A container ends again and again, with code 137
+  en: A container keeps exiting with code 137
   ru: Контейнер снова и снова завершается с кодом 137
 story:
   en: >
-    The Deployment cache in the namespace $NS fills its memory with as much data as its setting SIZE says, in
-    megabytes, and then serves. Since yesterday it doesn't get that far. The team may have 128 MiB for it, no
-    more, and a limit there must be. Have it run.
+    At startup, Deployment cache in namespace $NS loads SIZE megabytes of data into memory. Since yesterday it has
+    failed to start. Get it running. It must have a memory limit of at most 128 MiB.
   ru: >
-    Deployment cache в пространстве имён $NS загружает в память столько данных, сколько указано в настройке
-    SIZE, в мегабайтах, и после этого начинает работать. Со вчерашнего дня до этого не доходит. Команде отведено
-    на него 128 MiB, не больше, и лимит обязателен. Сделайте так, чтобы он работал.
+    Deployment cache в пространстве имён $NS загружает в память столько данных, сколько указано в настройке SIZE, в
+    мегабайтах, и после этого начинает работать. Со вчерашнего дня до этого не доходит. Команде отведено на него 128
+    MiB, не больше, и лимит обязателен. Сделайте так, чтобы он работал.
 topology: 1-node
 domain: workloads
+competencies: [resource-usage]
+isolated: true
 minutes: 6
 begin: m1
 prepare:
@@ -47,56 +48,56 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: cache has loaded its data, and answers
+      en: cache has loaded its data and responds
       ru: cache загрузил данные и отвечает
     look: |
       any_api
       at=$(kc -n "$NS" get pods -l app=cache --field-selector=status.phase=Running -o json |
         jq -r '[.items[] | select(.metadata.deletionTimestamp | not)][0].status.podIP // ""')
-      test -n "$at" || found "it has no pod that runs"
-      curl -s -m 3 "http://$at:8080/hostname" | grep -q '^cache-' || found "its pod gives no answer"
+      test -n "$at" || found "no pod is running"
+      curl -s -m 3 "http://$at:8080/hostname" | grep -q '^cache-' || found "the pod is not responding"
     advice:
-      en: the last state of the container, with its reason
-      ru: последнее состояние контейнера и его причина
+      en: the container's last state and termination reason
+      ru: последнее состояние контейнера и его причину
   - points: 2
     where: m1
     claim:
-      en: It may have 128 MiB of memory at most
-      ru: Ему разрешено не больше 128 MiB памяти
+      en: The memory limit is at most 128 MiB
+      ru: Лимит памяти не превышает 128 MiB
     look: |
       any_api
       limit=$(kc -n "$NS" get deployment cache -o json |
         jq -r '.spec.template.spec.containers[0].resources.limits.memory // ""')
-      test -n "$limit" || found "it has no limit"
-      bytes=$(numfmt --from=auto "$limit") || found "its limit is $limit"
-      test "$bytes" -le 134217728 || found "its limit is $limit"
+      test -n "$limit" || found "no limit is set"
+      bytes=$(numfmt --from=auto "$limit") || found "the limit is $limit"
+      test "$bytes" -le 134217728 || found "the limit is $limit"
     advice:
-      en: what the task says about memory
-      ru: что сказано о памяти в задании
+      en: the container's memory limit
+      ru: лимит памяти контейнера
 hints:
-  - en: 137 is 128 + 9, and 9 is the signal KILL. Who sends that, and why?
+  - en: "Exit code 137 is 128 + 9: the process received SIGKILL."
     ru: 137 — это 128 + 9, а 9 — сигнал KILL. Кто и почему его посылает?
-  - en: "`kubectl describe pod` has the reason of the last end, OOMKilled."
+  - en: "`kubectl describe pod` shows the termination reason, OOMKilled."
     ru: "`kubectl describe pod` показывает причину последнего завершения: OOMKilled."
-  - en: The container may have 40 MiB, and SIZE asks for 80.
+  - en: The limit is 40 MiB, but SIZE is 80.
     ru: Контейнеру разрешено 40 MiB, а SIZE требует 80.
 solutions:
   - name:
-      en: as much memory as the team may have
-      ru: столько памяти, сколько отведено команде
+      en: raise the memory limit
+      ru: увеличить лимит памяти
     steps:
       - {where: m1, do: 'kc -n "$NS" set resources deployment cache --limits=memory=128Mi'}
   - name:
-      en: less data in memory
-      ru: меньше данных в памяти
+      en: load less data
+      ru: загружать меньше данных
     steps:
       - {where: m1, do: 'kc -n "$NS" set env deployment cache SIZE=10'}
 explanation:
   en: >
-    Over its limit a container isn't slowed down, as with CPU, but killed by the kernel, with no chance to write
-    anything. The reason stands in the pod's status, not in the log. Files in an emptyDir of medium Memory count
-    as well. kubernetes.io/docs/tasks/configure-pod-container/assign-memory-resource
+    A container is throttled at its CPU limit, but killed by the kernel at its memory limit. The reason appears in
+    the pod's status, not in its log. Files in an emptyDir with medium Memory count toward the limit.
+    kubernetes.io/docs/tasks/configure-pod-container/assign-memory-resource
   ru: >
     Контейнер, превысивший лимит памяти, не замедляется, как с процессором: ядро убивает его, и он не успевает
-    ничего написать. Причина указана в статусе пода, а не в логе. Данные в emptyDir с medium Memory тоже
-    считаются. kubernetes.io/docs/tasks/configure-pod-container/assign-memory-resource
+    ничего написать. Причина указана в статусе пода, а не в логе. Данные в emptyDir с medium Memory тоже считаются.
+    kubernetes.io/docs/tasks/configure-pod-container/assign-memory-resource

@@ -1,17 +1,17 @@
 title:
-  en: A flag of the API server was changed, and nothing changes
-  ru: Флаг API-сервера изменили, но ничего не меняется
+  en: A new API server flag has no effect
+  ru: Новый флаг API-сервера не действует
 story:
   en: >
-    Events are to be kept for two hours. On m1 --event-ttl=2h0m0s was written into the API server's manifest,
-    the container was even restarted, and it still runs without the flag. Have it run with it, on m1 alone for
-    now.
+    Events must be retained for two hours. --event-ttl=2h0m0s was added to the API server manifest on m1, but even
+    after a restart the process runs without it. Make the flag take effect on m1.
   ru: >
     События должны храниться два часа. На m1 в манифест API-сервера записали --event-ttl=2h0m0s, контейнер даже
-    перезапустили, но он по-прежнему работает без этого флага. Сделайте так, чтобы флаг действовал; пока только
-    на m1.
+    перезапустили, но он по-прежнему работает без этого флага. Сделайте так, чтобы флаг действовал; пока только на
+    m1.
 topology: 3-master
 domain: architecture
+competencies: [components]
 minutes: 6
 begin: m1
 faults:
@@ -35,44 +35,45 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: The API server of m1 runs, and keeps events for two hours
+      en: The API server on m1 is running and retains events for two hours
       ru: API-сервер на m1 работает и хранит события два часа
     look: |
-      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null || found "the API server isn't ready"
+      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null ||
+        found "the API server is not ready"
       tr '\0' '\n' <"/proc/$(pidof -s kube-apiserver)/cmdline" | grep -qx -- '--event-ttl=2h0m0s' ||
-        found "it runs without --event-ttl=2h0m0s"
+        found "the API server runs without --event-ttl=2h0m0s"
       # When one of two files changes the kubelet runs that one, until it reads the whole folder again.
       ! grep -lF -- '- kube-apiserver' $MANIFESTS/* | xargs grep -LF -- --event-ttl=2h0m0s | grep -q . ||
         found "another manifest of this pod lacks the flag"
     advice:
-      en: where the kubelet gets its manifests from
-      ru: откуда kubelet берёт манифесты
+      en: the static pod directory
+      ru: каталог статических подов
 hints:
-  - en: Compare the flags of the running process with those in the file.
+  - en: Compare the flags of the running process with the manifest.
     ru: Сравните флаги работающего процесса с флагами в файле.
-  - en: The kubelet doesn't read one file, it reads a folder.
-    ru: Kubelet читает не файл, а папку.
-  - en: A copy of the manifest in the same folder describes the same pod, and counts as well.
-    ru: Копия манифеста в той же папке описывает тот же под и тоже действует.
+  - en: The kubelet reads the whole manifest directory.
+    ru: Kubelet читает весь каталог манифестов.
+  - en: A backup in that directory defines the same pod.
+    ru: Резервная копия в этом каталоге описывает тот же под.
 solutions:
   - name:
-      en: move the copy elsewhere
+      en: move the backup out of the directory
       ru: убрать копию в другое место
     steps:
       - where: m1
         do: mv $MANIFESTS/kube-apiserver.yaml.orig /root/
   - name:
-      en: keep the copy there under a name that the kubelet passes over
+      en: rename the backup so that the kubelet ignores it
       ru: оставить копию, но под именем, которое kubelet пропускает
     steps:
       - where: m1
         do: mv $MANIFESTS/kube-apiserver.yaml.orig $MANIFESTS/.kube-apiserver.yaml.orig
 explanation:
   en: >
-    The kubelet reads every file of /etc/kubernetes/manifests whose name doesn't begin with a dot. Two that
-    describe a pod of one name are one pod, and the file that comes last by its name wins. Keep copies in
-    another folder. kubernetes.io/docs/tasks/configure-pod-container/static-pod
+    The kubelet reads every file in /etc/kubernetes/manifests that does not start with a dot. If two files define
+    the same pod, the last in name order takes effect. Store backups in another directory.
+    kubernetes.io/docs/tasks/configure-pod-container/static-pod
   ru: >
     Kubelet читает в /etc/kubernetes/manifests каждый файл, имя которого не начинается с точки. Два файла,
-    описывающие под с одним именем, — это один под, и побеждает файл, последний по имени. Храните копии в другой
-    папке. kubernetes.io/docs/tasks/configure-pod-container/static-pod
+    описывающие под с одним именем, — это один под, и действует файл, последний по имени. Храните копии в другом
+    каталоге. kubernetes.io/docs/tasks/configure-pod-container/static-pod

@@ -1,18 +1,18 @@
 title:
   en: 'Node m1 is NotReady: "cni plugin not initialized"'
-  ru: 'Узел m1 в состоянии NotReady: «cni plugin not initialized»'
+  ru: "Узел m1 в состоянии NotReady: «cni plugin not initialized»"
 story:
   en: >
-    m1 was cleaned up. Since then it is NotReady, and says that its network isn't ready. Pods that are there run
-    on; new ones of the Deployment web in the namespace $NS, which belongs on m1, get no address. Have them
-    run.
+    After a cleanup, m1 is NotReady and reports that its network is not ready. Existing pods still run, but new pods
+    of Deployment web in namespace $NS get no IP address. Get them running on m1.
   ru: >
     На m1 навели порядок. С тех пор узел в состоянии NotReady и сообщает, что его сеть не готова. Прежние поды
-    работают, а новые поды Deployment web из пространства имён $NS, которому место на m1, не получают адреса.
-    Сделайте так, чтобы они заработали.
+    работают, а новые поды Deployment web из пространства имён $NS не получают адреса. Сделайте так, чтобы они
+    заработали на m1.
 topology: 1-node
 only: [flannel]
 domain: networking
+competencies: [extension-interfaces]
 minutes: 6
 begin: m1
 prepare:
@@ -47,7 +47,7 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: Both pods of web answer requests from m1
+      en: Both web pods respond to requests from m1
       ru: Оба пода web отвечают на запросы с m1
     look: |
       any_api
@@ -56,10 +56,10 @@ checks:
       for at in $pods; do
         if curl -s -m 3 "http://$at:8080/hostname" | grep -q '^web-'; then answers=$((answers + 1)); fi
       done
-      test $answers = 2 || found "$answers of 2 pods answer"
+      test $answers = 2 || found "$answers of 2 pods responded"
     advice:
-      en: who gives a pod its address, and what that program reads
-      ru: кто выдаёт поду адрес и что эта программа читает
+      en: the node's CNI configuration
+      ru: конфигурацию CNI на узле
   - points: 1
     where: m1
     claim:
@@ -68,26 +68,26 @@ checks:
     look: |
       any_api
       state=$(kc get node m1 -o 'jsonpath={.status.conditions[?(@.type=="Ready")].status}')
-      test "$state" = True || found "its condition Ready is ${state:-gone}"
+      test "$state" = True || found "the Ready condition is ${state:-missing}"
     advice:
-      en: the conditions of the node
+      en: the node conditions
       ru: состояния (conditions) узла
 hints:
-  - en: containerd looks for the pod network's configuration in one folder.
-    ru: Настройки сети подов containerd ищет в одной папке.
-  - en: That folder is /etc/cni/net.d, and it is empty.
-    ru: Эта папка — /etc/cni/net.d, и она пуста.
-  - en: The pod network's own program laid the file there when it began on this node. It is Flannel.
-    ru: Файл туда кладёт сама сеть подов, когда запускается на узле. Здесь это Flannel.
+  - en: containerd loads the CNI configuration from a directory.
+    ru: containerd загружает конфигурацию CNI из каталога.
+  - en: /etc/cni/net.d is empty.
+    ru: Каталог /etc/cni/net.d пуст.
+  - en: The Flannel pod writes the file when it starts on a node.
+    ru: Этот файл создаёт под Flannel при запуске на узле.
 solutions:
   - name:
-      en: have Flannel begin anew on m1
+      en: restart Flannel on m1
       ru: перезапустить Flannel на m1
     steps:
       - where: m1
         do: kc -n kube-flannel delete pod --field-selector=spec.nodeName=m1
   - name:
-      en: the file by hand, from Flannel's ConfigMap
+      en: restore the file from the Flannel ConfigMap
       ru: записать файл вручную из ConfigMap самого Flannel
     steps:
       - where: m1
@@ -96,14 +96,13 @@ solutions:
             >/etc/cni/net.d/10-flannel.conflist
 explanation:
   en: >
-    A node is NotReady until a pod network has laid its configuration into /etc/cni/net.d: on a new cluster
-    because none is installed yet, on an old one because the file is gone. The network's DaemonSet writes it, so
-    restarting its pod is the quickest cure. By hand, write the file in place: containerd doesn't notice one
-    that is moved there from another folder.
+    A node is NotReady until /etc/cni/net.d contains a CNI configuration. The network plugin's DaemonSet writes it,
+    so restarting that pod is the quickest fix. If you restore the file manually, write it in place: containerd does
+    not detect a file moved in from another directory.
     kubernetes.io/docs/concepts/extend-kubernetes/compute-storage-net/network-plugins
   ru: >
-    Узел остаётся NotReady, пока сеть подов не положит свои настройки в /etc/cni/net.d: в новом кластере —
-    потому что сеть ещё не установлена, в старом — потому что файл пропал. Пишет его DaemonSet сети, поэтому
-    быстрее всего перезапустить его под. Вручную записывайте файл сразу на место: containerd не замечает файл,
-    который туда переместили из другой папки.
+    Узел остаётся NotReady, пока плагин CNI не запишет конфигурацию в /etc/cni/net.d: в новом кластере — потому что
+    сеть ещё не установлена, в старом — потому что файл пропал. Пишет его DaemonSet сети, поэтому быстрее всего
+    перезапустить его под. Вручную записывайте файл сразу на место: containerd не замечает файл, который туда
+    переместили из другого каталога.
     kubernetes.io/docs/concepts/extend-kubernetes/compute-storage-net/network-plugins

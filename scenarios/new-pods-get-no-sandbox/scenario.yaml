@@ -1,17 +1,17 @@
 title:
-  en: 'New pods on m1 stay in ContainerCreating: "Failed to create pod sandbox"'
-  ru: 'Новые поды на m1 остаются в ContainerCreating: «Failed to create pod sandbox»'
+  en: 'New pods on m1 are stuck in ContainerCreating: "Failed to create pod sandbox"'
+  ru: "Новые поды на m1 остаются в ContainerCreating: «Failed to create pod sandbox»"
 story:
   en: >
-    Since containerd on m1 was configured anew pods that were there run on, and new ones don't begin: they wait
-    for an image that nobody asked for, from a registry that is gone. The Deployment web in the namespace $NS
-    should have two pods on m1.
+    Since containerd on m1 was reconfigured, new pods fail to start. They wait for an image that is not in their
+    spec, from a registry that no longer exists. Get both pods of Deployment web in namespace $NS running on m1.
   ru: >
-    С тех пор как containerd на m1 настроили заново, прежние поды работают, а новые не запускаются: они ждут
-    образ, который никто не просил, из реестра, которого больше нет. У Deployment web из пространства имён $NS
-    на m1 должно быть два пода.
+    С тех пор как containerd на m1 настроили заново, прежние поды работают, а новые не запускаются: они ждут образ,
+    не указанный в манифесте, из реестра, которого больше нет. У Deployment web из пространства имён $NS на m1
+    должно быть два пода.
 topology: 1-node
 domain: troubleshooting
+competencies: [extension-interfaces]
 minutes: 7
 begin: m1
 prepare:
@@ -53,25 +53,25 @@ checks:
   - points: 4
     where: m1
     claim:
-      en: Both pods of web are ready
+      en: Both web pods are ready
       ru: Оба пода web готовы
     look: |
       any_api
       ready=$(kc -n "$NS" get deployment web -o 'jsonpath={.status.readyReplicas}')
       test "$ready" = 2 || found "${ready:-0} of 2 pods are ready"
     advice:
-      en: the image that every pod needs, whatever runs in it
-      ru: образ, который нужен любому поду, что бы в нём ни работало
+      en: the sandbox image
+      ru: образ sandbox
 hints:
-  - en: "`kubectl -n $NS describe pod` names the image. Which program wants it?"
-    ru: "`kubectl -n $NS describe pod` называет образ. Какой программе он нужен?"
-  - en: "`crictl images` shows a pause image of another registry and version."
+  - en: "`kubectl -n $NS describe pod` shows the image. Which component needs it?"
+    ru: "`kubectl -n $NS describe pod` указывает образ. Какому компоненту он нужен?"
+  - en: "`crictl images` lists a pause image with a different registry and tag."
     ru: "`crictl images` показывает образ pause из другого реестра и другой версии."
-  - en: The setting is called sandbox, in /etc/containerd/config.toml.
+  - en: Check the sandbox setting in /etc/containerd/config.toml.
     ru: Настройка называется sandbox, она в /etc/containerd/config.toml.
 solutions:
   - name:
-      en: name the image that is there
+      en: configure the image that is on the node
       ru: указать образ, который есть
     steps:
       - where: m1
@@ -80,7 +80,7 @@ solutions:
           edit /etc/containerd/config.toml "s|sandbox = .*|sandbox = \"$there\"|"
           systemctl restart containerd
   - name:
-      en: "for now: give the image that is there the name that is asked for"
+      en: work around it by tagging the existing image with the configured name
       ru: "на первое время: дать имеющемуся образу имя, которое запрашивают"
     steps:
       - where: m1
@@ -89,12 +89,11 @@ solutions:
           ctr -n k8s.io images tag "$there" registry.old.example/pause:3.1
 explanation:
   en: >
-    Each pod has one container more than you ask for: pause, which holds the network that the others share. The
-    runtime brings it, so that its name stands in the runtime's configuration and no manifest. Machines without
-    a way to a registry need it loaded beforehand; `kubeadm config images list` names the right one.
-    kubernetes.io/docs/setup/production-environment/container-runtimes
+    Every pod has a pause container that holds its shared network namespace. The container runtime starts it, so the
+    image is set in the runtime's configuration. Offline nodes need it preloaded; `kubeadm config images list` shows
+    the expected version. kubernetes.io/docs/setup/production-environment/container-runtimes
   ru: >
-    В каждом поде на один контейнер больше, чем вы просили: pause удерживает сеть, общую для остальных. Его
-    запускает среда выполнения, поэтому имя образа записано в её настройках, а не в манифестах. На машины без
-    доступа к реестру его загружают заранее; нужный называет `kubeadm config images list`.
+    В каждом поде на один контейнер больше, чем вы просили: pause удерживает общее сетевое пространство имён. Его
+    запускает среда выполнения, поэтому имя образа записано в её настройках, а не в манифестах. На узлы без доступа
+    к реестру его загружают заранее; нужный указывает `kubeadm config images list`.
     kubernetes.io/docs/setup/production-environment/container-runtimes

@@ -1,15 +1,16 @@
 title:
-  en: The API server of m1 is gone, and there is neither a container nor a log
+  en: The API server on m1 has no container and no log
   ru: API-сервер m1 исчез, и нет ни контейнера, ни лога
 story:
   en: >
-    After a small edit of a file the API server of m1 is gone. `crictl ps -a` doesn't know it, and /var/log/pods
-    has nothing new of it. The other masters serve. Bring it back.
+    The API server on m1 disappeared after a file was edited. `crictl ps -a` does not list it, and /var/log/pods has
+    no new entries for it. The other control-plane nodes are healthy. Restore the API server.
   ru: >
-    После небольшой правки файла API-сервер m1 исчез. `crictl ps -a` о нём не знает, и в /var/log/pods от него
-    нет ничего нового. Остальные мастера работают. Верните его.
+    После небольшой правки файла API-сервер m1 исчез. `crictl ps -a` его не показывает, и в /var/log/pods от него
+    нет ничего нового. Остальные управляющие узлы работают. Восстановите API-сервер.
 topology: 3-master
 domain: troubleshooting
+competencies: [components]
 minutes: 7
 begin: m1
 faults:
@@ -30,36 +31,37 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: The API server of m1 is ready, and answers questions
+      en: The API server on m1 is ready and handles requests
       ru: API-сервер m1 готов и отвечает на запросы
     look: |
-      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null || found "it isn't ready"
-      kc get nodes >/dev/null 2>&1 || found "it is ready, but nodes can't be listed there"
+      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null ||
+        found "the API server is not ready"
+      kc get nodes >/dev/null 2>&1 || found "the API server cannot list nodes"
     advice:
-      en: who turns the file into a container, and what that program says
-      ru: кто превращает файл в контейнер и что сообщает эта программа
+      en: the log of the component that starts static pods
+      ru: лог компонента, который запускает статические поды
   - points: 1
     where: m1
     claim:
-      en: Secrets can be read through m1 as through another master
-      ru: Secret читаются через m1 так же, как через другой мастер
+      en: Secrets are readable through m1 and the other API servers
+      ru: Secret читаются через m1 так же, как через другой управляющий узел
     look: |
       for at in "$M1" "$M2"; do
-        API=$at kc -n kube-system get secrets -o name >/dev/null 2>&1 || found "Secrets can't be listed at $at"
+        API=$at kc -n kube-system get secrets -o name >/dev/null 2>&1 || found "failed to list Secrets at $at"
       done
     advice:
-      en: the flags that only one of the masters lacks
-      ru: флаги, которых не хватает только одному мастеру
+      en: differences between the API servers' flags
+      ru: различия во флагах API-серверов
 hints:
-  - en: Without a container there is no log of one. Who should have started it?
+  - en: The container was never created. Which component should have created it?
     ru: Нет контейнера — нет и его лога. Кто должен был его запустить?
-  - en: The journal of the unit kubelet names the file, and the line that it can't read.
-    ru: Журнал юнита kubelet называет файл и строку, которую не удаётся прочитать.
-  - en: YAML allows no tabs for indentation.
+  - en: The kubelet journal shows the file and line that it cannot parse.
+    ru: Журнал юнита kubelet указывает файл и строку, которую не удаётся прочитать.
+  - en: YAML does not allow tabs for indentation.
     ru: В YAML для отступа нельзя использовать табуляцию.
 solutions:
   - name:
-      en: spaces instead of the tab
+      en: replace the tab with spaces
       ru: пробелы вместо табуляции
     steps:
       - where: m1
@@ -67,8 +69,8 @@ solutions:
           edit $MANIFESTS/kube-apiserver.yaml 's/^\t/    /'
           restart_pod kube-apiserver
   - name:
-      en: a new manifest, from the pod that the API shows of another master
-      ru: новый манифест из пода другого мастера, который виден в API
+      en: rebuild the manifest from another node's mirror pod
+      ru: новый манифест из пода другого управляющего узла, который виден в API
     steps:
       - where: m1
         do: |
@@ -81,12 +83,10 @@ solutions:
           restart_pod kube-apiserver
 explanation:
   en: >
-    A manifest that can't be read is no pod, so that no container says why. Only the kubelet knows: `journalctl
-    -u kubelet` has "Could not process manifest file". A static pod is also shown by the API, with all its
-    fields, as a mirror: a copy to start from when the file is lost.
-    kubernetes.io/docs/tasks/configure-pod-container/static-pod
+    An invalid manifest creates no pod, so the only error is "Could not process manifest file" in `journalctl -u
+    kubelet`. A mirror pod contains the full spec of a static pod and is a good starting point if a manifest is
+    lost. kubernetes.io/docs/tasks/configure-pod-container/static-pod
   ru: >
-    Манифест, который нельзя прочитать, — это не под, и объяснить причину некому. Знает её только kubelet: в
-    `journalctl -u kubelet` есть «Could not process manifest file». Статический под виден и в API со всеми
-    полями, как зеркало: это копия, с которой можно начать, если файл утрачен.
-    kubernetes.io/docs/tasks/configure-pod-container/static-pod
+    Из некорректного манифеста под не создаётся, поэтому ошибка видна только в `journalctl -u kubelet`: «Could not
+    process manifest file». Зеркальный под содержит всю спецификацию статического пода, и по нему можно восстановить
+    утраченный манифест. kubernetes.io/docs/tasks/configure-pod-container/static-pod

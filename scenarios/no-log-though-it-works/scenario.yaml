@@ -1,18 +1,18 @@
 title:
-  en: The program works, and `kubectl logs` shows nothing
-  ru: Программа работает, а `kubectl logs` ничего не показывает
+  en: "`kubectl logs` is empty for a running application"
+  ru: Приложение работает, а `kubectl logs` ничего не показывает
 story:
   en: >
-    The Deployment orders in the namespace $NS notes each order, but `kubectl logs` stays empty, and what it
-    has noted is gone with each pod. The program can't be changed: it writes into the file
-    /var/log/orders/orders.log, whatever it is told. Have its lines appear in the log of its pod, the new ones
-    as well.
+    Deployment orders in namespace $NS logs each order to /var/log/orders/orders.log, so `kubectl logs` is empty and
+    the records are lost with the pod. Stream these lines to the pod's log without changing the application.
   ru: >
     Deployment orders в пространстве имён $NS записывает каждый заказ, но `kubectl logs` ничего не выводит, а
-    записанное пропадает вместе с подом. Саму программу изменить нельзя: она всегда пишет в файл
-    /var/log/orders/orders.log. Сделайте так, чтобы её строки, в том числе новые, появлялись в логе пода.
+    записанное пропадает вместе с подом. Само приложение изменить нельзя: оно всегда пишет в файл
+    /var/log/orders/orders.log. Сделайте так, чтобы его строки, в том числе новые, появлялись в логе пода.
 topology: 1-node
 domain: troubleshooting
+competencies: [logs]
+isolated: true
 minutes: 8
 begin: m1
 prepare:
@@ -50,45 +50,45 @@ checks:
   - points: 4
     where: m1
     claim:
-      en: New orders appear in the log of the pod
+      en: New orders appear in the pod's log
       ru: Новые заказы появляются в логе пода
     look: |
       any_api
       pod=$(kc -n "$NS" get pods -l app=orders --field-selector=status.phase=Running -o name | tail -1)
-      test -n "$pod" || found "no pod of orders runs"
+      test -n "$pod" || found "no orders pod is running"
       last() {
         kc -n "$NS" logs "$pod" --all-containers --tail=20 2>/dev/null | sed -n 's/.*order \([0-9]\)/\1/p' | sort -n |
           tail -1
       }
       first=$(last)
-      test -n "$first" || found "its log has no order"
-      soon 6 '[ "$(last)" -gt "$first" ]' >/dev/null || found "after order $first nothing more came"
+      test -n "$first" || found "the log contains no orders"
+      soon 6 '[ "$(last)" -gt "$first" ]' >/dev/null || found "the log stopped after order $first"
     advice:
-      en: what a container has to do with a line so that `kubectl logs` has it
-      ru: что контейнер должен сделать со строкой, чтобы она попала в `kubectl logs`
+      en: the containers' standard output
+      ru: стандартный вывод контейнеров
   - points: 1
     where: m1
     claim:
-      en: The program orders runs as it was
-      ru: Программа orders работает такой, какой была
+      en: The orders application is unchanged
+      ru: Приложение orders не изменено
     look: |
       any_api
       kc -n "$NS" get deployment orders -o json | jq -e '.spec.template.spec.containers[] | select(.name == "orders") |
         (.command + .args | join(" ") | contains("/var/log/orders/orders.log"))' >/dev/null ||
-        found "it writes somewhere else"
+        found "the application's log path was changed"
     advice:
-      en: what the task says about the program
-      ru: что сказано о программе в задании
+      en: the command of the orders container
+      ru: команду контейнера orders
 hints:
-  - en: "`kubectl logs` has what a container writes to its standard output, and nothing else."
-    ru: "`kubectl logs` содержит то, что контейнер пишет в стандартный вывод, и ничего больше."
-  - en: Another container of the same pod can read the file, if both have the folder as a volume.
-    ru: Другой контейнер того же пода может читать файл, если папка подключена к обоим как том.
-  - en: "`tail -n +1 -F FILE` prints all lines, and each new one. The volume is an emptyDir."
+  - en: "`kubectl logs` shows only a container's stdout and stderr."
+    ru: "`kubectl logs` показывает только stdout и stderr контейнера."
+  - en: Another container in the pod can read the file through a shared volume.
+    ru: Другой контейнер пода может читать файл через общий том.
+  - en: Share an emptyDir and follow the file with `tail -n +1 -F FILE`.
     ru: "`tail -n +1 -F ФАЙЛ` выводит все строки и каждую новую. Том — emptyDir."
 solutions:
   - name:
-      en: a sidecar that prints the file
+      en: stream the file from a sidecar
       ru: sidecar, который выводит файл
     steps:
       - where: m1
@@ -101,7 +101,7 @@ solutions:
               volumeMounts: .containers[0].volumeMounts}])' | kc replace -f -
           kc -n "$NS" rollout status deployment orders --timeout=$((90 * PACE))s
   - name:
-      en: a link to the standard output in the place of the file
+      en: replace the file with a symlink to stdout
       ru: ссылка на стандартный вывод вместо файла
     steps:
       - where: m1
@@ -111,12 +111,11 @@ solutions:
           kc -n "$NS" rollout status deployment orders --timeout=$((90 * PACE))s
 explanation:
   en: >
-    The runtime keeps what comes out of a container's standard output and error, and `kubectl logs` reads that
-    from the node. A file inside of the container is known to nobody. Many images link their log files to
-    /dev/stdout when they are built; where that isn't possible a sidecar prints the file.
+    The container runtime stores stdout and stderr on the node, where `kubectl logs` reads them. Files inside the
+    container are not collected. Many images link their log files to /dev/stdout; otherwise use a streaming sidecar.
     kubernetes.io/docs/concepts/cluster-administration/logging
   ru: >
-    Среда выполнения сохраняет то, что контейнер пишет в стандартный вывод и вывод ошибок, а `kubectl logs`
-    читает это с узла. О файле внутри контейнера никто не знает. Во многих образах файлы логов уже при сборке —
-    ссылки на /dev/stdout; где это невозможно, файл выводит sidecar.
+    Среда выполнения сохраняет то, что контейнер пишет в стандартный вывод и вывод ошибок, а `kubectl logs` читает
+    это с узла. Файлы внутри контейнера не собираются. Во многих образах файлы логов уже при сборке — ссылки на
+    /dev/stdout; где это невозможно, файл выводит sidecar.
     kubernetes.io/docs/concepts/cluster-administration/logging

@@ -1,18 +1,19 @@
 title:
-  en: '`kubectl apply -k` says "no matches for Id"'
-  ru: '`kubectl apply -k` отвечает «no matches for Id»'
+  en: '`kubectl apply -k` fails with "no matches for Id"'
+  ru: "`kubectl apply -k` отвечает «no matches for Id»"
 story:
   en: >
-    On m1 lie the manifests of an application, for production in /srv/$NS/base and what differs for trials in
-    /srv/$NS/trial. `kubectl apply -k /srv/$NS/trial` fails. Have it bring trial-web up in the namespace $NS,
-    with two pods. Production uses base as it is, so leave that folder alone.
+    On m1, /srv/$NS/base contains production manifests and /srv/$NS/trial is an overlay. Fix `kubectl apply -k
+    /srv/$NS/trial` and deploy trial-web with two replicas in namespace $NS. Do not change the base.
   ru: >
-    На m1 лежат манифесты приложения: для рабочей среды — в /srv/$NS/base, а отличия тестовой — в
-    /srv/$NS/trial. `kubectl apply -k /srv/$NS/trial` завершается ошибкой. Сделайте так, чтобы эта команда
-    запускала trial-web с двумя подами в пространстве имён $NS. Рабочая среда использует base как есть, эту
-    папку не трогайте.
+    На m1 лежат манифесты приложения: для рабочей среды — в /srv/$NS/base, а оверлей для тестовой — в
+    /srv/$NS/trial. `kubectl apply -k /srv/$NS/trial` завершается ошибкой. Сделайте так, чтобы эта команда запускала
+    trial-web с двумя подами в пространстве имён $NS. Рабочая среда использует base как есть, этот каталог не
+    трогайте.
 topology: 1-node
 domain: architecture
+competencies: [helm-kustomize]
+isolated: true
 minutes: 7
 begin: m1
 prepare:
@@ -62,50 +63,50 @@ checks:
   - points: 2
     where: m1
     claim:
-      en: The folder trial can be built, and gives trial-web two pods
-      ru: Папка trial собирается и даёт trial-web два пода
+      en: The overlay builds trial-web with two replicas
+      ru: Оверлей собирается и задаёт trial-web две реплики
     look: |
       said=$(kubectl kustomize "/srv/$NS/trial" 2>&1) || found "$(echo "$said" | tail -1 | cut -c1-160)"
-      echo "$said" | grep -qx '  name: trial-web' || found "it makes no trial-web"
-      echo "$said" | grep -qx '  replicas: 2' || found "trial-web doesn't get two pods"
+      echo "$said" | grep -qx '  name: trial-web' || found "the output has no trial-web"
+      echo "$said" | grep -qx '  replicas: 2' || found "trial-web does not specify two replicas"
     advice:
-      en: which object each patch is meant for
+      en: the target of each patch
       ru: к какому объекту относится каждый патч
   - points: 2
     where: m1
     claim:
-      en: trial-web has two pods that are ready
+      en: trial-web has two ready pods
       ru: У trial-web два готовых пода
     look: |
       any_api
       ready=$(kc -n "$NS" get deployment trial-web -o 'jsonpath={.status.readyReplicas}' 2>/dev/null) ||
-        found "there is no Deployment trial-web"
-      test "$ready" = 2 || found "${ready:-0} are ready"
+        found "Deployment trial-web not found"
+      test "$ready" = 2 || found "${ready:-0} pods are ready"
     advice:
-      en: whether what was built was also applied
-      ru: применено ли то, что собрано
+      en: whether the overlay was applied
+      ru: применён ли оверлей
   - points: 1
     where: m1
     claim:
-      en: Production's folder is as it was
-      ru: Папка рабочей среды осталась прежней
+      en: The base is unchanged
+      ru: Каталог base не изменён
     look: |
-      said=$(kubectl kustomize "/srv/$NS/base" 2>&1) || found "it can't be built any more"
-      echo "$said" | grep -qx '  name: web' || found "its Deployment isn't called web"
-      echo "$said" | grep -qx '  replicas: 1' || found "its Deployment hasn't one pod"
+      said=$(kubectl kustomize "/srv/$NS/base" 2>&1) || found "the base fails to build"
+      echo "$said" | grep -qx '  name: web' || found "the base Deployment was renamed"
+      echo "$said" | grep -qx '  replicas: 1' || found "the base replica count was changed"
     advice:
-      en: which of the two folders may differ
-      ru: какая из двух папок может отличаться
+      en: the files in the base directory
+      ru: файлы в каталоге base
 hints:
-  - en: "`kubectl kustomize FOLDER` shows what would be applied, without applying it."
-    ru: "`kubectl kustomize ПАПКА` показывает, что было бы применено, ничего не применяя."
-  - en: The message names the object that a patch is for, and that isn't among the resources.
-    ru: Сообщение называет объект, для которого написан патч и которого нет среди ресурсов.
-  - en: Patches are matched by the names that the resources have in base, before any prefix.
+  - en: "`kubectl kustomize DIR` prints the result without applying it."
+    ru: "`kubectl kustomize КАТАЛОГ` показывает, что было бы применено, ничего не применяя."
+  - en: The error names a patch target that is not among the resources.
+    ru: Сообщение указывает объект, для которого написан патч и которого нет среди ресурсов.
+  - en: Patches match the resource names in the base, before any prefix is added.
     ru: Патчи сопоставляются по именам из base, до добавления префикса.
 solutions:
   - name:
-      en: the name that the Deployment has in base
+      en: use the Deployment's base name in the patch
       ru: имя, которое Deployment носит в base
     steps:
       - where: m1
@@ -113,8 +114,8 @@ solutions:
           edit "/srv/$NS/trial/replicas.yaml" 's/name: trial-web/name: web/'
           kc apply -k "/srv/$NS/trial"
   - name:
-      en: kustomize's own field for the number of pods, instead of the patch
-      ru: вместо патча — собственное поле kustomize для числа подов
+      en: replace the patch with the replicas field
+      ru: заменить патч полем replicas
     steps:
       - where: m1
         do: |
@@ -122,12 +123,10 @@ solutions:
           kc apply -k "/srv/$NS/trial"
 explanation:
   en: >
-    Kustomize takes the resources of a base, changes them, and never writes into the base. A patch finds its
-    object by kind and name as they are in the base; the prefix comes afterwards. Look at the result with
-    `kubectl kustomize`, and at what would change with `kubectl diff -k`.
-    kubernetes.io/docs/tasks/manage-kubernetes-objects/kustomization
+    Kustomize transforms a base without modifying its files. A patch selects its target by the kind and name in the
+    base; the prefix is added later. Preview the output with `kubectl kustomize` and the changes with `kubectl diff
+    -k`. kubernetes.io/docs/tasks/manage-kubernetes-objects/kustomization
   ru: >
-    Kustomize берёт ресурсы из base, изменяет их и никогда не пишет в саму base. Патч находит свой объект по
-    виду и имени, какими они записаны в base; префикс добавляется позже. Результат показывает `kubectl
-    kustomize`, а то, что изменится в кластере, — `kubectl diff -k`.
-    kubernetes.io/docs/tasks/manage-kubernetes-objects/kustomization
+    Kustomize берёт ресурсы из base, изменяет их и никогда не пишет в саму base. Патч находит свой объект по виду и
+    имени, какими они записаны в base; префикс добавляется позже. Результат показывает `kubectl kustomize`, а то,
+    что изменится в кластере, — `kubectl diff -k`. kubernetes.io/docs/tasks/manage-kubernetes-objects/kustomization

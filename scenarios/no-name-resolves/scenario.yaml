@@ -1,15 +1,16 @@
 title:
-  en: No name resolves in any pod, though CoreDNS runs without an error
+  en: DNS fails in all pods although CoreDNS is healthy
   ru: Ни в одном поде не разрешаются имена, хотя CoreDNS работает без ошибок
 story:
   en: >
-    Every program in the cluster says "Could not resolve host". The pods of CoreDNS are ready, and their logs
-    are clean. Find what is missing between the other pods and them, and put it right.
+    All applications in the cluster report "Could not resolve host". The CoreDNS pods are ready and log no errors.
+    Restore name resolution.
   ru: >
-    Все программы в кластере сообщают «Could not resolve host». Поды CoreDNS готовы, в их логах чисто. Найдите,
-    чего не хватает между ними и остальными подами, и исправьте это.
+    Все приложения в кластере сообщают «Could not resolve host». Поды CoreDNS готовы, в их логах чисто. Восстановите
+    разрешение имён.
 topology: 3-master
 domain: networking
+competencies: [coredns, network-debugging]
 minutes: 6
 begin: m2
 faults:
@@ -40,43 +41,43 @@ checks:
   - points: 3
     where: masters
     claim:
-      en: The cluster's DNS address answers on every node
+      en: The cluster DNS address responds on every node
       ru: DNS-адрес кластера отвечает на каждом узле
     look: |
       # Every pod asks there, whatever address the Service has by now.
       at=$(awk '/^clusterDNS:/ {getline; print $2}' /var/lib/kubelet/config.yaml | tr -d '"')
       dig +short +tries=2 +time=2 "@$at" "kubernetes.default.svc.$DOMAIN" | grep -q '^[0-9]' ||
-        found "$at doesn't know kubernetes.default.svc.$DOMAIN"
+        found "$at cannot resolve kubernetes.default.svc.$DOMAIN"
     advice:
-      en: the Service whose address stands in the pods' /etc/resolv.conf
+      en: the Service whose address is in the pods' /etc/resolv.conf
       ru: Service, адрес которого записан в /etc/resolv.conf подов
 hints:
-  - en: Ask a pod of CoreDNS by its own address. Then ask the address that pods use.
-    ru: Спросите под CoreDNS по его собственному адресу. Затем спросите адрес, которым пользуются поды.
-  - en: The Service kube-dns has no endpoints.
+  - en: Query a CoreDNS pod by its IP address, then query the address that pods use.
+    ru: Отправьте запрос на IP-адрес пода CoreDNS, затем на адрес, которым пользуются поды.
+  - en: Service kube-dns has no endpoints.
     ru: У Service kube-dns нет endpoints.
-  - en: Its selector asks for a label that the pods don't have.
+  - en: Its selector does not match the pods' labels.
     ru: Его selector ищет метку, которой у подов нет.
 solutions:
   - name:
-      en: the selector that fits the pods
-      ru: selector, который подходит подам
+      en: correct the selector
+      ru: исправить selector
     steps:
       - where: m1
         do: |
           kc -n kube-system patch service kube-dns -p '{"spec":{"selector":{"k8s-app":"kube-dns"}}}'
   - name:
-      en: apply the lab's own objects again
+      en: reapply the lab's manifests
       ru: снова применить объекты, с которыми создан стенд
     steps:
       - where: m1
         do: kc apply -f /etc/kubernetes/addons/coredns.yaml
 explanation:
   en: >
-    The label is k8s-app: kube-dns for historical reasons, though CoreDNS runs behind it. CoreDNS answers a
-    question or logs an error. Where it does neither no question arrives: look at Service and endpoints before
-    the program. kubernetes.io/docs/tasks/administer-cluster/dns-debugging-resolution
+    CoreDNS uses the label k8s-app=kube-dns for historical reasons. If it neither responds nor logs an error,
+    queries are not reaching it. Check the Service and its endpoints first.
+    kubernetes.io/docs/tasks/administer-cluster/dns-debugging-resolution
   ru: >
-    Метка по историческим причинам k8s-app: kube-dns, хотя за ней работает CoreDNS. На запрос CoreDNS либо
-    отвечает, либо пишет в лог об ошибке. Если нет ни того, ни другого, запросы до него не доходят: сначала
-    смотрите на Service и endpoints. kubernetes.io/docs/tasks/administer-cluster/dns-debugging-resolution
+    Метка по историческим причинам k8s-app: kube-dns, хотя за ней работает CoreDNS. На запрос CoreDNS либо отвечает,
+    либо пишет в лог об ошибке. Если нет ни того, ни другого, запросы до него не доходят: сначала смотрите на
+    Service и endpoints. kubernetes.io/docs/tasks/administer-cluster/dns-debugging-resolution

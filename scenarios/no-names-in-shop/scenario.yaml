@@ -1,18 +1,19 @@
 title:
-  en: Since the namespace was closed no name resolves in it
-  ru: С тех пор как пространство имён закрыли, в нём не разрешается ни одно имя
+  en: DNS fails after a namespace was isolated
+  ru: После изоляции пространства имён не работает DNS
 story:
   en: >
-    Security asked that pods in the namespace $NS reach nothing but the Service web. Since then the pod client
-    can't even find web: its name doesn't resolve. Have client reach web by its name, and nothing else in the
-    namespace.
+    Pods in namespace $NS were restricted to connecting only to Service web. Now pod client cannot resolve the name
+    web. Let client reach web by name while the rest of the namespace stays blocked.
   ru: >
-    Служба безопасности потребовала, чтобы поды в пространстве имён $NS обращались только к Service web. С тех
-    пор под client не находит даже web: имя не разрешается. Сделайте так, чтобы client обращался к web по имени
-    и ни к чему больше в этом пространстве имён.
+    Служба безопасности потребовала, чтобы поды в пространстве имён $NS обращались только к Service web. С тех пор
+    под client не находит даже web: имя не разрешается. Сделайте так, чтобы client обращался к web по имени и ни к
+    чему больше в этом пространстве имён.
 topology: 3-master
 only: [network policies]
 domain: networking
+competencies: [network-policies, network-debugging]
+isolated: true
 minutes: 9
 begin: m1
 prepare:
@@ -49,37 +50,37 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: client reaches web by its name
+      en: client can reach web by name
       ru: client обращается к web по имени
     look: |
       kc -n "$NS" exec deployment/client -- curl -s -m 6 http://web/hostname 2>/dev/null | grep -q '^web-' ||
-        found "http://web gives client no answer"
+        found "client cannot reach http://web"
     advice:
-      en: which connections a request by name begins with
+      en: the connections needed to resolve a name
       ru: с каких соединений начинается обращение по имени
   - points: 2
     where: m1
     claim:
-      en: client still can't reach other
+      en: client still cannot reach other
       ru: client по-прежнему не может обратиться к other
     look: |
-      at=$(kc -n "$NS" get service other -o 'jsonpath={.spec.clusterIP}') || cannot "the API doesn't answer"
+      at=$(kc -n "$NS" get service other -o 'jsonpath={.spec.clusterIP}') || cannot "the API is unavailable"
       if kc -n "$NS" exec deployment/client -- curl -s -m 3 "http://$at/hostname" 2>/dev/null | grep -q '^other-'; then
-        found "client gets an answer from other"
+        found "client can reach other"
       fi
     advice:
-      en: what all policies of the namespace together allow
+      en: the combined effect of the namespace's NetworkPolicies
       ru: что разрешают все политики пространства имён вместе
 hints:
-  - en: Ask web by its address instead of its name. What differs?
+  - en: Connect to web by IP address and compare the result.
     ru: Обратитесь к web по адресу, а не по имени. В чём разница?
-  - en: Names are resolved by pods in another namespace, on port 53.
+  - en: The DNS pods run in another namespace and listen on port 53.
     ru: Имена разрешают поды в другом пространстве имён, на порту 53.
-  - en: Policies only add to each other. One more that allows DNS to kube-system is enough.
+  - en: NetworkPolicies are additive. Add one that allows DNS traffic to kube-system.
     ru: Политики только дополняют друг друга. Достаточно ещё одной, которая разрешает DNS в kube-system.
 solutions:
   - name:
-      en: one more policy for DNS
+      en: add a policy for DNS
       ru: ещё одна политика для DNS
     steps:
       - where: m1
@@ -98,8 +99,8 @@ solutions:
                 ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
           END
   - name:
-      en: DNS in the policy that is there
-      ru: 'DNS в той политике, которая уже есть'
+      en: allow DNS in the existing policy
+      ru: DNS в той политике, которая уже есть
     steps:
       - where: m1
         do: |
@@ -108,10 +109,10 @@ solutions:
              "ports":[{"port":53,"protocol":"UDP"},{"port":53,"protocol":"TCP"}]}}]'
 explanation:
   en: >
-    A policy with Egress allows what it lists and nothing else, so DNS is closed as well. Whoever closes a
-    namespace has to allow port 53 to the cluster's DNS. Deleting the policy makes names work and opens
-    everything again. kubernetes.io/docs/concepts/services-networking/network-policies
+    An egress policy blocks all traffic that it does not list, including DNS. When isolating a namespace, allow port
+    53 to the cluster DNS. Deleting the policy restores DNS but also removes the isolation.
+    kubernetes.io/docs/concepts/services-networking/network-policies
   ru: >
-    Политика с Egress разрешает только то, что в ней перечислено, и DNS тоже запрещён. Закрывая пространство
-    имён, сразу разрешайте порт 53 к DNS кластера. Если удалить политику, имена заработают, но снова откроется
-    всё остальное. kubernetes.io/docs/concepts/services-networking/network-policies
+    Политика с Egress разрешает только то, что в ней перечислено, и DNS тоже запрещён. Изолируя пространство имён,
+    сразу разрешайте порт 53 к DNS кластера. Если удалить политику, имена заработают, но снова откроется всё
+    остальное. kubernetes.io/docs/concepts/services-networking/network-policies

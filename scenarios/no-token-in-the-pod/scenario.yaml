@@ -1,17 +1,19 @@
 title:
-  en: 'A program can''t ask the API: "token: No such file or directory"'
-  ru: 'Программа не может обратиться к API: «token: No such file or directory»'
+  en: 'An application cannot call the API: "token: No such file or directory"'
+  ru: "Приложение не может обратиться к API: «token: No such file or directory»"
 story:
   en: >
-    The Deployment watcher in the namespace $NS counts pods through the API. Every ServiceAccount there may
-    list them. Since the namespace was made safer watcher finds no token in its pod. Have it count again. Pods
-    that don't ask for it must still get none.
+    Deployment watcher in namespace $NS counts pods through the API, which every ServiceAccount there is allowed to
+    do. Since the namespace was hardened, watcher has no token. Fix watcher. Other pods must still get no token by
+    default.
   ru: >
     Deployment watcher в пространстве имён $NS считает поды через API. Смотреть их список там разрешено любому
     ServiceAccount. С тех пор как пространство имён сделали безопаснее, watcher не находит в своём поде токена.
     Сделайте так, чтобы он снова считал. Поды, которые об этом не просят, по-прежнему не должны получать токен.
 topology: 1-node
 domain: architecture
+competencies: [rbac]
+isolated: true
 minutes: 6
 begin: m1
 prepare:
@@ -62,46 +64,46 @@ checks:
       ru: watcher считает поды
     look: |
       any_api
-      said=$(kc -n "$NS" logs deployment/watcher --tail=1 2>/dev/null) || found "its log can't be read"
-      echo "$said" | grep -qx '[1-9][0-9]*' || found "it says: $(echo "$said" | cut -c1-120)"
+      said=$(kc -n "$NS" logs deployment/watcher --tail=1 2>/dev/null) || found "failed to read the log"
+      echo "$said" | grep -qx '[1-9][0-9]*' || found "log: $(echo "$said" | cut -c1-120)"
     advice:
-      en: how a token gets into a pod, and who can switch that off
-      ru: как токен попадает в под и кто может это отключить
+      en: the settings that control token mounting
+      ru: настройки монтирования токена
   - points: 2
     where: m1
     claim:
-      en: A pod that doesn't ask for a token gets none
-      ru: Под, который не просит токен, его не получает
+      en: Pods get no token by default
+      ru: По умолчанию поды не получают токен
     look: |
       any_api
       said=$(kc -n "$NS" create --dry-run=server -o json -f - <<END
       {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "trial"},
        "spec": {"containers": [{"name": "trial", "image": "$AGNHOST"}]}}
       END
-      ) || cannot "no pod can be tried"
-      ! echo "$said" | grep -q serviceAccountToken || found "a new one without any wish would get one"
+      ) || cannot "the pod dry run failed"
+      ! echo "$said" | grep -q serviceAccountToken || found "a new pod would get a token by default"
     advice:
-      en: whom the setting that was changed applies to
-      ru: для кого действует настройка, которую изменили
+      en: the default ServiceAccount
+      ru: настройки ServiceAccount default
 hints:
-  - en: The token comes into the pod as a volume. Compare with a pod of kube-system.
+  - en: The token is mounted as a volume. Compare with a pod in kube-system.
     ru: Токен попадает в под в виде тома. Сравните с каким-нибудь подом из kube-system.
-  - en: "`kubectl get serviceaccount default -o yaml` shows what was changed."
+  - en: "`kubectl get serviceaccount default -o yaml` shows the change."
     ru: "`kubectl get serviceaccount default -o yaml` показывает, что изменили."
-  - en: automountServiceAccountToken exists for a ServiceAccount and for a pod. Where both have it the pod's counts.
+  - en: automountServiceAccountToken on a pod overrides the setting on its ServiceAccount.
     ru: automountServiceAccountToken есть у ServiceAccount и у пода. Если задано у обоих, действует то, что у пода.
 solutions:
   - name:
-      en: the pods of watcher ask for it
-      ru: поды watcher просят токен сами
+      en: enable token mounting in the pod template
+      ru: включить монтирование токена в шаблоне пода
     steps:
       - where: m1
         do: |
           kc -n "$NS" patch deployment watcher -p '{"spec":{"template":{"spec":{"automountServiceAccountToken":true}}}}'
           kc -n "$NS" rollout status deployment watcher --timeout=$((90 * PACE))s
   - name:
-      en: a ServiceAccount of its own, which gives it
-      ru: отдельный ServiceAccount, который его даёт
+      en: use a dedicated ServiceAccount
+      ru: использовать отдельный ServiceAccount
     steps:
       - where: m1
         do: |
@@ -110,10 +112,10 @@ solutions:
           kc -n "$NS" rollout status deployment watcher --timeout=$((90 * PACE))s
 explanation:
   en: >
-    Most programs never speak to the API, and a token in their pod only serves whoever breaks in. So it is good
-    to switch it off for the ServiceAccount default, and to give programs that need it an account of their own
-    with the rights that they need. kubernetes.io/docs/tasks/configure-pod-container/configure-service-account
+    Most applications never call the API, so a mounted token only helps an attacker. Disable automounting on the
+    default ServiceAccount, and give API clients a dedicated account with minimal permissions.
+    kubernetes.io/docs/tasks/configure-pod-container/configure-service-account
   ru: >
-    Большинство программ никогда не обращаются к API, и токен в их поде полезен только взломщику. Поэтому для
-    ServiceAccount default его лучше отключить, а программам, которым он нужен, дать отдельную учётную запись с
+    Большинство приложений никогда не обращаются к API, и токен в их поде полезен только взломщику. Поэтому для
+    ServiceAccount default его лучше отключить, а приложениям, которым он нужен, дать отдельную учётную запись с
     необходимыми правами. kubernetes.io/docs/tasks/configure-pod-container/configure-service-account

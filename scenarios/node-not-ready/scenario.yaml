@@ -3,13 +3,14 @@ title:
   ru: Узел m3 в состоянии NotReady
 story:
   en: >
-    Since somebody tidied up m3's configuration the node is NotReady, and its pods are about to be moved away.
-    Bring it back. Whoever has no certificate must still get nothing from its kubelet.
+    m3 became NotReady after a configuration cleanup, and its pods will soon be evicted. Restore the node. Its
+    kubelet must still reject anonymous requests.
   ru: >
-    После того как кто-то навёл порядок в настройках m3, узел в состоянии NotReady, и его поды вот-вот
-    перенесут. Верните его. Тот, у кого нет сертификата, по-прежнему не должен ничего получать от kubelet.
+    После правки конфигурации узел m3 перешёл в NotReady, и его поды скоро будут вытеснены. Восстановите узел. Его
+    kubelet должен по-прежнему отклонять анонимные запросы.
 topology: 3-master
 domain: troubleshooting
+competencies: [nodes]
 minutes: 6
 begin: m3
 faults:
@@ -33,33 +34,33 @@ checks:
     look: |
       any_api
       state=$(kc get node m3 -o 'jsonpath={.status.conditions[?(@.type=="Ready")].status}')
-      test "$state" = True || found "its condition Ready is ${state:-gone}"
+      test "$state" = True || found "the Ready condition is ${state:-missing}"
     advice:
-      en: the unit that reports for the node, and the last lines of its journal
-      ru: юнит, который сообщает о состоянии узла, и последние строки его журнала
+      en: the status and journal of the kubelet
+      ru: состояние и журнал kubelet
   - points: 1
     where: m3
     claim:
-      en: Its kubelet gives logs to the API server, and nothing to a client without a certificate
-      ru: Его kubelet отдаёт логи API-серверу, а клиенту без сертификата — ничего
+      en: The kubelet serves logs to the API server and rejects anonymous requests
+      ru: Kubelet отдаёт логи API-серверу и отклоняет анонимные запросы
     look: |
       code=$(curl -sk -m 5 -o /dev/null -w '%{http_code}' "https://$ADDRESS:10250/pods") || true
-      test "$code" = 401 || found "an anonymous request for its pods gets the answer $code"
+      test "$code" = 401 || found "an anonymous request returned HTTP $code"
       kc -n kube-system logs --tail=1 "kube-apiserver-$NODE" >/dev/null 2>&1 ||
-        found "it gives no log to the API server"
+        found "the API server cannot fetch logs"
     advice:
-      en: how the kubelet finds out who a client is
-      ru: как kubelet узнаёт, кто к нему обращается
+      en: the kubelet's authentication settings
+      ru: настройки аутентификации kubelet
 hints:
-  - en: NotReady with Unknown means that the kubelet says nothing any more. Is it there?
+  - en: Ready=Unknown means that the kubelet stopped reporting. Is it running?
     ru: NotReady с Unknown значит, что kubelet больше ничего не сообщает. Работает ли он?
-  - en: The journal of the unit kubelet names the file that it misses.
-    ru: Журнал юнита kubelet называет файл, которого ему не хватает.
-  - en: clientCAFile in /var/lib/kubelet/config.yaml leads to a file that isn't there.
+  - en: The kubelet journal reports a missing file.
+    ru: Журнал юнита kubelet указывает файл, которого ему не хватает.
+  - en: clientCAFile in /var/lib/kubelet/config.yaml points to a file that does not exist.
     ru: clientCAFile в /var/lib/kubelet/config.yaml указывает на файл, которого нет.
 solutions:
   - name:
-      en: name the right file
+      en: correct the path
       ru: указать правильный файл
     steps:
       - where: m3
@@ -67,8 +68,8 @@ solutions:
           sed -i 's|clientCAFile: .*|clientCAFile: /etc/kubernetes/pki/ca.crt|' /var/lib/kubelet/config.yaml
           systemctl restart kubelet
   - name:
-      en: put the CA where it is looked for
-      ru: положить CA туда, где его ищут
+      en: put the CA certificate at the configured path
+      ru: разместить сертификат CA по указанному пути
     steps:
       - where: m3
         do: |
@@ -76,14 +77,13 @@ solutions:
           systemctl restart kubelet
 explanation:
   en: >
-    A kubelet renews a Lease to show that it lives; when nothing comes for 50 s the controller manager sets the
-    node to Unknown, and after five minutes its pods are moved. `systemctl status kubelet` and `journalctl -u
-    kubelet` come first. Without clientCAFile the kubelet starts too, but then it knows no certificate, not even
-    the API server's, and `kubectl logs` fails there.
-    kubernetes.io/docs/reference/access-authn-authz/kubelet-authn-authz
+    The kubelet renews a Lease as its heartbeat. After 50 seconds without one, the node becomes Unknown, and five
+    minutes later its pods are evicted. Start with `systemctl status kubelet` and `journalctl -u kubelet`. Removing
+    clientCAFile lets the kubelet start, but it can then no longer authenticate the API server, and `kubectl logs`
+    fails. kubernetes.io/docs/reference/access-authn-authz/kubelet-authn-authz
   ru: >
-    Kubelet продлевает Lease, чтобы показать, что он жив; если 50 с ничего не приходит, controller manager
-    переводит узел в Unknown, а через пять минут его поды переносят. Начинайте с `systemctl status kubelet` и
-    `journalctl -u kubelet`. Без clientCAFile kubelet тоже запустится, но перестанет признавать сертификаты,
-    даже сертификат API-сервера, и `kubectl logs` там не сработает.
+    Kubelet продлевает Lease в качестве heartbeat; если 50 с ничего не приходит, controller manager переводит узел в
+    Unknown, а через пять минут его поды вытесняются. Начинайте с `systemctl status kubelet` и `journalctl -u
+    kubelet`. Без clientCAFile kubelet тоже запустится, но перестанет признавать сертификаты, даже сертификат
+    API-сервера, и `kubectl logs` там не сработает.
     kubernetes.io/docs/reference/access-authn-authz/kubelet-authn-authz

@@ -1,17 +1,16 @@
 title:
-  en: No pod can be created in any namespace
+  en: Pods cannot be created in any namespace
   ru: Ни в одном пространстве имён нельзя создать под
 story:
   en: >
-    Since this morning every new pod is refused with "failed calling webhook". The team in the namespace $NS
-    has a guard that looks at pods before they are created; it was restarted at night. It must be possible to
-    create pods again, and the guard must stay.
+    Every new pod is rejected with "failed calling webhook". Namespace $NS runs an admission webhook, guard, which
+    was restarted overnight. Restore pod creation and keep the webhook in effect.
   ru: >
-    С утра каждому новому поду отказывают: «failed calling webhook». У команды в пространстве имён $NS есть
-    страж, который проверяет поды перед созданием; ночью его перезапускали. Поды должны снова создаваться, а
-    страж должен остаться.
+    Все новые поды отклоняются с ошибкой «failed calling webhook». В пространстве имён $NS работает admission
+    webhook guard; ночью его перезапускали. Восстановите создание подов, сохранив webhook.
 topology: 3-master
 domain: troubleshooting
+competencies: [scheduling]
 minutes: 10
 begin: m1
 prepare:
@@ -86,38 +85,38 @@ checks:
       END
       ) || found "$(echo "$said" | tail -1 | cut -c1-160)"
     advice:
-      en: who is asked before a pod is stored, and where that program runs
-      ru: кого спрашивают, прежде чем сохранить под, и где работает эта программа
+      en: the admission webhooks and their backends
+      ru: admission webhook и его поды
   - points: 2
     where: m1
     claim:
-      en: The guard runs, and still refuses bad pods in other namespaces
-      ru: Страж работает и по-прежнему отклоняет плохие поды в других пространствах имён
+      en: The webhook is running and rejects invalid pods in other namespaces
+      ru: Webhook работает и по-прежнему отклоняет недопустимые поды в других пространствах имён
     look: |
       any_api
       ready=$(kc -n "$NS" get deployment guard -o 'jsonpath={.status.readyReplicas}')
-      test "${ready:-0}" -ge 1 || found "no pod of the guard is ready"
-      ! kc -n default create --dry-run=server -f - >/dev/null 2>&1 <<END || found "a bad pod is let in"
+      test "${ready:-0}" -ge 1 || found "no guard pod is ready"
+      ! kc -n default create --dry-run=server -f - >/dev/null 2>&1 <<END || found "an invalid pod was admitted"
       {"apiVersion": "v1", "kind": "Pod",
        "metadata": {"name": "bad", "labels": {"webhook-e2e-test": "webhook-disallow"}},
        "spec": {"containers": [{"name": "bad", "image": "$AGNHOST"}]}}
       END
     advice:
-      en: the guard's Deployment, and the events of its ReplicaSet
-      ru: Deployment стража и события его ReplicaSet
+      en: the webhook's Deployment and ReplicaSet events
+      ru: Deployment guard и события его ReplicaSet
 hints:
-  - en: The message names the webhook and the Service behind it. Does that Service have endpoints?
+  - en: The error names the webhook's Service. Does it have endpoints?
     ru: В сообщении названы webhook и Service за ним. Есть ли у этого Service endpoints?
-  - en: The guard's own pod is a pod too. Who has to allow it?
-    ru: Под самого стража — тоже под. Кто должен его разрешить?
-  - en: A webhook configuration can leave out namespaces (namespaceSelector).
+  - en: The webhook's own pod must pass admission too.
+    ru: Под самого webhook тоже проходит admission.
+  - en: A webhook configuration can exclude namespaces with namespaceSelector.
     ru: В конфигурации webhook можно исключить пространства имён (namespaceSelector).
-  - en: The ReplicaSet tries again ever more rarely; `kubectl rollout restart` makes it try at once.
+  - en: The ReplicaSet retries with exponential backoff; `kubectl rollout restart` retries immediately.
     ru: ReplicaSet повторяет попытки всё реже; `kubectl rollout restart` заставит его попробовать сразу.
 solutions:
   - name:
-      en: leave out the guard's own namespace
-      ru: исключить собственное пространство имён стража
+      en: exclude the webhook's namespace
+      ru: исключить собственное пространство имён webhook
     steps:
       - where: m1
         do: |
@@ -125,8 +124,8 @@ solutions:
             \"path\":\"/webhooks/0/namespaceSelector\",\"value\":{\"matchExpressions\":[{\"key\":\"kubernetes.io/metadata.name\",\"operator\":\"NotIn\",\"values\":[\"$NS\"]}]}}]"
           kc -n "$NS" rollout restart deployment guard
   - name:
-      en: let pods pass until the guard runs, then ask it again
-      ru: пропускать поды, пока страж не запустится, затем снова спрашивать его
+      en: fail open until the webhook is running
+      ru: игнорировать ошибки webhook, пока он не запустится
     steps:
       - where: m1
         do: |
@@ -140,12 +139,10 @@ solutions:
           policy Fail
 explanation:
   en: >
-    With failurePolicy Fail a webhook that can't be reached refuses everything that it is asked about, its own
-    pods as well: after a restart it can never come back by itself. Leave out its own namespace and kube-system
-    from the beginning, and run more than one pod of it.
+    With failurePolicy Fail, an unreachable webhook blocks every matching request, including the creation of its own
+    pods. Avoid this deadlock by excluding its namespace and kube-system, and run more than one replica.
     kubernetes.io/docs/concepts/cluster-administration/admission-webhooks-good-practices
   ru: >
-    При failurePolicy Fail недоступный webhook отклоняет всё, о чём его спрашивают, включая собственные поды:
-    после перезапуска он сам уже не поднимется. С самого начала исключайте его пространство имён и kube-system и
-    держите больше одного пода.
-    kubernetes.io/docs/concepts/cluster-administration/admission-webhooks-good-practices
+    При failurePolicy Fail недоступный webhook отклоняет все подходящие запросы, включая создание своих подов: после
+    перезапуска он сам уже не поднимется. С самого начала исключайте его пространство имён и kube-system и держите
+    больше одного пода. kubernetes.io/docs/concepts/cluster-administration/admission-webhooks-good-practices

@@ -1,16 +1,17 @@
 title:
-  en: 'One `kubectl` in three says "x509: certificate is valid for ..., not ..."'
-  ru: 'Каждый третий `kubectl` отвечает «x509: certificate is valid for ..., not ...»'
+  en: 'One in three `kubectl` calls fails with "x509: certificate is valid for ..., not ..."'
+  ru: "Каждый третий `kubectl` отвечает «x509: certificate is valid for ..., not ...»"
 story:
   en: >
-    Since a certificate was replaced some calls through the load balancer are refused by kubectl itself. The
-    next one works. Have every call work, without telling kubectl to trust everybody.
+    Since a certificate was replaced, some kubectl calls through the load balancer fail and succeed on retry. Make
+    every call succeed without disabling TLS verification.
   ru: >
     После замены одного сертификата kubectl сам отклоняет часть вызовов через балансировщик. Следующий вызов
-    проходит. Сделайте так, чтобы проходил каждый, не заставляя kubectl доверять кому попало.
+    проходит. Сделайте так, чтобы проходил каждый, не отключая проверку TLS.
 topology: 3-master
 only: [3 masters]
 domain: architecture
+competencies: [high-availability]
 minutes: 10
 begin: m1
 faults:
@@ -35,39 +36,40 @@ checks:
   - points: 4
     where: m1
     claim:
-      en: Twelve new connections through the load balancer are trusted
+      en: Twelve new connections through the load balancer pass TLS verification
       ru: Двенадцать новых соединений через балансировщик проходят проверку
     look: |
       for try in $(seq 12); do
         code=0; curl -s -m 5 -o /dev/null --cacert $PKI/ca.crt "https://$API_ENDPOINT/readyz" || code=$?
-        test $code != 60 || found "the certificate of one API server doesn't fit $API_ENDPOINT"
+        test $code != 60 || found "an API server certificate does not cover $API_ENDPOINT"
         test $code = 0 || found "a connection through the load balancer failed (curl: $code)"
       done
     advice:
-      en: the certificate that each API server shows, and which names it is for
+      en: the serving certificate of each API server
       ru: какой сертификат предъявляет каждый API-сервер и для каких имён он выдан
   - points: 1
     where: masters
     claim:
-      en: Each API server is ready, and trusted by its own address and the load balancer's
+      en: Every API server is ready, and its certificate covers its node and the load balancer
       ru: Каждый API-сервер готов, и его сертификат подходит его адресу и адресу балансировщика
     look: |
-      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null || found "it isn't"
+      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null ||
+        found "the readiness request failed"
       curl -sf -m 5 --cacert $PKI/ca.crt --connect-to "$API_ENDPOINT:$ADDRESS:6443" \
-        "https://$API_ENDPOINT/readyz" >/dev/null || found "its certificate isn't for $API_ENDPOINT"
+        "https://$API_ENDPOINT/readyz" >/dev/null || found "the certificate does not cover $API_ENDPOINT"
     advice:
-      en: the addresses that stand in its certificate
-      ru: адреса, которые указаны в его сертификате
+      en: the certificate's SANs
+      ru: SAN сертификата
 hints:
-  - en: One in three, with three masters. Ask each of them by itself.
-    ru: Каждый третий — а мастеров три. Спросите каждый отдельно.
-  - en: "`openssl x509 -noout -ext subjectAltName` shows which names a certificate is for."
+  - en: There are three API servers. Test each one directly.
+    ru: API-серверов три. Проверьте каждый напрямую.
+  - en: "`openssl x509 -noout -ext subjectAltName` prints a certificate's SANs."
     ru: "`openssl x509 -noout -ext subjectAltName` показывает, для каких имён выдан сертификат."
-  - en: The certificate of m2 lacks the address of the load balancer.
+  - en: The certificate on m2 does not include the load balancer address.
     ru: В сертификате m2 нет адреса балансировщика.
 solutions:
   - name:
-      en: another certificate for its key
+      en: issue a new certificate for the same key
       ru: новый сертификат для того же ключа
     steps:
       - where: m2
@@ -75,8 +77,8 @@ solutions:
           issue $PKI/apiserver.crt $PKI/ca /CN=kube-apiserver 365 "$(names $PKI/apiserver.crt),IP:${API_ENDPOINT%:*}"
           restart_pod kube-apiserver
   - name:
-      en: have kubeadm issue it
-      ru: выпустить его с помощью kubeadm
+      en: regenerate the certificate with kubeadm
+      ru: выпустить сертификат с помощью kubeadm
     steps:
       - where: m2
         do: |
@@ -87,11 +89,11 @@ solutions:
           restart_pod kube-apiserver
 explanation:
   en: >
-    A client compares the name that it asked for with those in the certificate. Behind a load balancer each
-    master needs its own names and the balancer's; kubeadm takes them from controlPlaneEndpoint and certSANs.
-    Faults that come and go in the rhythm of the number of masters point to a single one.
-    kubernetes.io/docs/setup/best-practices/certificates
+    A TLS client checks the requested host against the certificate's SANs. Each API server needs its own names and
+    the load balancer's, which kubeadm takes from controlPlaneEndpoint and certSANs. If one in N requests fails with
+    N backends, suspect a single backend. kubernetes.io/docs/setup/best-practices/certificates
   ru: >
-    Клиент сравнивает имя, к которому обращался, с именами в сертификате. За балансировщиком каждому мастеру
-    нужны и его имена, и адрес балансировщика; kubeadm берёт их из controlPlaneEndpoint и certSANs. Если ошибка
-    повторяется в такт числу мастеров, виноват один из них. kubernetes.io/docs/setup/best-practices/certificates
+    Клиент сравнивает имя, к которому обращался, с именами в сертификате. За балансировщиком каждому управляющему
+    узлу нужны и его имена, и адрес балансировщика; kubeadm берёт их из controlPlaneEndpoint и certSANs. Если при N
+    серверах не проходит каждый N-й запрос, неисправен один из них.
+    kubernetes.io/docs/setup/best-practices/certificates

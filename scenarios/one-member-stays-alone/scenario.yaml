@@ -1,18 +1,19 @@
 title:
-  en: 'etcd on m3 stays alone: "rejected connection", "bad certificate"'
-  ru: 'etcd на m3 остаётся один: «rejected connection», «bad certificate»'
+  en: 'etcd on m3 cannot reach its peers: "rejected connection", "bad certificate"'
+  ru: "etcd на m3 не подключается к кластеру: «rejected connection», «bad certificate»"
 story:
   en: >
-    On m3 a certificate of etcd was replaced and etcd restarted. Since then its member doesn't find the others,
-    m3's API server isn't ready, and the cluster wouldn't survive the loss of another master. Bring the member
-    back to the others, as safe as before.
+    An etcd certificate was replaced on m3. Since the restart, that member cannot connect to its peers and the API
+    server on m3 is not ready. Another failure could cost the cluster its quorum. Reconnect the member without
+    weakening TLS.
   ru: >
-    На m3 заменили один сертификат etcd и перезапустили etcd. С тех пор участник не находит остальных,
-    API-сервер m3 не готов, и потерю ещё одного мастера кластер не перенесёт. Верните участника к остальным, не
-    ослабляя защиту.
+    На m3 заменили один сертификат etcd и перезапустили etcd. С тех пор участник не находит остальных, API-сервер m3
+    не готов, и потерю ещё одного управляющего узла кластер не перенесёт. Верните участника в кластер, не ослабляя
+    защиту.
 topology: 3-master
 only: [etcd on masters]
 domain: architecture
+competencies: [high-availability]
 minutes: 9
 begin: m3
 faults:
@@ -36,35 +37,37 @@ checks:
   - points: 3
     where: m3
     claim:
-      en: The member on m3 agrees with the others
-      ru: Участник на m3 в согласии с остальными
+      en: The etcd member on m3 is healthy
+      ru: Участник etcd на m3 исправен
     look: |
-      member endpoint health --command-timeout=5s >/dev/null 2>&1 || found "it reaches no majority"
-      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null || found "the API server isn't ready"
+      member endpoint health --command-timeout=5s >/dev/null 2>&1 || found "the member has no quorum"
+      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null ||
+        found "the API server is not ready"
     advice:
-      en: what members of etcd show each other, and which names it is for
-      ru: что участники etcd предъявляют друг другу и для каких имён это выдано
+      en: the SANs of the peer certificates
+      ru: SAN в peer-сертификатах
   - points: 2
     where: m1 m3
     claim:
-      en: All members hold the same data, and tell nothing to a stranger
-      ru: У всех участников одни и те же данные, а чужому они ничего не говорят
+      en: All etcd members have the same data and require client certificates
+      ru: Все участники etcd хранят одинаковые данные и требуют клиентский сертификат
     look: |
       same_data
-      ! curl -sk -m 3 -o /dev/null "https://$ADDRESS:2380/version" || found "anybody may speak to it as a member"
+      ! curl -sk -m 3 -o /dev/null "https://$ADDRESS:2380/version" ||
+        found "the peer port accepts unauthenticated clients"
     advice:
-      en: the health of each member, and what its peer port asks of a stranger
-      ru: состояние каждого участника и чего его порт для участников требует от чужого
+      en: each member's health and peer authentication settings
+      ru: состояние участников и настройки peer-аутентификации
 hints:
-  - en: The log of etcd on m1 says whom it refuses, and why. That on m3 says it from the other side.
-    ru: Лог etcd на m1 говорит, кому и почему он отказывает. Лог на m3 — то же самое с другой стороны.
-  - en: Members speak to each other at port 2380, with the certificate peer.crt.
+  - en: The etcd logs on m1 and m3 show why connections are rejected.
+    ru: Причина отказа в соединении видна в логах etcd на m1 и m3.
+  - en: Members connect to each other on port 2380 using peer.crt.
     ru: Участники общаются через порт 2380 с сертификатом peer.crt.
-  - en: m3's peer.crt is for a name that m3 doesn't have. The others ask for m3's address.
+  - en: peer.crt on m3 was issued for the wrong name. It must include m3's address.
     ru: peer.crt на m3 выдан для имени, которого у m3 нет. Остальные ищут в нём адрес m3.
 solutions:
   - name:
-      en: another certificate for the same key
+      en: issue a new certificate for the same key
       ru: новый сертификат для того же ключа
     steps:
       - where: m3
@@ -72,8 +75,8 @@ solutions:
           issue $PKI/etcd/peer.crt $PKI/etcd/ca /CN=m3 365 "DNS:m3,DNS:localhost,IP:$ADDRESS,IP:127.0.0.1"
           restart_pod etcd
   - name:
-      en: have kubeadm issue it
-      ru: выпустить его с помощью kubeadm
+      en: regenerate the certificate with kubeadm
+      ru: выпустить сертификат с помощью kubeadm
     steps:
       - where: m3
         do: |
@@ -93,11 +96,10 @@ solutions:
           restart_pod etcd
 explanation:
   en: >
-    Between members of etcd each is server and client at once. The one that calls looks in the certificate for
-    the address that it called, and the one that is called for the address from which the call came. So a peer
-    certificate needs the machine's address and both usages; kubeadm gives it both. etcd.io/docs, transport
-    security model
+    Each etcd member is both a TLS server and a client. The client checks the certificate against the destination
+    address, and the server checks it against the source address. A peer certificate therefore needs the node's
+    address and both serverAuth and clientAuth. etcd.io/docs, transport security model
   ru: >
-    Каждый участник etcd для остальных и сервер, и клиент. Тот, кто обращается, ищет в сертификате адрес, к
-    которому обратился, а тот, к кому обратились, — адрес, с которого пришёл вызов. Поэтому в сертификате peer
-    нужны адрес машины и оба назначения; kubeadm указывает их сам. etcd.io/docs, transport security model
+    Каждый участник etcd — одновременно TLS-сервер и клиент. Клиент сверяет сертификат с адресом назначения, а
+    сервер — с адресом источника. Поэтому в peer-сертификате нужны адрес узла и оба назначения: serverAuth и
+    clientAuth. etcd.io/docs, transport security model

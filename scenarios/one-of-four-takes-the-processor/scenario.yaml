@@ -1,18 +1,17 @@
 title:
-  en: One of four programs takes all the processor time that it gets
-  ru: Одна из четырёх программ забирает всё процессорное время, какое ей дают
+  en: One of four applications uses all of its CPU
+  ru: Одно из четырёх приложений расходует весь доступный CPU
 story:
   en: >
-    In the namespace $NS run the Deployments cashier, cleaner, clock and guard. They have next to nothing to
-    do, but one of them is caught in a loop. Find out which one, and stop it by scaling it to 0 pods, until its
-    team has looked at it. The other three must run on.
+    Deployments cashier, cleaner, clock and guard in namespace $NS should be almost idle, but one is stuck in a busy
+    loop. Find it and scale it to zero. Keep the other three running.
   ru: >
-    В пространстве имён $NS работают Deployment cashier, cleaner, clock и guard. Делать им почти нечего, но
-    одна из программ зациклилась. Выясните, какая, и остановите её, оставив 0 подов, пока её команда не
-    разберётся. Остальные три должны работать.
+    Deployment cashier, cleaner, clock и guard в пространстве имён $NS должны почти простаивать, но один из них
+    зациклился. Найдите его и уменьшите число реплик до нуля. Остальные три должны работать.
 topology: 1-node
 addons: [metrics]
 domain: troubleshooting
+competencies: [resource-usage]
 minutes: 5
 begin: m1
 prepare:
@@ -52,47 +51,47 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: No program is caught in a loop any more
-      ru: Зациклившихся программ больше нет
+      en: No application is in a busy loop
+      ru: Зациклившихся приложений больше нет
     look: |
       any_api
       said=$(kc -n "$NS" top pods --no-headers 2>&1) || cannot "$(echo "$said" | tail -1)"
-      busy=$(echo "$said" | awk '$2 + 0 > 50 {print "a pod takes " $2 " of a core"}')
+      busy=$(echo "$said" | awk '$2 + 0 > 50 {print "a pod uses " $2 " CPU"}')
       test -z "$busy" || found "$busy"
     advice:
-      en: what each pod uses now, not what it may use
-      ru: сколько каждый под расходует сейчас, а не сколько ему разрешено
+      en: the current CPU usage of each pod
+      ru: текущее потребление CPU каждым подом
   - points: 2
     where: m1
     claim:
-      en: One Deployment has no pods, and the other three have theirs
+      en: One Deployment is scaled to zero and the other three are running
       ru: У одного Deployment нет подов, а у трёх остальных они есть
     look: |
       any_api
       ready=$(kc -n "$NS" get deployments -o json | jq '[.items[] | select(.status.readyReplicas == 1)] | length')
-      test "$ready" = 3 || found "$ready of 4 have their pod"
+      test "$ready" = 3 || found "$ready of 4 Deployments are ready"
     advice:
-      en: what the task wants of the one, and of the others
-      ru: чего задание требует от одной программы и от остальных
+      en: the replica counts
+      ru: число реплик
 hints:
-  - en: The manifests are the same. Ask for what the pods use, not for what they are.
-    ru: Манифесты одинаковые. Смотрите не на то, какие это поды, а на то, сколько они расходуют.
-  - en: "`kubectl top` shows processor time and memory, of nodes and of pods."
+  - en: The manifests are identical. Compare actual resource usage.
+    ru: Манифесты одинаковые. Сравните фактическое потребление ресурсов.
+  - en: "`kubectl top` shows the CPU and memory usage of nodes and pods."
     ru: "`kubectl top` показывает процессорное время и память узлов и подов."
-  - en: "`kubectl -n $NS top pods --sort-by=cpu`, then `kubectl scale --replicas=0`."
+  - en: Run `kubectl -n $NS top pods --sort-by=cpu`, then `kubectl scale --replicas=0`.
     ru: "`kubectl -n $NS top pods --sort-by=cpu`, затем `kubectl scale --replicas=0`."
 solutions:
   - name:
-      en: ask the API for the use of each pod
-      ru: узнать у API расход каждого пода
+      en: use the Metrics API
+      ru: использовать Metrics API
     steps:
       - where: m1
         do: |
           pod=$(kc -n "$NS" top pods --no-headers --sort-by=cpu | awk 'NR == 1 {print $1}')
           kc -n "$NS" scale deployment "${pod%%-*}" --replicas=0
   - name:
-      en: ask the kubelet of each node, without metrics-server
-      ru: спросить kubelet каждого узла, без metrics-server
+      en: query the kubelets directly
+      ru: опросить kubelet каждого узла, без metrics-server
     steps:
       - where: m1
         do: |
@@ -104,11 +103,10 @@ solutions:
             done
 explanation:
   en: >
-    `kubectl top` shows what metrics-server last heard from the kubelets, so it is some seconds old, and a new
-    pod is missing at first. Limits keep one program from taking the time of others, but nobody says that it is
-    at its limit: it only gets slow. kubernetes.io/docs/tasks/debug/debug-cluster/resource-metrics-pipeline
+    `kubectl top` shows the last sample that metrics-server scraped from the kubelets, so it lags and omits new pods
+    at first. A container at its CPU limit is throttled without any event or error.
+    kubernetes.io/docs/tasks/debug/debug-cluster/resource-metrics-pipeline
   ru: >
-    `kubectl top` показывает то, что metrics-server в последний раз услышал от kubelet, поэтому данные отстают
-    на несколько секунд, а новый под появляется не сразу. Лимиты не дают одной программе отнять время у других,
-    но никто не сообщит, что она упёрлась в лимит: она просто работает медленно.
+    `kubectl top` показывает последние данные, собранные metrics-server с kubelet, поэтому они отстают, а новые поды
+    появляются не сразу. Контейнер, достигший лимита CPU, замедляется без событий и ошибок.
     kubernetes.io/docs/tasks/debug/debug-cluster/resource-metrics-pipeline

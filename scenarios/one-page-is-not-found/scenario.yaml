@@ -1,18 +1,19 @@
 title:
-  en: The first page is shown, and all others give 404
+  en: The home page loads but other paths return 404
   ru: Главная страница открывается, а все остальные отвечают 404
 story:
   en: >
-    In the namespace $NS an Ingress leads http://tea.example to the Service web. The page / comes, /hostname
-    gives 404, though web has it. Pages below /admin belong to another team's Service, admin, and have to stay
-    there. Have every other page come from web.
+    An Ingress in namespace $NS routes http://tea.example to Service web. / works, but /hostname returns 404
+    although web serves it. Route all paths to web, except those under /admin, which must still go to Service admin.
   ru: >
     В пространстве имён $NS Ingress направляет http://tea.example на Service web. Страница / открывается, а
-    /hostname отвечает 404, хотя у web она есть. Страницы внутри /admin принадлежат Service admin другой
-    команды, так и должно остаться. Сделайте так, чтобы все остальные страницы открывались из web.
+    /hostname отвечает 404, хотя у web она есть. Страницы внутри /admin принадлежат Service admin другой команды,
+    так и должно остаться. Сделайте так, чтобы все остальные страницы открывались из web.
 topology: 1-node
 addons: [gateway]
 domain: networking
+competencies: [ingress]
+isolated: true
 minutes: 6
 begin: m1
 prepare:
@@ -66,61 +67,61 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: Pages of http://tea.example come from web
+      en: web serves the paths of http://tea.example
       ru: Страницы http://tea.example открываются из web
     look: |
       any_api
-      at=$(kc -n kube-system get service traefik -o 'jsonpath={.spec.clusterIP}') || cannot "the API doesn't answer"
+      at=$(kc -n kube-system get service traefik -o 'jsonpath={.spec.clusterIP}') || cannot "the API is unavailable"
       for page in / /hostname /shell; do
         code=$(curl -s -m 3 -o /dev/null -w '%{http_code}' -H 'Host: tea.example' "http://$at$page") ||
-          cannot "$at gives no answer"
-        test "$code" != 404 || found "$page gives 404"
+          cannot "no response from $at"
+        test "$code" != 404 || found "$page returned 404"
       done
-      curl -s -m 3 -H 'Host: tea.example' "http://$at/hostname" | grep -q '^web-' || found "/hostname isn't web's"
+      curl -s -m 3 -H 'Host: tea.example' "http://$at/hostname" | grep -q '^web-' ||
+        found "/hostname is not served by web"
     advice:
-      en: which paths each rule of the Ingress covers
+      en: the paths that each Ingress rule matches
       ru: какие пути охватывает каждое правило Ingress
   - points: 1
     where: m1
     claim:
-      en: What is below /admin still goes to admin
-      ru: То, что внутри /admin, по-прежнему попадает в admin
+      en: Paths under /admin still go to admin
+      ru: Запросы к /admin по-прежнему направляются в admin
     look: |
       any_api
       kc -n "$NS" get ingress -o json | jq -e 'any(.items[].spec.rules[] | select(.host == "tea.example").http.paths[];
         .path == "/admin" and .pathType == "Prefix" and .backend.service.name == "admin")' >/dev/null ||
-        found "no rule leads there"
+        found "no rule routes to admin"
     advice:
-      en: the rule of the other team
-      ru: правило другой команды
+      en: the rule for /admin
+      ru: правило для /admin
 hints:
-  - en: "`kubectl describe ingress tea` shows the rules. Compare the two, in YAML as well."
-    ru: "`kubectl describe ingress tea` показывает правила. Сравните их, в том числе в YAML."
-  - en: A path can mean one page, or everything below it as well.
-    ru: Путь может означать одну страницу или ещё и всё, что внутри неё.
-  - en: pathType Exact covers / alone. Of several Prefix rules the longest that fits counts.
+  - en: Compare the two rules in `kubectl get ingress tea -o yaml`.
+    ru: Сравните два правила в `kubectl get ingress tea -o yaml`.
+  - en: A rule matches either an exact path or a prefix.
+    ru: Правило задаёт либо точный путь, либо префикс.
+  - en: pathType Exact matches only /. Among Prefix rules, the longest match wins.
     ru: pathType Exact охватывает только /. Из нескольких правил Prefix действует самое длинное подходящее.
 solutions:
   - name:
-      en: the rule counts for everything below /
-      ru: правило действует для всего, что внутри /
+      en: change the path type to Prefix
+      ru: изменить тип пути на Prefix
     steps:
       - where: m1
         do: |
           kc -n "$NS" patch ingress tea --type=json \
             -p '[{"op":"replace","path":"/spec/rules/0/http/paths/0/pathType","value":"Prefix"}]'
   - name:
-      en: a second Ingress for the same name
-      ru: второй Ingress для того же имени
+      en: add a second Ingress for the same host
+      ru: второй Ingress для того же хоста
     steps:
       - {where: m1, do: 'kc -n "$NS" create ingress tea-pages --class=traefik --rule="tea.example/*=web:80"'}
 explanation:
   en: >
-    Exact is for one path, Prefix for it and all that is below, compared part by part: /admin covers
-    /admin/users but not /administration. Most controllers put the rules of several Ingresses for one name
-    together, and the longest path wins. kubernetes.io/docs/concepts/services-networking/ingress
-  ru: >
-    Exact действует для одного пути, Prefix — для него и всего, что внутри, причём сравнение идёт по частям:
-    /admin охватывает /admin/users, но не /administration. Правила нескольких Ingress для одного имени
-    большинство контроллеров складывает, и побеждает самый длинный путь.
+    Exact matches one path. Prefix matches by path element: /admin matches /admin/users but not /administration.
+    Most controllers merge Ingresses for the same host and use the longest matching path.
     kubernetes.io/docs/concepts/services-networking/ingress
+  ru: >
+    Exact действует для одного пути, Prefix — для него и всего, что внутри, причём сравнение идёт по частям: /admin
+    охватывает /admin/users, но не /administration. Правила нескольких Ingress для одного хоста большинство
+    контроллеров объединяет, и побеждает самый длинный путь. kubernetes.io/docs/concepts/services-networking/ingress

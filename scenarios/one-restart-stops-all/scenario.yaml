@@ -1,18 +1,17 @@
 title:
-  en: One master was restarted, and the whole cluster stood still
-  ru: Перезапустили один мастер, и встал весь кластер
+  en: Rebooting one control-plane node caused an outage
+  ru: Перезагрузка одного управляющего узла остановила кластер
 story:
   en: >
-    Last night m2 was restarted for an update, as every month. Until it was back nobody could write anything,
-    though two of three masters were well. It must not happen again: have the cluster survive the loss of any
-    one master.
+    While m2 was rebooting last night, all writes failed although two of three control-plane nodes were healthy.
+    Make the cluster tolerate the failure of any one control-plane node.
   ru: >
-    Ночью m2 перезапустили ради обновления, как каждый месяц. Пока он не вернулся, никто не мог ничего записать,
-    хотя два мастера из трёх были исправны. Это не должно повториться: кластер обязан переносить потерю любого
-    мастера.
+    Пока m2 ночью перезагружался, запись не работала, хотя два управляющих узла из трёх были исправны. Сделайте
+    кластер устойчивым к отказу любого одного управляющего узла.
 topology: 3-master
 only: [3 masters, etcd on masters]
 domain: architecture
+competencies: [high-availability]
 minutes: 8
 begin: m1
 faults:
@@ -28,10 +27,10 @@ checks:
   - points: 4
     where: m2
     claim:
-      en: While one member of etcd stands still, the others answer
-      ru: Пока один участник etcd стоит, остальные отвечают
+      en: etcd stays available while one member is paused
+      ru: etcd доступен, пока один участник приостановлен
     look: |
-      pid=$(pidof etcd) || found "no etcd runs"
+      pid=$(pidof etcd) || found "etcd is not running"
       trap 'kill -CONT $pid' EXIT
       kill -STOP "$pid"
       for try in 1 2 3; do
@@ -39,35 +38,35 @@ checks:
           --cert=$PKI/etcd/healthcheck-client.crt --key=$PKI/etcd/healthcheck-client.key \
           --command-timeout=6s get health >/dev/null 2>&1; then exit 0; fi
       done
-      found "m1 and m3 had no majority while m2 stood still for some seconds"
+      found "m1 and m3 lost quorum while m2 was paused"
     advice:
-      en: how many members of etcd make a majority
-      ru: сколько участников etcd составляют большинство
+      en: the etcd quorum size
+      ru: размер кворума etcd
   - points: 1
     claim:
-      en: All three members of etcd are well
+      en: All three etcd members are healthy
       ru: Все три участника etcd исправны
     verify: [ETCD-HEALTH]
     advice:
-      en: the health of each member, asked on its own master
-      ru: состояние каждого участника, если спросить его на его же мастере
+      en: the health of each member's local endpoint
+      ru: состояние каждого участника по его локальному адресу
 hints:
-  - en: etcd answers while more than half of its members do. More than half of how many?
-    ru: etcd отвечает, пока отвечает больше половины участников. Больше половины от скольких?
-  - en: Ask a member for the list of members, and compare it with the machines that exist.
-    ru: Попросите у участника список участников и сравните его с машинами, которые есть.
-  - en: A member that was never started counts as well. It can be removed by its ID.
+  - en: etcd needs a majority of its members. How many members does it have?
+    ru: Для кворума etcd нужно большинство участников. Сколько их всего?
+  - en: Compare `etcdctl member list` with the existing nodes.
+    ru: Сравните `etcdctl member list` со списком узлов.
+  - en: An unstarted member also counts toward the quorum size. Remove it by ID.
     ru: Участник, который никогда не запускался, тоже считается. Его можно удалить по ID.
 solutions:
   - name:
-      en: remove the member
+      en: remove the member with etcdctl
       ru: удалить участника
     steps:
       - where: m1
         do: member member remove "$(member member list | awk -F', ' '$2 == "unstarted" {print $1}')"
   - name:
-      en: "remove it from another master, by etcd's HTTP API"
-      ru: удалить его с другого мастера через HTTP API
+      en: remove the member through the etcd HTTP API on another node
+      ru: удалить его с другого управляющего узла через HTTP API
     steps:
       - where: m3
         do: |
@@ -82,12 +81,11 @@ solutions:
           done
 explanation:
   en: >
-    A majority is counted over the list of members, not over those that live: with a fourth that no longer
-    exists three of four must answer, so the loss of one is the loss of all. Such leftovers come from masters
-    that were deleted without `kubeadm reset` or `etcdctl member remove`. Remove a lost member first, then add
-    its successor. etcd.io/docs, runtime reconfiguration
+    Quorum is calculated from the member list. With a stale fourth member it is three, so no further failure is
+    tolerated. Stale members remain when a node is deleted without `kubeadm reset` or `etcdctl member remove`.
+    Remove a failed member before adding its replacement. etcd.io/docs, runtime reconfiguration
   ru: >
-    Большинство считают по списку участников, а не по живым: если четвёртого больше нет, отвечать должны трое из
-    четырёх, и потеря одного становится потерей всех. Такие остатки появляются, когда мастер удалили без
-    `kubeadm reset` или `etcdctl member remove`. Сначала удалите потерянного участника, потом добавляйте нового.
+    Кворум считают по списку участников, а не по живым: если четвёртого больше нет, отвечать должны трое из четырёх,
+    и любой отказ останавливает кластер. Лишние участники остаются, когда управляющий узел удалили без `kubeadm
+    reset` или `etcdctl member remove`. Сначала удалите потерянного участника, потом добавляйте нового.
     etcd.io/docs, runtime reconfiguration

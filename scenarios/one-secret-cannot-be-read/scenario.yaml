@@ -1,18 +1,19 @@
 title:
-  en: 'A Secret can''t be read: "data from the storage is not transformable"'
-  ru: 'Secret не прочитать: «data from the storage is not transformable»'
+  en: 'A Secret is unreadable: "data from the storage is not transformable"'
+  ru: "Secret не прочитать: «data from the storage is not transformable»"
 story:
   en: >
-    Since m3's files were put back from somewhere its API server isn't ready, and the Secret night in the
-    namespace $NS, which was written through m3, can't be read through the other masters. `kubectl get secrets`
-    fails for the whole namespace. Every master must read every Secret again, and none may be lost.
+    Since files were restored on m3, its API server is not ready. Secret night in namespace $NS was written through
+    m3 and is unreadable through the other API servers, which breaks `kubectl get secrets`. Make every Secret
+    readable through every API server without losing data.
   ru: >
     После того как файлы m3 откуда-то восстановили, его API-сервер не готов, а Secret night из пространства имён
-    $NS, записанный через m3, не читается через другие мастера. `kubectl get secrets` не работает во всём
-    пространстве имён. Любой мастер должен снова читать любой Secret, и ни один не должен пропасть.
+    $NS, записанный через m3, не читается через другие API-серверы. `kubectl get secrets` не работает во всём
+    пространстве имён. Любой API-сервер должен снова читать любой Secret, и ни один не должен пропасть.
 topology: 3-master
 only: [etcd on masters]
 domain: architecture
+competencies: [high-availability]
 minutes: 15
 begin: m3
 prepare:
@@ -58,40 +59,41 @@ checks:
   - points: 4
     where: masters
     claim:
-      en: Both Secrets are read through every master, with what they had
-      ru: Оба Secret читаются через любой мастер и содержат то же, что раньше
+      en: Every API server returns both Secrets with their original data
+      ru: Оба Secret читаются через любой управляющий узел и содержат то же, что раньше
     look: |
       for name in day night; do
         word=$(kc -n "$NS" get secret $name -o 'jsonpath={.data.word}' 2>/dev/null | base64 -d) ||
-          found "$name can't be read"
-        test -n "$word" || found "$name can't be read"
-        test "$word" = "$(echo "$name $M1" | sha256sum | cut -c1-12)" || found "$name has another content"
+          found "failed to read $name"
+        test -n "$word" || found "failed to read $name"
+        test "$word" = "$(echo "$name $M1" | sha256sum | cut -c1-12)" || found "$name has different data"
       done
     advice:
-      en: what each API server turns Secrets into before it stores them
-      ru: во что каждый API-сервер превращает Secret, прежде чем сохранить
+      en: each API server's encryption configuration
+      ru: настройки шифрования каждого API-сервера
   - points: 1
     where: masters
     claim:
-      en: Every API server is ready, and stores Secrets encrypted
+      en: Every API server is ready and encrypts Secrets at rest
       ru: Все API-серверы готовы и сохраняют Secret в зашифрованном виде
     look: |
-      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null || found "it isn't ready"
+      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null ||
+        found "the API server is not ready"
       ! grep -A2 '^ *providers:' $PKI/encryption-config.yaml | grep -q identity ||
-        found "new ones are stored as they are"
+        found "new Secrets are stored unencrypted"
     advice:
-      en: which provider comes first in the list of each API server
+      en: the first provider in each encryption configuration
       ru: какой provider стоит первым в списке у каждого API-сервера
 hints:
-  - en: What an API server encrypts only one with the same key can read. The flags of kube-apiserver name the file.
+  - en: Decryption needs the key that encrypted the data. A kube-apiserver flag points to the key file.
     ru: Зашифрованное одним API-сервером прочитает лишь тот, у кого тот же ключ. Файл назван во флагах kube-apiserver.
-  - en: Compare /etc/kubernetes/pki/encryption-config.yaml on m1 and on m3. Both keys are needed.
+  - en: Compare /etc/kubernetes/pki/encryption-config.yaml on m1 and m3. You need both keys.
     ru: Сравните /etc/kubernetes/pki/encryption-config.yaml на m1 и на m3. Нужны оба ключа.
-  - en: The first key of the list is for writing, all are for reading. With both in it every Secret can be written anew.
+  - en: The first key encrypts, and all keys decrypt. With both configured, you can rewrite every Secret.
     ru: Первый ключ в списке — для записи, все — для чтения. Когда в списке оба, каждый Secret можно записать заново.
 solutions:
   - name:
-      en: both keys on m3 for a while, and write the Secrets anew there
+      en: temporarily configure both keys on m3 and rewrite the Secrets
       ru: на время дать m3 оба ключа и записать там все Secret заново
     steps:
       # The key goes from hand to hand through etcd here; use scp where machines know each other.
@@ -107,8 +109,8 @@ solutions:
           encrypt_with "$right"
           restart_pod kube-apiserver
   - name:
-      en: m3's key for all, beside the old one
-      ru: дать всем ключ m3 рядом с прежним
+      en: add m3's key to all API servers
+      ru: добавить ключ m3 на все API-серверы
     steps:
       - {where: m3, do: encryption_keys | member put /hand-over}
       - {where: m1, do: encryption_keys | member put /hand-back}
@@ -124,11 +126,10 @@ solutions:
       - {where: m1, do: kc get secrets -A -o json | kc replace -f -}
 explanation:
   en: >
-    Secrets are encrypted by the API server that stores them, so all masters need the same keys in the same
-    order. A key is replaced in steps: first it is added everywhere for reading, then put first, then everything
-    is written anew, and only then the old one goes. kubernetes.io/docs/tasks/administer-cluster/encrypt-data
-  ru: >
-    Secret шифрует тот API-сервер, который его сохраняет, поэтому всем мастерам нужны одни и те же ключи в одном
-    порядке. Ключ меняют по шагам: сначала его добавляют везде для чтения, потом ставят первым, потом всё
-    записывают заново, и только после этого убирают старый.
+    Each API server encrypts the Secrets that it writes, so all need the same keys in the same order. To rotate a
+    key, add it everywhere, move it to the first position, rewrite all Secrets, and only then remove the old key.
     kubernetes.io/docs/tasks/administer-cluster/encrypt-data
+  ru: >
+    Secret шифрует тот API-сервер, который его сохраняет, поэтому всем управляющим узлам нужны одни и те же ключи в
+    одном порядке. Ключ меняют по шагам: сначала его добавляют везде для чтения, потом ставят первым, потом всё
+    записывают заново, и только после этого убирают старый. kubernetes.io/docs/tasks/administer-cluster/encrypt-data

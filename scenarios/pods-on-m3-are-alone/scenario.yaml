@@ -1,18 +1,18 @@
 title:
-  en: Pods on m3 reach nobody but each other
-  ru: Поды на m3 общаются только друг с другом
+  en: Pods on m3 cannot reach pods on other nodes
+  ru: Подам на m3 недоступны поды на других узлах
 story:
   en: >
-    Since m3 got a firewall its pods can't be reached from other nodes, nor the other way round, though the node
-    is Ready. The firewall has to stay, and keep out UDP that nobody needs. Have pods on all nodes reach each
-    other.
+    Since a firewall was enabled on m3, pod traffic to and from other nodes fails, although m3 is Ready. Restore pod
+    connectivity. The firewall must keep blocking unneeded UDP traffic.
   ru: >
     С тех пор как на m3 включили файрвол, к его подам не обратиться с других узлов, и наоборот, хотя узел в
-    состоянии Ready. Файрвол нужен: ненужный никому UDP должен оставаться снаружи. Сделайте так, чтобы поды на
-    всех узлах видели друг друга.
+    состоянии Ready. Файрвол должен и дальше блокировать лишний UDP-трафик. Сделайте так, чтобы поды на всех узлах
+    видели друг друга.
 topology: 3-master
 only: [flannel]
 domain: networking
+competencies: [pod-connectivity, network-debugging]
 minutes: 8
 begin: m3
 prepare:
@@ -46,23 +46,23 @@ checks:
   - points: 4
     where: m1 m3
     claim:
-      en: m1 and m3 reach the pods on every node
+      en: m1 and m3 can reach pods on every node
       ru: m1 и m3 могут обратиться к подам на всех узлах
     look: |
       pods=$(kc -n "$NS" get pods -l app=web -o 'jsonpath={range .items[*]}{.spec.nodeName}={.status.podIP} {end}') ||
-        cannot "the API doesn't answer"
+        cannot "the API is unavailable"
       for one in $pods; do
-        curl -s -m 3 "http://${one#*=}:8080/hostname" | grep -q '^web-' || found "no answer from the pod on ${one%=*}"
+        curl -s -m 3 "http://${one#*=}:8080/hostname" | grep -q '^web-' || found "no response from the pod on ${one%=*}"
       done
     advice:
-      en: how a packet for a pod gets from one node to another
+      en: how pod traffic travels between nodes
       ru: как пакет для пода попадает с одного узла на другой
   - points: 1
     # m3 answers at a port that nobody needs. lb1 asks, since the other nodes may be trusted with all ports.
     where: m3 lb1
     claim:
-      en: Other UDP stays outside of m3
-      ru: Прочий UDP на m3 не попадает
+      en: m3 still blocks other UDP traffic
+      ru: m3 по-прежнему блокирует прочий UDP-трафик
     look: |
       if [ "$NODE" = m3 ]; then
         systemctl stop echo 2>/dev/null || true
@@ -71,34 +71,34 @@ checks:
           here = socket.socket(type=socket.SOCK_DGRAM)
           here.bind(('$ADDRESS', 4000))
           while True: here.sendto(*here.recvfrom(9))"
-        soon 5 'ss -Hlun "sport = :4000" | grep .' || cannot "nothing listens there"
+        soon 5 'ss -Hlun "sport = :4000" | grep .' || cannot "the test listener is down"
       else
         exec 3<>"/dev/udp/$M3/4000"
         for try in 1 2; do
           echo "$try" >&3 || true
-          ! read -r -n 1 -t "$PACE" -u 3 || found "UDP reaches port 4000 of m3, which nobody needs"
+          ! read -r -n 1 -t "$PACE" -u 3 || found "UDP reaches port 4000 of m3, which should be blocked"
         done
       fi
     advice:
-      en: what the task says about the firewall
-      ru: что сказано о файрволе в задании
+      en: the firewall rules
+      ru: правила файрвола
 hints:
-  - en: "`nft list ruleset` on m3 shows the firewall. What does it let in?"
+  - en: Run `nft list ruleset` on m3 to see what the firewall allows.
     ru: "`nft list ruleset` на m3 показывает файрвол. Что он пропускает?"
-  - en: Flannel packs what goes from pod to pod into UDP between the nodes (VXLAN).
-    ru: Flannel упаковывает трафик между подами в UDP между узлами (VXLAN).
-  - en: Its port is 8472.
-    ru: Его порт — 8472.
+  - en: Flannel encapsulates pod traffic between nodes in UDP (VXLAN).
+    ru: Flannel инкапсулирует трафик между подами в UDP между узлами (VXLAN).
+  - en: Flannel uses UDP port 8472.
+    ru: Flannel использует UDP-порт 8472.
 solutions:
   - name:
-      en: let the port of VXLAN in
+      en: allow the VXLAN port
       ru: пропустить порт VXLAN
     steps:
       - where: m3
         do: nft insert rule ip firewall input udp dport 8472 accept
   - name:
-      en: trust the other nodes
-      ru: доверять остальным узлам
+      en: allow traffic from the other nodes
+      ru: разрешить трафик с остальных узлов
     steps:
       - where: m3
         do: |
@@ -106,12 +106,10 @@ solutions:
           nft insert rule ip firewall input ip saddr "{ ${nodes// /, } }" accept
 explanation:
   en: >
-    An overlay network carries packets of pods inside packets of nodes: VXLAN by UDP at 8472 (Flannel) or 4789.
-    A node without that port is Ready, since its kubelet speaks TCP, and its pods are alone. The documentation
-    of each pod network lists its ports beside those of Kubernetes.
-    kubernetes.io/docs/reference/networking/ports-and-protocols
+    VXLAN overlays use UDP port 8472 (Flannel) or 4789. If that port is blocked, the node stays Ready because the
+    kubelet uses TCP, but its pods are isolated. Open the ports of your CNI plugin in addition to those of
+    Kubernetes. kubernetes.io/docs/reference/networking/ports-and-protocols
   ru: >
-    Оверлейная сеть переносит пакеты подов внутри пакетов узлов: VXLAN — по UDP на порту 8472 (Flannel) или
-    4789. Узел без этого порта в состоянии Ready, ведь его kubelet говорит по TCP, но его поды одни. Порты
-    каждой сети подов перечислены в её документации, рядом с портами Kubernetes.
+    Оверлейные сети VXLAN используют UDP-порт 8472 (Flannel) или 4789. Если он закрыт, узел остаётся Ready, так как
+    kubelet работает по TCP, но поды оказываются изолированы. Помимо портов Kubernetes открывайте порты плагина CNI.
     kubernetes.io/docs/reference/networking/ports-and-protocols

@@ -3,15 +3,15 @@ title:
   ru: Новые поды остаются в Pending
 story:
   en: >
-    The Deployment web in the namespace $NS was scaled from one pod to three an hour ago. The two new ones are
-    Pending, and `kubectl describe` shows no events for them. Have all three run, and see to it that the loss of
-    one master doesn't bring this back.
+    Deployment web in namespace $NS was scaled to three replicas an hour ago. The two new pods are Pending and have
+    no events. Get all three running, and make sure that the fix survives the failure of one control-plane node.
   ru: >
-    Час назад Deployment web в пространстве имён $NS увеличили с одного пода до трёх. Два новых остаются в
-    Pending, и `kubectl describe` не показывает для них событий. Сделайте так, чтобы работали все три, и чтобы
-    потеря одного мастера не привела к тому же.
+    Час назад Deployment web в пространстве имён $NS увеличили с одного пода до трёх. Два новых остаются в Pending,
+    и `kubectl describe` не показывает для них событий. Сделайте так, чтобы работали все три, и чтобы потеря одного
+    управляющего узла не привела к тому же.
 topology: 3-master
 domain: workloads
+competencies: [components]
 minutes: 6
 begin: m1
 prepare:
@@ -36,51 +36,51 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: All three pods of web are ready
+      en: All three web pods are ready
       ru: Все три пода web готовы
     look: |
       any_api
       ready=$(kc -n "$NS" get deployment web -o 'jsonpath={.status.readyReplicas}')
       test "$ready" = 3 || found "${ready:-0} of 3 pods are ready"
     advice:
-      en: who decides on which node a pod runs, and whether that program is there
-      ru: кто решает, на каком узле работает под, и запущена ли эта программа
+      en: the component that assigns pods to nodes
+      ru: компонент, который назначает подам узлы
   - points: 2
     where: masters
     claim:
-      en: Each master has a scheduler that is well
-      ru: На каждом мастере работает исправный планировщик
-    look: curl -sfk -m 5 https://127.0.0.1:10259/healthz >/dev/null || found "no scheduler answers"
+      en: Every control-plane node runs a healthy scheduler
+      ru: На каждом управляющем узле работает исправный планировщик
+    look: curl -sfk -m 5 https://127.0.0.1:10259/healthz >/dev/null || found "the scheduler is not responding"
     advice:
-      en: what one master has and another lacks
-      ru: что есть на одном мастере и чего нет на другом
+      en: the static pods on each control-plane node
+      ru: статические поды на каждом управляющем узле
 hints:
-  - en: A pod that can't be placed has an event that says why. Here there is no event at all.
-    ru: Если поду не находится места, об этом говорит событие. Здесь событий нет совсем.
-  - en: Compare the pods in kube-system with what the documentation says a control plane consists of.
+  - en: An unschedulable pod has an event with the reason. These pods have no events.
+    ru: Если поду не находится места, об этом показывает событие. Здесь событий нет совсем.
+  - en: Compare the pods in kube-system with the list of control-plane components.
     ru: Сравните поды в kube-system с тем, из чего по документации состоит control plane.
-  - en: The kubelet runs what lies in /etc/kubernetes/manifests. Something that was there lies one folder higher.
-    ru: Kubelet запускает то, что лежит в /etc/kubernetes/manifests. Один из файлов лежит папкой выше.
+  - en: A manifest was moved from /etc/kubernetes/manifests to the parent directory.
+    ru: Один манифест перенесли из /etc/kubernetes/manifests в родительский каталог.
 solutions:
   - name:
-      en: put the manifests back
+      en: move the manifests back
       ru: вернуть манифесты на место
     steps:
       - {where: masters, do: mv /etc/kubernetes/kube-scheduler.yaml /etc/kubernetes/manifests/}
   - name:
-      en: have kubeadm write them
+      en: regenerate the manifests with kubeadm
       ru: создать манифесты с помощью kubeadm
     steps:
       - where: masters
         do: kubeadm init phase control-plane scheduler --kubernetes-version="$(kubelet --version | cut -d' ' -f2)"
 explanation:
   en: >
-    A static pod exists as long as its file lies in the folder that the kubelet watches; no API object brings it
-    back. Pending with an event means that the scheduler found no node, Pending without one that there is no
-    scheduler. A single one is enough to place pods, but then its loss is the next outage: look at every master.
+    A static pod exists only while its manifest is in the kubelet's manifest directory. Pending with an event means
+    that no node fits; Pending without events means that no scheduler is running. One scheduler is enough to place
+    pods but is a single point of failure, so fix every control-plane node.
     kubernetes.io/docs/tasks/configure-pod-container/static-pod
   ru: >
-    Статический под существует, пока его файл лежит в папке, за которой следит kubelet; ни один объект API его
-    не вернёт. Pending с событием значит, что планировщик не нашёл узла, Pending без событий — что планировщика
-    нет. Чтобы размещать поды, хватает и одного, но его потеря станет следующей аварией: проверяйте каждый
-    мастер. kubernetes.io/docs/tasks/configure-pod-container/static-pod
+    Статический под существует, пока его файл лежит в каталоге, за которым следит kubelet; ни один объект API его не
+    вернёт. Pending с событием значит, что планировщик не нашёл узла, Pending без событий — что планировщика нет.
+    Чтобы размещать поды, хватает и одного, но его потеря станет следующей аварией: проверяйте каждый управляющий
+    узел. kubernetes.io/docs/tasks/configure-pod-container/static-pod

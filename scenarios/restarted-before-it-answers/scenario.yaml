@@ -1,17 +1,18 @@
 title:
-  en: A slow program is restarted again and again, and never gets to its work
-  ru: Медленная программа снова и снова перезапускается и не успевает начать работу
+  en: A slow-starting application keeps being restarted
+  ru: Приложение с долгим запуском постоянно перезапускается
 story:
   en: >
-    The Deployment web in the namespace $NS reads its data for ten seconds before it answers on port 8080. On
-    the old machines it did; here its container is ended each time before it has got that far. Have it answer.
-    When it hangs later it must be restarted as before, within ten seconds.
+    Deployment web in namespace $NS loads data for ten seconds before it listens on port 8080, but its container is
+    killed before then. Let it finish starting. If it hangs later, it must still be restarted within ten seconds.
   ru: >
-    Deployment web в пространстве имён $NS десять секунд читает данные, прежде чем начать отвечать на порту
-    8080. На старых машинах он успевал, а здесь его контейнер каждый раз завершают раньше. Сделайте так, чтобы
-    он отвечал. Если позже он зависнет, его, как и прежде, должны перезапустить в течение десяти секунд.
+    Deployment web в пространстве имён $NS десять секунд читает данные, прежде чем начать отвечать на порту 8080. На
+    старых узлах он успевал, а здесь его контейнер каждый раз завершают раньше. Сделайте так, чтобы он отвечал. Если
+    позже он зависнет, его, как и прежде, должны перезапустить в течение десяти секунд.
 topology: 1-node
 domain: workloads
+competencies: [self-healing]
+isolated: true
 minutes: 7
 begin: m1
 prepare:
@@ -49,40 +50,40 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: web answers, and was not restarted for it
-      ru: web отвечает, и перезапускать его для этого не пришлось
+      en: web responds and has not been restarted
+      ru: web отвечает и не перезапускался
     look: |
       any_api
       pods=$(kc -n "$NS" get pods -l app=web -o json | jq -r '.items[] | select(.metadata.deletionTimestamp | not)
         | "\(.status.podIP) \(.status.containerStatuses[0].restartCount)"')
       test "$(echo "$pods" | grep -c .)" = 1 || found "web has $(echo "$pods" | grep -c .) pods"
-      curl -s -m 3 "http://${pods% *}:8080/hostname" | grep -q '^web-' || found "its pod gives no answer"
-      test "${pods#* }" = 0 || found "its container was restarted ${pods#* } times"
+      curl -s -m 3 "http://${pods% *}:8080/hostname" | grep -q '^web-' || found "the pod is not responding"
+      test "${pods#* }" = 0 || found "the container restarted ${pods#* } times"
     advice:
-      en: who ends the container, and after how many seconds
-      ru: кто завершает контейнер и через сколько секунд
+      en: the pod's events and probe timing
+      ru: события пода и интервалы проб
   - points: 2
     where: m1
     claim:
-      en: When it hangs it is restarted within ten seconds
-      ru: Если он зависнет, его перезапустят в течение десяти секунд
+      en: A hung container is restarted within ten seconds
+      ru: Зависший контейнер перезапускается в течение десяти секунд
     look: |
       any_api
       kc -n "$NS" get deployment web -o json | jq -e '.spec.template.spec.containers[0].livenessProbe |
-        . and .periodSeconds * .failureThreshold <= 10' >/dev/null || found "nobody would notice in that time"
+        . and .periodSeconds * .failureThreshold <= 10' >/dev/null || found "no liveness probe fails within 10 s"
     advice:
-      en: what watches over a program that already works
-      ru: что следит за программой, которая уже работает
+      en: the liveness probe
+      ru: настройки livenessProbe
 hints:
-  - en: The events of the pod say who ends the container, and why.
-    ru: События пода говорят, кто и почему завершает контейнер.
-  - en: The livenessProbe asks from the first second on, and gives up after three failures.
-    ru: livenessProbe спрашивает с первой же секунды и сдаётся после трёх неудач.
-  - en: While a startupProbe hasn't succeeded yet, no other probe is asked.
+  - en: The pod's events show why the container is killed.
+    ru: События пода показывают, кто и почему завершает контейнер.
+  - en: The livenessProbe starts immediately and triggers a restart after three failures.
+    ru: livenessProbe запускается сразу и после трёх неудач вызывает перезапуск.
+  - en: Other probes do not run until the startupProbe has succeeded.
     ru: Пока не прошла startupProbe, остальные проверки не выполняются.
 solutions:
   - name:
-      en: a startupProbe, which gives it half a minute
+      en: add a startupProbe that allows 30 seconds
       ru: startupProbe, которая даёт ему полминуты
     steps:
       - where: m1
@@ -90,8 +91,8 @@ solutions:
           kc -n "$NS" patch deployment web -p '{"spec":{"template":{"spec":{"containers":[{"name":"web",
             "startupProbe":{"httpGet":{"path":"/hostname","port":8080},"periodSeconds":1,"failureThreshold":30}}]}}}}'
   - name:
-      en: the livenessProbe begins later
-      ru: livenessProbe начинает позже
+      en: delay the livenessProbe
+      ru: отложить запуск livenessProbe
     steps:
       - where: m1
         do: |
@@ -99,12 +100,12 @@ solutions:
             "livenessProbe":{"initialDelaySeconds":20}}]}}}}'
 explanation:
   en: >
-    A livenessProbe restarts what hangs, and a program that is still starting looks the same.
-    initialDelaySeconds is a guess that is wrong on the next slow machine; a startupProbe waits as long as
-    needed and no longer. A readinessProbe never restarts anything: it only keeps requests away.
+    A livenessProbe cannot distinguish a hung application from one that is starting. initialDelaySeconds is a fixed
+    delay that may be too short on a slower node, while a startupProbe waits only as long as needed. A
+    readinessProbe stops traffic but never restarts a container.
     kubernetes.io/docs/tasks/configure-pod-container/configure-liveness-readiness-startup-probes
   ru: >
-    livenessProbe перезапускает то, что зависло, а программа, которая ещё запускается, выглядит так же.
-    initialDelaySeconds — это догадка, которая окажется неверной на следующей медленной машине; startupProbe
-    ждёт ровно столько, сколько нужно. readinessProbe ничего не перезапускает: она лишь не пускает к поду
-    запросы. kubernetes.io/docs/tasks/configure-pod-container/configure-liveness-readiness-startup-probes
+    livenessProbe перезапускает то, что зависло, а приложение, которое ещё запускается, выглядит так же.
+    initialDelaySeconds — это фиксированная задержка, которой может не хватить на медленном узле; startupProbe ждёт
+    ровно столько, сколько нужно. readinessProbe ничего не перезапускает: она лишь не пускает к поду запросы.
+    kubernetes.io/docs/tasks/configure-pod-container/configure-liveness-readiness-startup-probes

@@ -1,16 +1,17 @@
 title:
-  en: The robot may not list pods
-  ru: Роботу запрещено смотреть список подов
+  en: ServiceAccount robot cannot list pods
+  ru: ServiceAccount robot не может получить список подов
 story:
   en: >
-    A program works in the namespace $NS as ServiceAccount robot. It has to list and watch pods there, and is
-    told "Forbidden". Give it exactly that: it must not see Secrets, nor pods of other namespaces.
+    An application in namespace $NS runs as ServiceAccount robot and gets "Forbidden". Allow it to list and watch
+    pods in that namespace, and nothing else. It must not read Secrets or pods in other namespaces.
   ru: >
-    В пространстве имён $NS от имени ServiceAccount robot работает программа. Она должна видеть список подов и
-    следить за ним, но получает «Forbidden». Дайте ей ровно это: ни Secrets, ни подов в других пространствах
-    имён она видеть не должна.
+    Приложение в пространстве имён $NS работает от имени ServiceAccount robot и получает «Forbidden». Разрешите ему
+    только list и watch для подов этого пространства имён. Доступа к Secret и подам других пространств имён быть не
+    должно.
 topology: 3-master
 domain: architecture
+competencies: [rbac]
 minutes: 6
 begin: m1
 prepare:
@@ -40,43 +41,43 @@ checks:
   - points: 2
     where: m1
     claim:
-      en: robot may list and watch pods in its namespace
+      en: robot can list and watch pods in its namespace
       ru: robot может смотреть список подов в своём пространстве имён и следить за ним
     look: |
       any_api
       for verb in list watch; do
         kc -n "$NS" auth can-i $verb pods --as="system:serviceaccount:$NS:robot" >/dev/null ||
-          found "it may not $verb them"
+          found "robot cannot $verb pods"
       done
     advice:
-      en: which roles there are, and who has them
+      en: the Roles and RoleBindings
       ru: какие роли есть и кому они выданы
   - points: 2
     where: m1
     claim:
-      en: It may do nothing that it shouldn't
-      ru: Ничего лишнего ему не разрешено
+      en: robot has no extra permissions
+      ru: У robot нет лишних прав
     look: |
       any_api
       me=system:serviceaccount:$NS:robot
-      ! kc -n "$NS" auth can-i get secrets --as="$me" >/dev/null || found "it may read Secrets"
-      ! kc -n kube-system auth can-i list pods --as="$me" >/dev/null || found "it may list pods of kube-system"
-      ! kc -n "$NS" auth can-i delete pods --as="$me" >/dev/null || found "it may delete pods"
-      ! kc -n "$NS" auth can-i list configmaps --as="$me" >/dev/null || found "it may list ConfigMaps"
-      kc -n "$NS" get serviceaccount robot >/dev/null || found "robot is gone"
+      ! kc -n "$NS" auth can-i get secrets --as="$me" >/dev/null || found "robot can read Secrets"
+      ! kc -n kube-system auth can-i list pods --as="$me" >/dev/null || found "robot can list pods in kube-system"
+      ! kc -n "$NS" auth can-i delete pods --as="$me" >/dev/null || found "robot can delete pods"
+      ! kc -n "$NS" auth can-i list configmaps --as="$me" >/dev/null || found "robot can list ConfigMaps"
+      kc -n "$NS" get serviceaccount robot >/dev/null || found "ServiceAccount robot not found"
     advice:
-      en: roles of one namespace, and those of the whole cluster
+      en: both namespaced and cluster-wide bindings
       ru: роли одного пространства имён и роли всего кластера
 hints:
-  - en: "`kubectl auth can-i --list --as=system:serviceaccount:$NS:robot -n $NS` says what it may do."
+  - en: "`kubectl auth can-i --list --as=system:serviceaccount:$NS:robot -n $NS` lists its permissions."
     ru: "`kubectl auth can-i --list --as=system:serviceaccount:$NS:robot -n $NS` показывает, что ему можно."
-  - en: There is a role, and a binding for it. To whom?
-    ru: Роль есть, и привязка к ней тоже. К кому?
-  - en: The subject of a RoleBinding has a namespace of its own.
+  - en: A Role and a RoleBinding exist. Check the subject.
+    ru: Role и RoleBinding существуют. Проверьте субъект.
+  - en: A RoleBinding subject has its own namespace field.
     ru: У субъекта в RoleBinding есть собственное пространство имён.
 solutions:
   - name:
-      en: bind the right account to the role
+      en: bind the Role to the correct ServiceAccount
       ru: привязать к роли нужную учётную запись
     steps:
       - where: m1
@@ -84,7 +85,7 @@ solutions:
           kc -n "$NS" patch rolebinding robot --type=json \
             -p "[{\"op\":\"replace\",\"path\":\"/subjects/0/namespace\",\"value\":\"$NS\"}]"
   - name:
-      en: a role and a binding of its own
+      en: create a new Role and RoleBinding
       ru: отдельные роль и привязка
     steps:
       - where: m1
@@ -93,10 +94,10 @@ solutions:
           kc -n "$NS" create rolebinding robot-pods --role=robot-pods --serviceaccount="$NS:robot"
 explanation:
   en: >
-    An account is namespace and name together, so default/robot is somebody else. A Role with a RoleBinding
-    counts in one namespace; a ClusterRoleBinding would open every one. Ask with `kubectl auth can-i --as`
-    instead of guessing. kubernetes.io/docs/reference/access-authn-authz/rbac
+    A ServiceAccount is identified by namespace and name, so default/robot is a different account. A RoleBinding
+    grants access in one namespace, and a ClusterRoleBinding in all. Test permissions with `kubectl auth can-i
+    --as`. kubernetes.io/docs/reference/access-authn-authz/rbac
   ru: >
-    Учётная запись — это пространство имён вместе с именем, поэтому default/robot — кто-то другой. Role с
-    RoleBinding действует в одном пространстве имён, а ClusterRoleBinding открыл бы все. Не гадайте,
-    спрашивайте: `kubectl auth can-i --as`. kubernetes.io/docs/reference/access-authn-authz/rbac
+    Учётная запись — это пространство имён вместе с именем, поэтому default/robot — другая учётная запись. Role с
+    RoleBinding действует в одном пространстве имён, а ClusterRoleBinding открыл бы все. Проверяйте права командой
+    `kubectl auth can-i --as`. kubernetes.io/docs/reference/access-authn-authz/rbac

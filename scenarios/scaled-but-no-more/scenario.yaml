@@ -1,15 +1,16 @@
 title:
-  en: "`kubectl scale` says scaled, and the number of pods stays"
+  en: "`kubectl scale` succeeds but no pods are added"
   ru: "`kubectl scale` отвечает scaled, а подов столько же"
 story:
   en: >
-    The Deployment web in the namespace $NS was scaled to three pods. There is still one, no matter how long
-    one waits, and other things stand still too. Find out what the whole cluster lacks, and bring it back.
+    Deployment web in namespace $NS was scaled to three replicas but still has one pod. Other changes in the cluster
+    have no effect either. Find the cause and fix it.
   ru: >
-    Deployment web в пространстве имён $NS увеличили до трёх подов. Сколько ни жди, под по-прежнему один, и
-    кое-что ещё тоже стоит. Выясните, чего не хватает всему кластеру, и верните это.
+    Deployment web в пространстве имён $NS масштабировали до трёх реплик, но под по-прежнему один. Другие изменения
+    в кластере тоже не применяются. Найдите и устраните причину.
 topology: 3-master
 domain: troubleshooting
+competencies: [components]
 minutes: 8
 begin: m2
 prepare:
@@ -39,43 +40,43 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: All three pods of web are ready
+      en: All three web pods are ready
       ru: Все три пода web готовы
     look: |
       any_api
       ready=$(kc -n "$NS" get deployment web -o 'jsonpath={.status.readyReplicas}')
       test "$ready" = 3 || found "${ready:-0} of 3 pods are ready"
     advice:
-      en: which component turns what was asked for into objects
-      ru: какой компонент превращает желаемое в объекты
+      en: the component that reconciles Deployments
+      ru: компонент, который приводит Deployment к желаемому состоянию
   - points: 2
     where: masters
     claim:
-      en: Each master has a controller manager that is well
-      ru: На каждом мастере работает исправный controller manager
-    look: curl -sfk -m 5 https://127.0.0.1:10257/healthz >/dev/null || found "no controller manager answers"
+      en: Every control-plane node runs a healthy controller manager
+      ru: На каждом управляющем узле работает исправный controller manager
+    look: curl -sfk -m 5 https://127.0.0.1:10257/healthz >/dev/null || found "the controller manager is not responding"
     advice:
-      en: the log of the container that ended last
+      en: the log of the last exited container
       ru: лог контейнера, который завершился последним
 hints:
-  - en: The Deployment has an observedGeneration. Compare it with its generation.
+  - en: Compare the Deployment's observedGeneration with its generation.
     ru: У Deployment есть observedGeneration. Сравните её с generation.
-  - en: One component of the control plane ends soon after each start. `crictl ps -a` shows it.
+  - en: A control-plane component is crash-looping. Find it with `crictl ps -a`.
     ru: Один компонент control plane завершается вскоре после каждого запуска. Его покажет `crictl ps -a`.
-  - en: The last line of its log names a file that isn't there.
-    ru: Последняя строка его лога называет файл, которого нет.
+  - en: The last line of its log reports a missing file.
+    ru: Последняя строка его лога указывает файл, которого нет.
 solutions:
   - name:
-      en: name the key that is there
-      ru: указать ключ, который есть
+      en: correct the key path
+      ru: исправить путь к ключу
     steps:
       - where: masters
         do: |
           edit $MANIFESTS/kube-controller-manager.yaml 's|\(private-key-file\)=.*|\1=/etc/kubernetes/pki/sa.key|'
           restart_pod kube-controller-manager
   - name:
-      en: put the key where it is looked for
-      ru: положить ключ туда, где его ищут
+      en: put the key at the configured path
+      ru: разместить ключ по указанному пути
     steps:
       - where: masters
         do: |
@@ -83,11 +84,10 @@ solutions:
           restart_pod kube-controller-manager
 explanation:
   en: >
-    The API server only stores what is wanted. ReplicaSets, endpoints and the states of nodes come from loops in
-    kube-controller-manager; without it everything that runs goes on, and nothing follows a change. The masters
-    share one configuration, so all of them failed alike. kubernetes.io/docs/concepts/architecture/controller
+    The API server only stores the desired state. Controllers in kube-controller-manager reconcile ReplicaSets,
+    endpoints and node status. Without them, existing pods keep running but changes have no effect. All instances
+    failed because they share the same configuration. kubernetes.io/docs/concepts/architecture/controller
   ru: >
-    API-сервер только хранит желаемое. За ReplicaSet, endpoints и состояния узлов отвечают циклы в
-    kube-controller-manager; без него всё запущенное продолжает работать, но за изменениями ничего не следует. У
-    мастеров одна и та же настройка, поэтому отказали все.
-    kubernetes.io/docs/concepts/architecture/controller
+    API-сервер только хранит желаемое состояние. За ReplicaSet, endpoints и состояния узлов отвечают контроллеры в
+    kube-controller-manager; без него всё запущенное продолжает работать, но изменения не применяются. У управляющих
+    узлов одна и та же настройка, поэтому отказали все. kubernetes.io/docs/concepts/architecture/controller

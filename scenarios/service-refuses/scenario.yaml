@@ -1,16 +1,17 @@
 title:
-  en: The pods are well, their Service refuses every connection
+  en: A Service with healthy pods refuses every connection
   ru: Поды исправны, а их Service отклоняет любое соединение
 story:
   en: >
-    Since yesterday's change nobody reaches the Service web in the namespace $NS, though both of its pods are
-    ready and answer when they are asked by their own addresses. Clients know the Service by its name and port
-    80; that has to stay.
+    Service web in namespace $NS has been unreachable since yesterday's change, although both pods are ready and
+    respond on their own IP addresses. Fix the Service, keeping its name and port 80.
   ru: >
-    После вчерашнего изменения никто не может обратиться к Service web в пространстве имён $NS, хотя оба пода
-    готовы и отвечают по собственным адресам. Клиенты знают имя Service и порт 80; это должно остаться.
+    После вчерашнего изменения никто не может обратиться к Service web в пространстве имён $NS, хотя оба пода готовы
+    и отвечают по собственным адресам. Исправьте Service, сохранив его имя и порт 80.
 topology: 3-master
 domain: networking
+competencies: [services, network-debugging]
+isolated: true
 minutes: 5
 begin: m1
 prepare:
@@ -33,37 +34,37 @@ checks:
   - points: 3
     where: m1 m3
     claim:
-      en: The Service answers on port 80, from more than one pod
-      ru: Service отвечает на порту 80, и не только из одного пода
+      en: The Service responds on port 80 from more than one pod
+      ru: Service распределяет запросы к порту 80 между подами
     look: |
-      at=$(API=$M1 kc -n "$NS" get service web -o 'jsonpath={.spec.clusterIP}') || cannot "the API doesn't answer"
+      at=$(API=$M1 kc -n "$NS" get service web -o 'jsonpath={.spec.clusterIP}') || cannot "the API is unavailable"
       pods=$(for try in $(seq 16); do curl -s -m 2 "http://$at/hostname" && echo; done | sort -u | grep -c .) || true
-      test "$pods" -ge 2 || found "$pods pods answered 16 requests"
+      test "$pods" -ge 2 || found "$pods pods responded to 16 requests"
       selector=$(API=$M1 kc -n "$NS" get service web -o json | jq .spec.selector)
       API=$M1 kc -n "$NS" get deployments -o json | jq -e --argjson selector "$selector" \
         'any(.items[].spec.template.metadata.labels; $selector and . + $selector == .)' >/dev/null ||
-        found "pods that the Deployment makes from now on get nothing from it"
+        found "the selector does not match the Deployment's pod template"
     advice:
-      en: to which addresses the Service sends what comes in
-      ru: по каким адресам Service отправляет то, что приходит
+      en: the Service's endpoints
+      ru: endpoints этого Service
 hints:
-  - en: A Service is a name for a list of addresses. Look at that list (EndpointSlices).
+  - en: A Service forwards to a list of addresses. Inspect its EndpointSlices.
     ru: Service — это имя для списка адресов. Посмотрите на этот список (EndpointSlices).
-  - en: Who is on the list is decided by labels.
-    ru: Кто попадёт в список, решают метки.
-  - en: Compare the Service's selector with the labels of the pods.
+  - en: Endpoints are selected by label.
+    ru: Endpoints выбираются по меткам.
+  - en: Compare the Service's selector with the pods' labels.
     ru: Сравните selector у Service с метками подов.
 solutions:
   - name:
-      en: ask for the labels that the pods have
-      ru: выбирать по меткам, которые у подов есть
+      en: correct the selector
+      ru: исправить selector
     steps:
       - where: m1
         do: |
           kc -n "$NS" patch service web --type=json -p '[{"op":"remove","path":"/spec/selector/tier"}]'
   - name:
-      en: give the pods the label
-      ru: дать подам недостающую метку
+      en: add the label to the pod template
+      ru: добавить метку в шаблон пода
     steps:
       - where: m1
         do: |
@@ -71,10 +72,10 @@ solutions:
           kc -n "$NS" rollout status deployment web --timeout=$((90 * PACE))s
 explanation:
   en: >
-    "Connection refused" from a Service's address comes from kube-proxy: there is no endpoint behind it.
-    Endpoints are the ready pods whose labels match the whole selector. `kubectl get endpointslices` shows them
-    before any log does. kubernetes.io/docs/tasks/debug/debug-application/debug-service
+    kube-proxy rejects connections to a Service that has no endpoints. Endpoints are the ready pods that match every
+    label in the selector. Check `kubectl get endpointslices` before reading logs.
+    kubernetes.io/docs/tasks/debug/debug-application/debug-service
   ru: >
-    «Connection refused» от адреса Service — это ответ kube-proxy: за этим адресом нет ни одного endpoint.
-    Endpoints — это готовые поды, метки которых подходят под весь selector. `kubectl get endpointslices` покажет
-    их раньше любого лога. kubernetes.io/docs/tasks/debug/debug-application/debug-service
+    «Connection refused» от адреса Service — это ответ kube-proxy: за этим адресом нет ни одного endpoint. Endpoints
+    — это готовые поды, метки которых подходят под весь selector. `kubectl get endpointslices` покажет их раньше
+    любого лога. kubernetes.io/docs/tasks/debug/debug-application/debug-service

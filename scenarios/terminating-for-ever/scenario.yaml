@@ -1,15 +1,16 @@
 title:
-  en: A deleted namespace stays Terminating
+  en: A deleted namespace is stuck in Terminating
   ru: Удалённое пространство имён остаётся в Terminating
 story:
   en: >
-    The namespace $NS-old was deleted, and it is still Terminating, though there is nothing left in it. Other
-    deleted namespaces stay as well. Have $NS-old gone, and have the next one go by itself.
+    Namespace $NS-old is empty but stuck in Terminating, as is any other deleted namespace. Complete its deletion
+    and fix the cause.
   ru: >
     Пространство имён $NS-old удалили, но оно всё ещё в Terminating, хотя в нём ничего не осталось. Другие
-    пространства имён тоже не удаляются. Сделайте так, чтобы $NS-old исчезло, а следующее удалилось само.
+    пространства имён тоже не удаляются. Завершите удаление $NS-old и устраните причину.
 topology: 1-node
 domain: troubleshooting
+competencies: [components]
 minutes: 8
 begin: m1
 prepare:
@@ -49,48 +50,45 @@ checks:
   - points: 2
     where: m1
     claim:
-      en: The namespace is gone
+      en: The namespace is deleted
       ru: Пространства имён больше нет
     look: |
       any_api
-      said=$(kc get namespace "$NS-old" 2>&1) && found "it is still there"
+      said=$(kc get namespace "$NS-old" 2>&1) && found "the namespace still exists"
       echo "$said" | grep -q NotFound || cannot "$(echo "$said" | tail -1)"
     advice:
-      en: the conditions in the namespace's status
+      en: the namespace's status conditions
       ru: состояния (conditions) в статусе пространства имён
   - points: 2
     where: m1
     claim:
-      en: Nothing keeps the next one from going
-      ru: Следующему ничто не помешает
+      en: Nothing blocks future namespace deletions
+      ru: Удаление пространств имён больше не блокируется
     look: |
       any_api
-      said=$(kc get apiservices -o json) || cannot "the API doesn't tell its groups"
+      said=$(kc get apiservices -o json) || cannot "failed to list API groups"
       away=$(echo "$said" | jq -r '.items[] |
         select(any(.status.conditions[]?; .type == "Available" and .status != "True")) | .metadata.name')
-      test -z "$away" || found "$away doesn't answer"
+      test -z "$away" || found "$away is unavailable"
     advice:
-      en: whether every part of the API answers
-      ru: отвечают ли все части API
+      en: the availability of all API groups
+      ru: доступность всех групп API
 hints:
-  - en: "`kubectl get namespace $NS-old -o yaml` says what it waits for."
-    ru: "`kubectl get namespace $NS-old -o yaml` говорит, чего оно ждёт."
-  - en: >-
-      Before a namespace goes everything in it is looked for, of every kind. One group of the API doesn't
-      answer.
-    ru: >-
-      Прежде чем удалить пространство имён, в нём ищут объекты всех видов. Одна группа API не отвечает.
-  - en: "`kubectl get apiservices` shows who serves each group of the API. One belongs to a program that is gone."
-    ru: "`kubectl get apiservices` показывает, кто отвечает за каждую группу API. Одна осталась от удалённой программы."
+  - en: "`kubectl get namespace $NS-old -o yaml` shows what blocks the deletion."
+    ru: "`kubectl get namespace $NS-old -o yaml` показывает, чего оно ждёт."
+  - en: The namespace controller lists resources in every API group. One group is unavailable.
+    ru: Прежде чем удалить пространство имён, в нём ищут объекты всех видов. Одна группа API не отвечает.
+  - en: "`kubectl get apiservices` shows an APIService whose backend was removed."
+    ru: "`kubectl get apiservices` показывает APIService, бэкенд которого удалён."
 solutions:
   - name:
-      en: remove the APIService that nobody serves
-      ru: удалить APIService, за которым никого нет
+      en: delete the stale APIService
+      ru: удалить устаревший APIService
     steps:
       - {where: m1, do: 'kc delete apiservice "v1.reports.$NS.example"'}
   - name:
-      en: let the namespace go at once, and then remove the cause
-      ru: сразу отпустить пространство имён, а затем устранить причину
+      en: remove the finalizer, then fix the cause
+      ru: снять finalizer, затем устранить причину
     steps:
       - where: m1
         do: |
@@ -99,14 +97,13 @@ solutions:
           kc delete apiservice "v1.reports.$NS.example"
 explanation:
   en: >
-    The controller deletes a namespace when it knows that nothing is left in it, and for that it asks every
-    group of the API. An APIService sends a group to a program in the cluster, such as metrics-server; when that
-    is removed without its APIService, no namespace goes any more. Taking the finalizer away helps one
-    namespace, and may leave objects behind that nobody can see.
+    Before deleting a namespace, the controller queries every API group to confirm that it is empty. If an extension
+    server such as metrics-server is removed but its APIService remains, all namespace deletions block. Removing the
+    finalizer releases only one namespace and can orphan objects.
     kubernetes.io/docs/concepts/extend-kubernetes/api-extension/apiserver-aggregation
   ru: >
-    Контроллер удаляет пространство имён, когда знает, что в нём ничего не осталось, и для этого опрашивает
-    каждую группу API. APIService передаёт группу программе в кластере, например metrics-server; если удалить её
-    без APIService, перестают удаляться все пространства имён. Снять finalizer — значит помочь одному из них и,
+    Контроллер удаляет пространство имён, когда знает, что в нём ничего не осталось, и для этого опрашивает каждую
+    группу API. APIService передаёт группу приложению в кластере, например metrics-server; если удалить её без
+    APIService, перестают удаляться все пространства имён. Снять finalizer — значит помочь одному из них и,
     возможно, оставить объекты, которых никто не увидит.
     kubernetes.io/docs/concepts/extend-kubernetes/api-extension/apiserver-aggregation

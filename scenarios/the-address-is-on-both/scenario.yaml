@@ -1,18 +1,18 @@
 title:
-  en: Both load balancers claim the shared address
-  ru: Общий адрес оказался сразу у обоих балансировщиков
+  en: Both load balancers hold the virtual IP
+  ru: Виртуальный IP назначен обоим балансировщикам
 story:
   en: >
-    lb1 and lb2 share one address; the one that has it takes all calls to the API. Since both got a firewall,
-    both have the address at once, and connections break off now and then. It must be on exactly one of them,
-    and the other must take over when that one fails.
+    lb1 and lb2 share a virtual IP (VIP) for the API. Since a firewall was enabled on them, both hold the VIP and
+    connections drop intermittently. Make exactly one hold the VIP, with working failover to the other.
   ru: >
-    У lb1 и lb2 один общий адрес; тот, у кого он есть, принимает все вызовы к API. С тех пор как на обоих
-    включили файрвол, адрес есть у обоих сразу, и соединения то и дело обрываются. Адрес должен быть ровно у
-    одного, а при его отказе переходить ко второму.
+    lb1 и lb2 используют для API общий виртуальный IP. С тех пор как на обоих включили файрвол, адрес есть у обоих
+    сразу, и соединения то и дело обрываются. Адрес должен быть ровно у одного, а при его отказе переходить ко
+    второму.
 topology: 3-master
 balancers: 2
 domain: architecture
+competencies: [high-availability]
 minutes: 9
 begin: lb1
 faults:
@@ -30,48 +30,48 @@ symptom:
 checks:
   - points: 4
     claim:
-      en: Exactly one has the address, and both hear what they tell each other
-      ru: Адрес ровно у одного, и оба слышат друг друга
+      en: Exactly one load balancer holds the VIP, and advertisements reach its peer
+      ru: Виртуальный IP назначен одному балансировщику, и его анонсы доходят до второго
     verify: [LB-ADDRESS, LB-VRRP, LB-TRACK]
     advice:
-      en: how each of them learns that the other one lives
-      ru: как каждый из них узнаёт, что другой жив
+      en: how each load balancer detects its peer
+      ru: как балансировщики обнаруживают друг друга
   - points: 1
     where: balancers
     claim:
-      en: The API answers at the shared address, from both
-      ru: По общему адресу API отвечает обоим
+      en: Both load balancers can reach the API at the VIP
+      ru: API доступен по виртуальному IP с обоих балансировщиков
     look: |
-      curl -sk -m 5 "https://$API_ENDPOINT/readyz" >/dev/null || found "nobody answers at $API_ENDPOINT"
+      curl -sk -m 5 "https://$API_ENDPOINT/readyz" >/dev/null || found "no response from $API_ENDPOINT"
     advice:
-      en: whether haproxy runs on the one that has the address
+      en: HAProxy on the node that holds the VIP
       ru: работает ли haproxy там, где сейчас адрес
 hints:
-  - en: "`journalctl -u keepalived` says who believes what. `ip address show eth0` shows who has the address."
-    ru: "`journalctl -u keepalived` говорит, кто что думает. `ip address show eth0` показывает, у кого адрес."
-  - en: The two speak VRRP, which is neither TCP nor UDP but protocol 112.
-    ru: Они общаются по VRRP; это не TCP и не UDP, а протокол 112.
-  - en: The firewall on both lets in TCP, UDP and ICMP only.
+  - en: "`journalctl -u keepalived` shows each node's state, and `ip address show eth0` shows the VIP."
+    ru: "`journalctl -u keepalived` показывает состояние узла. `ip address show eth0` показывает, у кого адрес."
+  - en: keepalived uses VRRP, which is IP protocol 112, not TCP or UDP.
+    ru: keepalived использует VRRP; это не TCP и не UDP, а протокол 112.
+  - en: Both firewalls allow only TCP, UDP and ICMP.
     ru: Файрвол на обоих пропускает только TCP, UDP и ICMP.
 solutions:
   - name:
-      en: let VRRP in
+      en: allow VRRP
       ru: пропустить VRRP
     steps:
       - {where: balancers, do: nft insert rule ip firewall input ip protocol vrrp accept}
   - name:
-      en: trust the other load balancer
-      ru: доверять второму балансировщику
+      en: allow traffic from the other load balancer
+      ru: разрешить трафик со второго балансировщика
     steps:
       - where: balancers
         do: |
           nft insert rule ip firewall input ip saddr "{ $LB1, $LB2 }" accept
 explanation:
   en: >
-    With VRRP the one that hears nothing takes the address, so that a firewall between the two gives it to both.
-    Neighbours then follow whichever announced itself last. Where nobody has the address look at the program
-    that keepalived tracks. `labtool verify LB` checks all of it. keepalived.org
+    A VRRP backup takes the VIP when advertisements stop, so blocking them causes a split brain. Clients then follow
+    the latest ARP announcement. If neither node holds the VIP, check the process that keepalived tracks. `labtool
+    verify LB` covers both cases. keepalived.org
   ru: >
-    По VRRP адрес берёт тот, кто ничего не слышит, поэтому файрвол между двумя отдаёт его обоим. Соседи при этом
-    следуют за тем, кто объявил о себе последним. Если адреса нет ни у кого, посмотрите на программу, за которой
-    следит keepalived. Всё вместе проверяет `labtool verify LB`. keepalived.org
+    Резервный узел VRRP забирает виртуальный IP, когда перестаёт получать анонсы, поэтому их блокировка приводит к
+    split brain. Клиенты следуют последнему объявлению ARP. Если адреса нет ни на одном узле, проверьте процесс, за
+    которым следит keepalived. Оба случая выявляет `labtool verify LB`. keepalived.org

@@ -1,18 +1,19 @@
 title:
-  en: 'The autoscaler shows "<unknown>", and never adds a pod'
+  en: An HPA shows "<unknown>" and never scales
   ru: HPA показывает «<unknown>» и не добавляет подов
 story:
   en: >
-    The Deployment web in the namespace $NS is to have more pods when it is busy. It has an autoscaler for
-    that, but `kubectl get hpa` shows "<unknown>" where the load should stand, though `kubectl top pods` knows
-    it. Have the autoscaler work by the CPU time of the pods.
+    Deployment web in namespace $NS has a HorizontalPodAutoscaler, but `kubectl get hpa` shows "<unknown>" although
+    `kubectl top pods` works. Make the HPA scale on CPU usage.
   ru: >
-    У Deployment web в пространстве имён $NS под нагрузкой должно становиться больше подов. Для этого настроен
-    HPA, но `kubectl get hpa` вместо нагрузки показывает «<unknown>», хотя `kubectl top pods` её знает. Сделайте
-    так, чтобы число подов зависело от процессорного времени, которое они тратят.
+    У Deployment web в пространстве имён $NS под нагрузкой должно становиться больше подов. Для этого настроен HPA,
+    но `kubectl get hpa` вместо нагрузки показывает «<unknown>», хотя `kubectl top pods` работает. Сделайте так,
+    чтобы число подов зависело от потребления CPU.
 topology: 1-node
 addons: [metrics]
 domain: workloads
+competencies: [autoscaling]
+isolated: true
 minutes: 8
 begin: m1
 prepare:
@@ -45,34 +46,34 @@ checks:
   - points: 4
     where: m1
     claim:
-      en: The autoscaler knows the load of web, and decides by it
-      ru: HPA знает нагрузку web и учитывает её
+      en: The HPA computes replicas from the CPU usage of web
+      ru: HPA рассчитывает число реплик web по потреблению CPU
     look: |
       any_api
       state=$(kc -n "$NS" get hpa -o json | jq -r '[.items[] | select(.spec.scaleTargetRef.name == "web")][0] |
-        if . == null then "there is none for web"
+        if . == null then "no HPA targets web"
         elif any(.status.conditions[]?; .type == "ScalingActive" and .status == "True") and
           any(.status.currentMetrics[]?; .resource.name == "cpu" or .containerResource.name == "cpu") then "works"
-        else [.status.conditions[]? | select(.type == "ScalingActive")][0].message // "it hasn'"'"'t looked yet" end')
+        else [.status.conditions[]? | select(.type == "ScalingActive")][0].message // "the HPA has no status yet" end')
       test "$state" = works || found "$(echo "$state" | cut -c1-160)"
     advice:
-      en: the conditions of the autoscaler, and what it needs to know of each container
-      ru: состояния (conditions) HPA и то, что ему нужно знать о каждом контейнере
+      en: the HPA's conditions and the containers' resources
+      ru: состояния (conditions) HPA и ресурсы контейнеров
 hints:
-  - en: "`kubectl describe hpa web` says what is missing."
-    ru: "`kubectl describe hpa web` говорит, чего не хватает."
-  - en: Half of what? A percentage needs something that is 100 %.
-    ru: Половина от чего? Проценты требуют, чтобы было известно, что такое 100 %.
-  - en: For the autoscaler that is what the containers request (resources.requests.cpu). These request nothing.
-    ru: Для HPA это то, что контейнеры запрашивают (resources.requests.cpu). Эти не запрашивают ничего.
+  - en: "`kubectl describe hpa web` shows what is missing."
+    ru: "`kubectl describe hpa web` показывает, чего не хватает."
+  - en: The target is a percentage. What is it a percentage of?
+    ru: Цель задана в процентах. От какой величины они считаются?
+  - en: Utilization is relative to resources.requests.cpu, which these containers do not set.
+    ru: Утилизация считается от resources.requests.cpu, а у этих контейнеров он не задан.
 solutions:
   - name:
-      en: have the pods request CPU time
-      ru: указать, сколько процессорного времени запрашивают поды
+      en: set a CPU request
+      ru: задать запрос CPU
     steps:
       - {where: m1, do: 'kc -n "$NS" set resources deployment web --requests=cpu=20m'}
   - name:
-      en: a target in CPU time instead of per cent
+      en: use an absolute CPU target
       ru: цель в единицах процессорного времени вместо процентов
     steps:
       - where: m1
@@ -81,10 +82,9 @@ solutions:
             "target":{"type":"AverageValue","averageValue":"50m"}}}]}}'
 explanation:
   en: >
-    averageUtilization is a share of what the pods request. If one container of a pod requests nothing, the
-    autoscaler can't tell the share and does nothing. averageValue needs no requests, but the scheduler does: it
-    places pods by them. Without metrics-server both show "<unknown>".
-    kubernetes.io/docs/tasks/run-application/horizontal-pod-autoscale
+    averageUtilization is a percentage of the pods' requests. If any container has no request, the HPA cannot
+    compute it. averageValue works without requests, although the scheduler still needs them for placement. Both
+    show "<unknown>" without metrics-server. kubernetes.io/docs/tasks/run-application/horizontal-pod-autoscale
   ru: >
     averageUtilization — это доля от того, что поды запрашивают. Если хотя бы один контейнер пода ничего не
     запрашивает, доля неизвестна и число подов не меняется. Для averageValue запросы не нужны, но они нужны

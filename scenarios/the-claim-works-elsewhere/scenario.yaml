@@ -1,17 +1,17 @@
 title:
-  en: The chart's claim stays Pending, though the same chart works elsewhere
-  ru: Заявка из чарта остаётся в Pending, хотя в других кластерах тот же чарт работает
+  en: A PVC stays Pending although the same chart works in other clusters
+  ru: PVC из чарта остаётся в Pending, хотя в других кластерах тот же чарт работает
 story:
   en: >
-    The application photos was installed in the namespace $NS. Its claim photos stays Pending and its pod with
-    it. The storage for it is there, as StorageClass disk. In other clusters the same manifests work unchanged.
-    Have the pod photos run with its volume.
+    PVC photos and its pod in namespace $NS are Pending, although StorageClass disk has storage available. The same
+    manifests work in other clusters. Get pod photos running with its volume.
   ru: >
-    В пространстве имён $NS установили приложение photos. Его заявка photos остаётся в Pending, а вместе с ней
-    и под. Хранилище для него есть, это StorageClass disk. В других кластерах те же манифесты работают без
-    изменений. Сделайте так, чтобы под photos работал со своим томом.
+    В пространстве имён $NS установили приложение photos. Его PVC photos остаётся в Pending, а вместе с ним и под.
+    Хранилище для него есть, это StorageClass disk. В других кластерах те же манифесты работают без изменений.
+    Сделайте так, чтобы под photos работал со своим томом.
 topology: 1-node
 domain: storage
+competencies: [storage-classes]
 minutes: 5
 begin: m1
 prepare:
@@ -84,43 +84,41 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: The pod photos runs, and writes to the volume of the class disk
+      en: Pod photos can write to a volume of class disk
       ru: Под photos работает и пишет на том класса disk
     look: |
       any_api
-      state=$(kc -n "$NS" get pod photos -o 'jsonpath={.status.phase}' 2>/dev/null) || found "there is no pod photos"
-      test "$state" = Running || found "it is $state"
-      kc -n "$NS" exec photos -- sh -c 'date >/photos/trial' || found "it can't write to /photos"
-      test -s "/srv/$NS/trial" || found "what it writes goes elsewhere"
+      state=$(kc -n "$NS" get pod photos -o 'jsonpath={.status.phase}' 2>/dev/null) || found "pod photos not found"
+      test "$state" = Running || found "the release is $state"
+      kc -n "$NS" exec photos -- sh -c 'date >/photos/trial' || found "/photos is not writable"
+      test -s "/srv/$NS/trial" || found "the data is not written to the volume"
     advice:
-      en: the events of the claim, and which class it asks for
-      ru: события заявки и то, какой класс она запрашивает
+      en: the PVC's events and storage class
+      ru: события и класс PVC
 hints:
-  - en: "`kubectl get pvc,storageclass`: which class does the claim have, and which ones are there?"
-    ru: "`kubectl get pvc,storageclass`: какой класс у заявки и какие вообще есть?"
-  - en: The claim names no class. Who decides then?
-    ru: Заявка не называет класс. Кто тогда решает?
-  - en: Other clusters have a StorageClass that is marked as the default one.
+  - en: Compare the classes in `kubectl get pvc,storageclass`.
+    ru: "`kubectl get pvc,storageclass`: какой класс у PVC и какие вообще есть?"
+  - en: The PVC specifies no class. Which class applies then?
+    ru: В PVC не указан класс. Какой используется в этом случае?
+  - en: The other clusters have a default StorageClass.
     ru: В других кластерах один StorageClass отмечен как класс по умолчанию.
 solutions:
   - name:
-      en: mark the class as the default one
+      en: mark the StorageClass as the default
       ru: отметить класс как используемый по умолчанию
     steps:
       - {where: m1, do: kc annotate storageclass disk storageclass.kubernetes.io/is-default-class=true}
   - name:
-      en: name the class in the claim
-      ru: указать класс в заявке
+      en: specify the class in the PVC
+      ru: указать класс в PVC
     steps:
       - {where: m1, do: 'kc -n "$NS" patch pvc photos -p ''{"spec":{"storageClassName":"disk"}}'''}
 explanation:
   en: >
-    A claim without storageClassName gets the class that has the annotation
-    storageclass.kubernetes.io/is-default-class, also when that is set later. Where there is none it waits. An
-    empty name is something else: it asks for a volume without a class, and never gets the default.
-    kubernetes.io/docs/concepts/storage/storage-classes
+    A PVC without storageClassName gets the class annotated with storageclass.kubernetes.io/is-default-class, even
+    if the default is set later. An empty storageClassName is different: it requests a volume with no class and
+    never gets the default. kubernetes.io/docs/concepts/storage/storage-classes
   ru: >
-    Заявка без storageClassName получает класс с аннотацией storageclass.kubernetes.io/is-default-class, даже
-    если её добавили позже. Если такого класса нет, заявка ждёт. Пустое имя — другое дело: это просьба о томе
-    без класса, и класс по умолчанию такая заявка не получит никогда.
-    kubernetes.io/docs/concepts/storage/storage-classes
+    PVC без storageClassName получает класс с аннотацией storageclass.kubernetes.io/is-default-class, даже если её
+    добавили позже. Если такого класса нет, PVC ждёт. Пустое имя — другое дело: это запрос тома без класса, и класс
+    по умолчанию такой PVC не получит никогда. kubernetes.io/docs/concepts/storage/storage-classes

@@ -1,18 +1,19 @@
 title:
-  en: The Gateway answers 404 for shop.example
+  en: A Gateway returns 404 for shop.example
   ru: Gateway отвечает 404 на запросы к shop.example
 story:
   en: >
-    In the namespace $NS the Service web was moved from an Ingress to a Gateway. Requests for
-    http://shop.example reach the Gateway, and get 404. Have them reach web. Requests for other names, such as
-    other.test, must go on getting 404.
+    Service web in namespace $NS was migrated from an Ingress to a Gateway, which returns 404 for
+    http://shop.example. Route these requests to web. Other hosts, such as other.test, must still get 404.
   ru: >
     В пространстве имён $NS доступ к Service web перевели с Ingress на Gateway. Запросы к http://shop.example
-    доходят до Gateway и получают 404. Сделайте так, чтобы они доходили до web. Запросы к другим именам,
-    например к other.test, по-прежнему должны получать 404.
+    доходят до Gateway и получают 404. Сделайте так, чтобы они доходили до web. Запросы к другим хостам, например к
+    other.test, по-прежнему должны получать 404.
 topology: 1-node
 addons: [gateway]
 domain: networking
+competencies: [gateway]
+isolated: true
 minutes: 8
 begin: m1
 prepare:
@@ -68,62 +69,61 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: web answers at http://shop.example, through a Gateway
+      en: web responds at http://shop.example through a Gateway
       ru: web отвечает по адресу http://shop.example через Gateway
     look: |
       any_api
-      at=$(kc -n kube-system get service traefik -o 'jsonpath={.spec.clusterIP}') || cannot "the API doesn't answer"
+      at=$(kc -n kube-system get service traefik -o 'jsonpath={.spec.clusterIP}') || cannot "the API is unavailable"
       said=$(curl -s -m 3 -w ' %{http_code}' -H 'Host: shop.example' "http://$at/hostname") ||
-        cannot "$at gives no answer"
-      echo "$said" | grep -q '^web-.* 200$' || found "the answer is ${said##* }"
-      ! kc -n "$NS" get ingress -o name | grep -q . || found "there is an Ingress again"
+        cannot "no response from $at"
+      echo "$said" | grep -q '^web-.* 200$' || found "received HTTP ${said##* }"
+      ! kc -n "$NS" get ingress -o name | grep -q . || found "the namespace has an Ingress"
     advice:
-      en: what the status of the route says about its parent
-      ru: что говорит статус маршрута о его родителе (parent)
+      en: status.parents of the HTTPRoute
+      ru: поле status.parents в HTTPRoute
   - points: 1
     where: m1
     claim:
-      en: Other names get 404
-      ru: На запросы к другим именам ответ — 404
+      en: Other hosts get 404
+      ru: На запросы к другим хостам ответ — 404
     look: |
       any_api
-      at=$(kc -n kube-system get service traefik -o 'jsonpath={.spec.clusterIP}') || cannot "the API doesn't answer"
+      at=$(kc -n kube-system get service traefik -o 'jsonpath={.spec.clusterIP}') || cannot "the API is unavailable"
       code=$(curl -s -m 3 -o /dev/null -w '%{http_code}' -H 'Host: other.test' "http://$at/hostname") ||
-        cannot "$at gives no answer"
-      test "$code" = 404 || found "other.test gets $code"
+        cannot "no response from $at"
+      test "$code" = 404 || found "other.test returned HTTP $code"
     advice:
-      en: the names that the route is for
-      ru: имена, для которых предназначен маршрут
+      en: the route's hostnames
+      ru: поле hostnames маршрута
 hints:
-  - en: "`kubectl describe httproute web` has conditions for the Gateway. Is the route accepted?"
+  - en: Check the Accepted condition in `kubectl describe httproute web`.
     ru: В `kubectl describe httproute web` есть состояния (conditions) для Gateway. Принят ли маршрут?
-  - en: A listener of the Gateway has a hostname as well. Both must fit each other.
+  - en: The route's hostname must match the hostname of a listener.
     ru: У listener в Gateway тоже есть hostname. Они должны подходить друг другу.
-  - en: "*.shop.example covers www.shop.example, but not shop.example itself."
+  - en: "*.shop.example matches www.shop.example, but not shop.example."
     ru: "*.shop.example охватывает www.shop.example, но не сам shop.example."
 solutions:
   - name:
-      en: one more listener, for the name itself
-      ru: ещё один listener для самого имени
+      en: add a listener for shop.example
+      ru: добавить listener для shop.example
     steps:
       - where: m1
         do: |
           kc -n "$NS" patch gateway shop --type=json -p '[{"op":"add","path":"/spec/listeners/-","value":
             {"name":"itself","port":80,"protocol":"HTTP","hostname":"shop.example"}}]'
   - name:
-      en: a listener for every name; the route chooses
-      ru: listener для любых имён; выбирает маршрут
+      en: remove the listener's hostname
+      ru: убрать hostname у listener
     steps:
       - where: m1
         do: |
           kc -n "$NS" patch gateway shop --type=json -p '[{"op":"remove","path":"/spec/listeners/0/hostname"}]'
 explanation:
   en: >
-    A route counts only where a listener accepts it: by name (hostname), by namespace (allowedRoutes) and by
-    kind. If it isn't accepted the Gateway answers as if there were no route. Unlike an Ingress it says why, in
-    status.parents: here NoMatchingListenerHostname. gateway-api.sigs.k8s.io/api-types/httproute
-  ru: >
-    Маршрут действует, только если его принимает listener: по имени (hostname), по пространству имён
-    (allowedRoutes) и по виду. Если он не принят, Gateway отвечает так, будто маршрута нет. В отличие от
-    Ingress, причина указана в status.parents: здесь это NoMatchingListenerHostname.
+    A listener accepts a route by hostname, namespace (allowedRoutes) and kind. The Gateway ignores routes that are
+    not accepted and reports the reason in their status.parents, in this case NoMatchingListenerHostname.
     gateway-api.sigs.k8s.io/api-types/httproute
+  ru: >
+    Маршрут действует, только если его принимает listener: по имени (hostname), по пространству имён (allowedRoutes)
+    и по виду. Если он не принят, Gateway отвечает так, будто маршрута нет. В отличие от Ingress, причина указана в
+    status.parents: здесь это NoMatchingListenerHostname. gateway-api.sigs.k8s.io/api-types/httproute

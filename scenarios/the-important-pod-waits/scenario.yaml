@@ -1,18 +1,18 @@
 title:
-  en: The important pod waits, while less important ones run
+  en: An important pod is Pending while less important pods run
   ru: Важный под ждёт, а менее важные работают
 story:
   en: >
-    m1 has two licences of a program, which pods ask for as example.com/licences. The Deployment batch in the
-    namespace $NS has both. The report of the Deployment report can't wait: whenever it comes it has to run at
-    once, and one pod of batch waits. batch goes on asking for two pods, and there are no more licences.
+    m1 offers two units of the extended resource example.com/licences, and Deployment batch in namespace $NS uses
+    both. Deployment report must always start immediately, even if a batch pod has to wait. Keep batch at two
+    replicas and do not add licences.
   ru: >
-    На m1 есть две лицензии на программу; поды запрашивают их как example.com/licences. Обе заняты Deployment
-    batch из пространства имён $NS. Отчёт из Deployment report ждать не может: когда бы он ни появился, он
-    должен запускаться сразу, а один под batch — ждать. batch по-прежнему просит два пода, и лицензий больше не
-    станет.
+    На m1 есть две единицы расширенного ресурса example.com/licences, и обе заняты Deployment batch из пространства
+    имён $NS. Deployment report должен всегда запускаться сразу, даже если поду batch придётся ждать. Оставьте у
+    batch две реплики и не добавляйте лицензии.
 topology: 1-node
 domain: workloads
+competencies: [scheduling]
 minutes: 7
 begin: m1
 prepare:
@@ -66,22 +66,22 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: The pod of report is ready, and batch asks for two pods
-      ru: Под report готов, а batch просит два пода
+      en: The report pod is ready and batch still specifies two replicas
+      ru: Под report готов, а у batch заданы две реплики
     look: |
       any_api
       ready=$(kc -n "$NS" get deployment report -o 'jsonpath={.status.readyReplicas}')
-      test "${ready:-0}" -ge 1 || found "no pod of report is ready"
+      test "${ready:-0}" -ge 1 || found "no report pod is ready"
       asked=$(kc -n "$NS" get deployment batch -o 'jsonpath={.spec.replicas}')
-      test "$asked" = 2 || found "batch asks for $asked pods"
+      test "$asked" = 2 || found "batch specifies $asked replicas"
     advice:
-      en: what the scheduler may do for a pod that finds no place
-      ru: что планировщик может сделать для пода, которому не нашлось места
+      en: the scheduler's events for the pending pod
+      ru: события планировщика для ожидающего пода
   - points: 2
     where: m1
     claim:
-      en: Next time report goes first as well
-      ru: В следующий раз report тоже пройдёт первым
+      en: Future report pods also take precedence
+      ru: Новые поды report тоже получат преимущество
     look: |
       any_api
       rank() {
@@ -89,21 +89,21 @@ checks:
           .spec.priority] | max // 0'
       }
       report=$(rank report) batch=$(rank batch)
-      test "$report" -gt "$batch" || found "pods of report have the priority $report, those of batch $batch"
+      test "$report" -gt "$batch" || found "report has priority $report and batch has $batch"
     advice:
-      en: spec.priority of both pods, and where it comes from
+      en: spec.priority of both workloads' pods
       ru: spec.priority обоих подов и откуда оно берётся
 hints:
-  - en: "`kubectl -n $NS describe pod` says what is missing, and that nobody would be pushed out for it."
-    ru: "`kubectl -n $NS describe pod` говорит, чего не хватает и что ради этого пода никого не вытеснят."
-  - en: The scheduler pushes out pods of a lower priority. All have the same here.
+  - en: "`kubectl -n $NS describe pod` shows the missing resource and that no preemption victims were found."
+    ru: "`kubectl -n $NS describe pod` показывает, чего не хватает и что ради этого пода никого не вытеснят."
+  - en: The scheduler preempts only lower-priority pods. These pods have equal priority.
     ru: Планировщик вытесняет поды с более низким приоритетом. Здесь он у всех одинаковый.
-  - en: A PriorityClass has a number, and pods name the class in priorityClassName.
-    ru: У PriorityClass есть число, а поды называют класс в priorityClassName.
+  - en: Create a PriorityClass and reference it in priorityClassName.
+    ru: Создайте PriorityClass и укажите его в priorityClassName.
 solutions:
   - name:
-      en: a class above all others for report
-      ru: более высокий класс для report
+      en: raise the priority of report
+      ru: повысить приоритет report
     steps:
       - where: m1
         do: |
@@ -111,8 +111,8 @@ solutions:
           kc -n "$NS" patch deployment report -p \
             "{\"spec\": {\"template\": {\"spec\": {\"priorityClassName\": \"urgent-$NS\"}}}}"
   - name:
-      en: a class below all others for batch
-      ru: более низкий класс для batch
+      en: lower the priority of batch
+      ru: понизить приоритет batch
     steps:
       - where: m1
         do: |
@@ -121,12 +121,11 @@ solutions:
             "{\"spec\": {\"template\": {\"spec\": {\"priorityClassName\": \"spare-$NS\"}}}}"
 explanation:
   en: >
-    A pod that finds no place may push out pods of a lower priority; among equals the first one stays. Without a
-    class the priority is 0, so that a class for the unimportant ones serves as well as one for the important
-    ones. A priority is set when a pod is created: pods that are there keep theirs.
-    kubernetes.io/docs/concepts/scheduling-eviction/pod-priority-preemption
+    An unschedulable pod can preempt pods with a lower priority. The default is 0, so a negative priority for
+    background work is as effective as a high one for important work. Priority is assigned at creation and does not
+    change for existing pods. kubernetes.io/docs/concepts/scheduling-eviction/pod-priority-preemption
   ru: >
-    Под, которому не нашлось места, может вытеснить поды с более низким приоритетом; среди равных остаётся тот,
-    кто пришёл первым. Без класса приоритет равен 0, поэтому класс для неважных подов подходит не хуже, чем
-    класс для важных. Приоритет задаётся при создании пода: уже созданные сохраняют свой.
+    Под, которому не нашлось места, может вытеснить поды с более низким приоритетом; среди равных остаётся тот, кто
+    пришёл первым. Без класса приоритет равен 0, поэтому класс для неважных подов подходит не хуже, чем класс для
+    важных. Приоритет задаётся при создании пода: уже созданные сохраняют свой.
     kubernetes.io/docs/concepts/scheduling-eviction/pod-priority-preemption

@@ -1,19 +1,20 @@
 title:
-  en: The Job has done its work, and never ends
+  en: A Job finishes its work but never completes
   ru: Job сделал свою работу, но не завершается
 story:
   en: >
-    The Job report in the namespace $NS writes its report within seconds. Beside it in the pod the container
-    shipper sends every line away; here it prints them. Since shipper was added the Job never ends. Have it end
-    by itself, with every line shipped by a container that is called shipper. A Job can't be changed: delete it
-    and create it anew. Its manifest is /srv/$NS/report.yaml on m1.
+    Job report in namespace $NS writes a report within seconds, and a second container, shipper, prints each line.
+    Since shipper was added, the Job never completes. Make it complete, with every line printed by a container named
+    shipper. A Job's pod template is immutable, so recreate it from /srv/$NS/report.yaml on m1.
   ru: >
     Job report в пространстве имён $NS за несколько секунд пишет отчёт. Рядом в том же поде контейнер shipper
     отправляет каждую строку дальше; здесь он их печатает. С тех пор как добавили shipper, Job не завершается.
-    Сделайте так, чтобы он завершался сам, а контейнер с именем shipper отправлял все строки. Изменить Job
-    нельзя: удалите его и создайте заново. Манифест лежит на m1, /srv/$NS/report.yaml.
+    Сделайте так, чтобы он завершался сам, а контейнер с именем shipper отправлял все строки. Изменить Job нельзя:
+    удалите его и создайте заново. Манифест лежит на m1, /srv/$NS/report.yaml.
 topology: 1-node
 domain: workloads
+competencies: [self-healing]
+isolated: true
 minutes: 9
 begin: m1
 prepare:
@@ -62,38 +63,39 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: The Job report has ended well
+      en: Job report has succeeded
       ru: Job report успешно завершился
     look: |
       any_api
-      done=$(kc -n "$NS" get job report -o 'jsonpath={.status.succeeded}' 2>/dev/null) || found "there is no Job report"
-      test "$done" = 1 || found "it has not succeeded"
+      done=$(kc -n "$NS" get job report -o 'jsonpath={.status.succeeded}' 2>/dev/null) || found "Job report not found"
+      test "$done" = 1 || found "the Job has not succeeded"
     advice:
-      en: for which containers of a pod a Job waits
+      en: the containers that are still running
       ru: каких контейнеров пода дожидается Job
   - points: 2
     where: m1
     claim:
-      en: The container shipper has shipped every line
+      en: Container shipper printed every line
       ru: Контейнер shipper отправил все строки
     look: |
       any_api
-      said=$(kc -n "$NS" logs job/report -c shipper 2>/dev/null) || found "the pod has no log of a container shipper"
-      test "$(echo "$said" | grep -c 'line [123]')" = 3 || found "it shipped $(echo "$said" | grep -c line) of 3 lines"
+      said=$(kc -n "$NS" logs job/report -c shipper 2>/dev/null) || found "no log from a container named shipper"
+      test "$(echo "$said" | grep -c 'line [123]')" = 3 ||
+        found "shipper printed $(echo "$said" | grep -c line) of 3 lines"
       echo "$said" | grep -q 'the end' || found "the last line is missing"
     advice:
-      en: which containers begin before the others and end after them
+      en: the order in which containers start and stop
       ru: какие контейнеры запускаются раньше других и завершаются после них
 hints:
-  - en: Look at the state of each container of the pod, not at that of the pod.
+  - en: Check the state of each container in the pod.
     ru: Посмотрите на состояние каждого контейнера пода, а не на состояние самого пода.
-  - en: A pod ends when all of its containers have. Which one never will?
+  - en: A pod completes when all its containers exit. Which one never exits?
     ru: Под завершается, когда завершились все его контейнеры. Какой из них не завершится никогда?
-  - en: Since Kubernetes 1.29 an init container may stay beside the others, if it has restartPolicy Always.
+  - en: Since Kubernetes 1.29, an init container with restartPolicy Always runs as a sidecar.
     ru: Начиная с Kubernetes 1.29 init-контейнер может работать рядом с остальными, если у него restartPolicy Always.
 solutions:
   - name:
-      en: a sidecar, that is an init container which is restarted always
+      en: make shipper a native sidecar
       ru: sidecar, то есть init-контейнер с restartPolicy Always
     steps:
       - where: m1
@@ -105,7 +107,7 @@ solutions:
           kc -n "$NS" create -f /root/report.json
           rm /root/report.json
   - name:
-      en: a shipper that ends after the last line
+      en: make shipper exit after the last line
       ru: shipper, который завершается после последней строки
     steps:
       - where: m1
@@ -118,10 +120,10 @@ solutions:
           rm /root/report.json
 explanation:
   en: >
-    A Job is done when its pod is, and a pod is done when all of its ordinary containers are. Helpers belong
-    among the init containers with restartPolicy Always: they begin first, serve while the others work, are no
-    reason to wait, and are ended last. kubernetes.io/docs/concepts/workloads/pods/sidecar-containers
+    A Job's pod completes when all its regular containers have exited. Define sidecars as init containers with
+    restartPolicy Always: they start first, stop last and do not block completion.
+    kubernetes.io/docs/concepts/workloads/pods/sidecar-containers
   ru: >
-    Job завершён, когда завершён его под, а под — когда завершились все его обычные контейнеры. Место помощников
-    — среди init-контейнеров с restartPolicy Always: они запускаются первыми, работают рядом с остальными, ждать
-    их не нужно, и останавливают их последними. kubernetes.io/docs/concepts/workloads/pods/sidecar-containers
+    Job завершён, когда завершён его под, а под — когда завершились все его обычные контейнеры. Sidecar описывают
+    как init-контейнеры с restartPolicy Always: они запускаются первыми, работают рядом с остальными, ждать их не
+    нужно, и останавливают их последними. kubernetes.io/docs/concepts/workloads/pods/sidecar-containers

@@ -1,18 +1,18 @@
 title:
-  en: The new version stays Pending, and the old one serves on
+  en: The new version stays Pending while the old one keeps running
   ru: Новая версия остаётся в Pending, а работает по-прежнему старая
 story:
   en: >
-    The Deployment ledger in the namespace $NS got a new version. Its pod is Pending, and the old version
-    serves on. The two must never write to the volume at once; that was arranged and has to stay. Have version 2
-    run with the data of version 1, and have the next update pass without anybody's help.
+    Deployment ledger in namespace $NS was updated, but the new pod is Pending. Two pods must never write to its
+    volume at once; keep that protection. Run version 2 with the data of version 1, and make future updates complete
+    without manual steps.
   ru: >
-    У Deployment ledger в пространстве имён $NS появилась новая версия. Её под в Pending, а старая версия
-    продолжает работать. Две версии никогда не должны писать на том одновременно; это настроено намеренно и
-    должно остаться. Сделайте так, чтобы версия 2 работала с данными версии 1, а следующее обновление прошло без
-    посторонней помощи.
+    У Deployment ledger в пространстве имён $NS появилась новая версия. Её под в Pending, а старая версия продолжает
+    работать. Две версии никогда не должны писать на том одновременно; это настроено намеренно и должно остаться.
+    Сделайте так, чтобы версия 2 работала с данными версии 1, а следующее обновление прошло без ручных действий.
 topology: 1-node
 domain: storage
+competencies: [volumes, rollouts]
 minutes: 8
 begin: m1
 prepare:
@@ -78,49 +78,49 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: Version 2 runs, alone, and reads the data of version 1
+      en: Only version 2 is running, and it reads the data of version 1
       ru: Версия 2 работает, причём одна, и читает данные версии 1
     look: |
       any_api
       pods=$(kc -n "$NS" get pods -l app=ledger --field-selector=status.phase=Running -o name)
-      test "$(echo "$pods" | grep -c .)" = 1 || found "$(echo "$pods" | grep -c .) pods run"
+      test "$(echo "$pods" | grep -c .)" = 1 || found "$(echo "$pods" | grep -c .) pods are running"
       said=$(kc -n "$NS" exec "$pods" -- sh -c 'echo $VERSION; cat /data/word' 2>/dev/null) ||
-        found "the pod can't be asked"
-      test "${said%%[!0-9]*}" = 2 || found "version ${said%%[!0-9]*} runs"
-      test "${said#*[!0-9a-f]}" = "$(cat "/srv/$NS/word")" || found "it reads other data"
+        found "exec in the pod failed"
+      test "${said%%[!0-9]*}" = 2 || found "version ${said%%[!0-9]*} is running"
+      test "${said#*[!0-9a-f]}" = "$(cat "/srv/$NS/word")" || found "the pod reads different data"
     advice:
-      en: what the events of the waiting pod say about the volume
-      ru: что говорят о томе события ожидающего пода
+      en: the events of the pending pod
+      ru: события ожидающего пода
   - points: 2
     where: m1
     claim:
-      en: The next update first ends the old pod, and then starts the new one
+      en: Updates stop the old pod before starting the new one
       ru: Следующее обновление сначала завершит старый под, а потом запустит новый
     look: |
       any_api
       kc -n "$NS" get deployment ledger -o json | jq -e '.spec.strategy |
         .type == "Recreate" or (.rollingUpdate.maxSurge | tostring | IN("0", "0%"))' >/dev/null ||
-        found "it starts the new one first"
+        found "the new pod starts first"
     advice:
-      en: in which order a Deployment replaces its pods
-      ru: в каком порядке Deployment заменяет свои поды
+      en: the Deployment's update strategy
+      ru: стратегию обновления Deployment
 hints:
-  - en: "`kubectl describe pod` of the one that waits names what it needs and another pod has."
-    ru: "`kubectl describe pod` для ожидающего пода называет то, что ему нужно и что занято другим подом."
-  - en: A volume with ReadWriteOncePod is for one pod in the whole cluster.
+  - en: "`kubectl describe pod` shows that the pending pod needs a resource that is in use."
+    ru: "`kubectl describe pod` для ожидающего пода указывает то, что ему нужно и что занято другим подом."
+  - en: Only one pod in the cluster can use a ReadWriteOncePod volume.
     ru: Том с режимом ReadWriteOncePod доступен только одному поду во всём кластере.
-  - en: A rolling update starts the new pod first, and ends the old one when the new one is ready.
+  - en: By default, a rolling update stops the old pod only after the new one is ready.
     ru: Rolling update сначала запускает новый под и завершает старый, только когда новый готов.
 solutions:
   - name:
-      en: end all old pods before new ones start
-      ru: завершать все старые поды до запуска новых
+      en: use the Recreate strategy
+      ru: использовать стратегию Recreate
     steps:
       - where: m1
         do: kc -n "$NS" patch deployment ledger -p '{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}'
   - name:
-      en: a rolling update that never has more pods than wanted
-      ru: rolling update, при котором подов не бывает больше нужного
+      en: use a rolling update with maxSurge 0
+      ru: использовать rolling update с maxSurge 0
     steps:
       - where: m1
         do: |
@@ -128,12 +128,11 @@ solutions:
             -p '{"spec":{"strategy":{"rollingUpdate":{"maxSurge":0,"maxUnavailable":1}}}}'
 explanation:
   en: >
-    By default a Deployment of one replica starts its successor first (maxSurge 25 % is rounded up to one pod).
-    Where only one pod may have the volume each waits for the other. With ReadWriteOnce both would run if they
-    were on one node, and write over each other: that mode counts nodes, not pods.
-    kubernetes.io/docs/concepts/storage/persistent-volumes
+    A single-replica Deployment starts the new pod first, because maxSurge 25% rounds up to one. With
+    ReadWriteOncePod this is a deadlock. ReadWriteOnce restricts nodes rather than pods, so two pods on one node
+    could corrupt the data. kubernetes.io/docs/concepts/storage/persistent-volumes
   ru: >
     По умолчанию Deployment с одной репликой сначала запускает замену (maxSurge 25 % округляется вверх до одного
-    пода). Если том доступен только одному поду, они ждут друг друга. С ReadWriteOnce на одном узле работали бы
-    оба и портили бы данные друг друга: этот режим считает узлы, а не поды.
+    пода). Если том доступен только одному поду, они ждут друг друга. С ReadWriteOnce на одном узле работали бы оба
+    и портили бы данные друг друга: этот режим считает узлы, а не поды.
     kubernetes.io/docs/concepts/storage/persistent-volumes

@@ -1,15 +1,16 @@
 title:
-  en: A NodePort answers on one node, and on no other
-  ru: NodePort отвечает на одном узле и больше ни на каком
+  en: A NodePort responds on only one node
+  ru: NodePort отвечает только на одном узле
 story:
   en: >
-    The Service web in the namespace $NS is to be reached on port 30080 of every master. It answers on one of
-    them alone. Clients have all these addresses in their settings and the port as well, so these have to stay.
+    Service web in namespace $NS must be reachable on port 30080 of every control-plane node, but only one node
+    responds. Fix it without changing the addresses or the port.
   ru: >
-    Service web в пространстве имён $NS должен быть доступен на порту 30080 любого мастера. Но отвечает он
+    Service web в пространстве имён $NS должен быть доступен на порту 30080 любого управляющего узла. Но отвечает он
     только на одном. У клиентов в настройках записаны все эти адреса и этот порт, поэтому менять их нельзя.
 topology: 3-master
 domain: networking
+competencies: [services]
 minutes: 6
 begin: m1
 prepare:
@@ -54,32 +55,32 @@ checks:
     # Each master is asked by another one: what comes from the machine itself is treated otherwise.
     where: m1 m2
     claim:
-      en: Port 30080 answers on every master
-      ru: Порт 30080 отвечает на каждом мастере
+      en: Port 30080 responds on every control-plane node
+      ru: Порт 30080 отвечает на каждом управляющем узле
     look: |
       for at in $MASTERS; do
         if [ "$at" = "$ADDRESS" ]; then continue; fi
-        curl -s -m 3 "http://$at:30080/hostname" | grep -q '^web-' || found "$at:30080 gives no answer"
+        curl -s -m 3 "http://$at:30080/hostname" | grep -q '^web-' || found "no response from $at:30080"
       done
     advice:
-      en: where the pods are, and how the Service treats requests from outside
-      ru: где находятся поды и как Service обходится с запросами снаружи
+      en: pod placement and the Service's traffic policy
+      ru: размещение подов и политику трафика Service
 hints:
-  - en: Compare the node that answers with the one that the pod is on.
+  - en: Compare the responding node with the node that runs the pod.
     ru: Сравните узел, который отвечает, с узлом, на котором работает под.
-  - en: A node may hand a request on to another one. The Service says whether it does.
+  - en: A Service setting controls whether nodes forward traffic to other nodes.
     ru: Узел может передать запрос другому узлу. Делает ли он это, решает Service.
-  - en: externalTrafficPolicy Local drops what comes to a node without a pod of the Service.
+  - en: With externalTrafficPolicy Local, nodes without a local endpoint drop the traffic.
     ru: При externalTrafficPolicy Local отбрасывается всё, что приходит на узел без подов этого Service.
 solutions:
   - name:
-      en: let every node hand requests on
+      en: set externalTrafficPolicy to Cluster
       ru: разрешить узлам передавать запросы дальше
     steps:
       - {where: m1, do: 'kc -n "$NS" patch service web -p ''{"spec":{"externalTrafficPolicy":"Cluster"}}'''}
   - name:
-      en: a pod on every master
-      ru: по поду на каждом мастере
+      en: run a pod on every control-plane node
+      ru: по поду на каждом управляющем узле
     steps:
       - where: m1
         do: |
@@ -90,12 +91,11 @@ solutions:
           kc -n "$NS" rollout status daemonset web-everywhere --timeout=$((90 * PACE))s
 explanation:
   en: >
-    With Cluster a node sends the request on to any pod, and the pod sees the node's address instead of the
-    client's. With Local the client's address is kept, and only nodes that have a pod answer. A load balancer
-    before them has to know which ones these are: healthCheckNodePort of a Service of type LoadBalancer tells
-    it. kubernetes.io/docs/tutorials/services/source-ip
+    With Cluster, a node forwards to any endpoint and replaces the source IP. With Local, the client IP is
+    preserved, but only nodes with an endpoint respond. External load balancers find those nodes through the
+    healthCheckNodePort of a LoadBalancer Service. kubernetes.io/docs/tutorials/services/source-ip
   ru: >
     При Cluster узел передаёт запрос любому поду, и под видит адрес узла вместо адреса клиента. При Local адрес
-    клиента сохраняется, но отвечают только узлы, на которых есть под. Балансировщику перед ними нужно знать,
-    какие это узлы: об этом сообщает healthCheckNodePort у Service типа LoadBalancer.
+    клиента сохраняется, но отвечают только узлы, на которых есть под. Балансировщику перед ними нужно знать, какие
+    это узлы: об этом сообщает healthCheckNodePort у Service типа LoadBalancer.
     kubernetes.io/docs/tutorials/services/source-ip

@@ -1,16 +1,17 @@
 title:
-  en: The quota allows one pod, and at times a second one is let in
-  ru: Квота разрешает один под, но иногда пропускают и второй
+  en: A pod quota is enforced only intermittently
+  ru: Квота на поды действует не всегда
 story:
   en: >
-    The team in the namespace $NS may have one pod. Most of the time a second one is refused, as it should be.
-    But whoever tries a few times gets it. Have the quota hold always.
+    Namespace $NS has a quota of one pod. A second pod is usually rejected, but is admitted after a few retries.
+    Enforce the quota for every request.
   ru: >
     Команде в пространстве имён $NS разрешён один под. Второму обычно отказывают, как и должно быть. Но если
     попробовать несколько раз, его создадут. Сделайте так, чтобы квота действовала всегда.
 topology: 3-master
 only: [3 masters]
 domain: workloads
+competencies: [scheduling, high-availability]
 minutes: 7
 begin: m1
 prepare:
@@ -43,38 +44,39 @@ checks:
   - points: 4
     where: masters
     claim:
-      en: A second pod is refused, whichever API server is asked
+      en: Every API server rejects a second pod
       ru: Второму поду отказывает любой API-сервер
     look: |
       said=$(kc -n "$NS" create --dry-run=server -f - 2>&1 <<END
       {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "second"},
        "spec": {"containers": [{"name": "second", "image": "$AGNHOST"}]}}
       END
-      ) && found "it lets a second pod in"
+      ) && found "a second pod was admitted"
       echo "$said" | grep -q 'exceeded quota' || found "$(echo "$said" | tail -1 | cut -c1-160)"
     advice:
-      en: who counts pods before one is stored, and where that is switched on
-      ru: кто считает поды, прежде чем сохранить новый, и где это включается
+      en: the admission plugins of each API server
+      ru: плагины admission каждого API-сервера
   - points: 1
     where: masters
     claim:
       en: All API servers are ready
       ru: Все API-серверы готовы
     look: |
-      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null || found "it isn't"
+      curl -sf -m 5 --cacert $PKI/ca.crt "https://$ADDRESS:6443/readyz" >/dev/null ||
+        found "the readiness request failed"
     advice:
-      en: the flags of the three API servers, side by side
-      ru: флаги трёх API-серверов рядом
+      en: differences between the API servers' flags
+      ru: различия во флагах API-серверов
 hints:
-  - en: '"At times", with three masters. Ask each API server by itself, with `kubectl create --dry-run=server`.'
-    ru: «Иногда», а мастеров три. Спросите каждый API-сервер отдельно, с `kubectl create --dry-run=server`.
-  - en: Quotas are held by an admission plugin of the API server.
+  - en: Test each API server directly with `kubectl create --dry-run=server`.
+    ru: Проверьте каждый API-сервер напрямую с помощью `kubectl create --dry-run=server`.
+  - en: An admission plugin in the API server enforces quotas.
     ru: За квотами следит плагин admission в API-сервере.
-  - en: Compare the flags of kube-apiserver on m2 with those on m1.
+  - en: Compare the kube-apiserver flags on m1 and m2.
     ru: Сравните флаги kube-apiserver на m2 с флагами на m1.
 solutions:
   - name:
-      en: take the flag out
+      en: remove the flag
       ru: убрать флаг
     steps:
       - where: m2
@@ -82,8 +84,8 @@ solutions:
           edit $MANIFESTS/kube-apiserver.yaml '/--disable-admission-plugins=/d'
           restart_pod kube-apiserver
   - name:
-      en: the manifest of another master, with m2's address
-      ru: манифест другого мастера с адресом m2
+      en: adapt the manifest of another control-plane node
+      ru: манифест другого управляющего узла с адресом m2
     steps:
       - where: m1
         do: |
@@ -98,12 +100,10 @@ solutions:
           restart_pod kube-apiserver
 explanation:
   en: >
-    Admission happens in the API server that has the request, by its own flags. Where masters differ the load
-    balancer decides which rules count, and a rule that holds two times in three is no rule. Keep the flags of
-    all masters in one place, as kubeadm does in the ConfigMap kubeadm-config.
+    Each API server runs admission according to its own flags. If they differ, enforcement depends on which backend
+    the load balancer picks. Manage the flags in one place, as kubeadm does with the kubeadm-config ConfigMap.
     kubernetes.io/docs/reference/access-authn-authz/admission-controllers
   ru: >
-    Admission выполняет тот API-сервер, которому достался запрос, по собственным флагам. Если мастера
-    различаются, какие правила действуют, решает балансировщик, а правило, которое работает в двух случаях из
-    трёх, — не правило. Держите флаги всех мастеров в одном месте, как kubeadm в ConfigMap kubeadm-config.
-    kubernetes.io/docs/reference/access-authn-authz/admission-controllers
+    Admission выполняет тот API-сервер, которому достался запрос, по собственным флагам. Если флаги различаются,
+    результат зависит от выбора балансировщика. Держите флаги всех управляющих узлов в одном месте, как kubeadm в
+    ConfigMap kubeadm-config. kubernetes.io/docs/reference/access-authn-authz/admission-controllers

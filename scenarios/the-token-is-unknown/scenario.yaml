@@ -1,17 +1,17 @@
 title:
-  en: "A new machine can't join: its token is unknown"
-  ru: "Новая машина не может присоединиться: её токен неизвестен"
+  en: A new node cannot join because its token is unknown
+  ru: "Новый узел не может присоединиться: токен неизвестен"
 story:
   en: >
-    In an hour a new worker comes. The command that it is to run, `kubeadm join ...`, stands in /srv/$NS/join on
-    m1, but the cluster doesn't know the token in it any more. Write a command there that works. Don't give the
-    new machine more rights than it needs for joining.
+    In an hour a new worker will run the `kubeadm join` command stored in /srv/$NS/join on m1, but its token is no
+    longer valid. Write a working command to that file. Grant only the permissions needed to join.
   ru: >
     Через час появится новый рабочий узел. Команда `kubeadm join ...`, которую он выполнит, записана на m1 в файле
-    /srv/$NS/join, но токен из неё кластеру уже неизвестен. Запишите туда команду, которая сработает. Новая
-    машина не должна получить больше прав, чем нужно для присоединения.
+    /srv/$NS/join, но токен из неё кластеру уже неизвестен. Запишите туда команду, которая сработает. Новый узел не
+    должен получить больше прав, чем нужно для присоединения.
 topology: 1-node
 domain: architecture
+competencies: [kubeadm]
 minutes: 6
 begin: m1
 prepare:
@@ -45,16 +45,17 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: The cluster knows the token, and lets a new machine ask for its certificate with it
-      ru: Кластер знает токен и позволяет новой машине запросить с ним сертификат
+      en: The token is valid and can request a node certificate
+      ru: Токен действителен и позволяет запросить сертификат узла
     look: |
-      token=$(grep -oE '[a-z0-9]{6}\.[a-z0-9]{16}' "/srv/$NS/join" | tail -1) || found "no token is in the file"
+      token=$(grep -oE '[a-z0-9]{6}\.[a-z0-9]{16}' "/srv/$NS/join" | tail -1) || found "the file contains no token"
       any_api
       signed=$(kc -n kube-public get configmap cluster-info -o "jsonpath={.data.jws-kubeconfig-${token%.*}}")
-      test -n "$signed" || found "the token may not be used to find the cluster"
+      test -n "$signed" || found "the token cannot be used for discovery"
       # Empty where it never ends. Whoever made it for an hour may take some minutes for the rest.
       end=$(kc -n kube-system get secret "bootstrap-token-${token%.*}" -o 'jsonpath={.data.expiration}' | base64 -d)
-      test -z "$end" || test "$(date -d "$end" +%s)" -gt "$(date -d '45 minutes' +%s)" || found "the token ends at $end"
+      test -z "$end" || test "$(date -d "$end" +%s)" -gt "$(date -d '45 minutes' +%s)" ||
+        found "the token expires at $end"
       scratch=$(mktemp -d); trap 'rm -r "$scratch"' EXIT
       cat >"$scratch/config" <<END
       apiVersion: v1
@@ -65,43 +66,43 @@ checks:
       current-context: new
       END
       ask() { kubectl --kubeconfig="$scratch/config" --request-timeout=10s auth can-i "$@" 2>&1; }
-      said=$(ask create certificatesigningrequests) || found "with it one can't ask for a certificate: $said"
-      ! ask get secrets -A >/dev/null || found "whoever has it may read every Secret"
+      said=$(ask create certificatesigningrequests) || found "the token cannot request a certificate: $said"
+      ! ask get secrets -A >/dev/null || found "the token can read all Secrets"
     advice:
-      en: which tokens there are, how long they are valid, and what each is for
+      en: the bootstrap tokens, their expiry and their usages
       ru: какие токены есть, сколько они действуют и для чего предназначен каждый
   - points: 2
     where: m1
     claim:
-      en: The command has an address that answers, and the right hash of the cluster's CA
+      en: The command has a reachable endpoint and the correct CA hash
       ru: В команде есть адрес, который отвечает, и правильный хеш CA кластера
     look: |
       hash=$(openssl x509 -in $PKI/ca.crt -pubkey -noout | openssl pkey -pubin -outform der | sha256sum | cut -d' ' -f1)
-      grep -q "sha256:$hash" "/srv/$NS/join" || found "the hash is that of another CA"
+      grep -q "sha256:$hash" "/srv/$NS/join" || found "the CA hash does not match"
       server=$(sed -n 's/.*kubeadm join *\([^ ]*\).*/\1/p' "/srv/$NS/join" | tail -1)
-      test -n "$server" || found "the file has no command kubeadm join"
+      test -n "$server" || found "the file has no kubeadm join command"
       curl -sf -m 5 --cacert $PKI/ca.crt "https://$server/api/v1/namespaces/kube-public/configmaps/cluster-info" \
-        >/dev/null || found "$server doesn't tell of the cluster"
+        >/dev/null || found "$server does not serve cluster-info"
     advice:
-      en: what the three parts of the command are, one by one
-      ru: каждая из трёх частей команды по отдельности
+      en: the endpoint, token and hash in the command
+      ru: адрес, токен и хеш в команде
 hints:
-  - en: "`kubeadm token list` shows the tokens that the cluster knows."
+  - en: "`kubeadm token list` shows the existing tokens."
     ru: "`kubeadm token list` показывает токены, известные кластеру."
-  - en: Tokens are Secrets in kube-system, and expire after a day unless told otherwise.
+  - en: Bootstrap tokens are Secrets in kube-system and expire after 24 hours by default.
     ru: Токены — это Secret в kube-system; если не указано другое, через сутки они истекают.
-  - en: "`kubeadm token create` has an option that prints the whole command."
-    ru: "У `kubeadm token create` есть параметр, который выводит всю команду."
+  - en: "`kubeadm token create` can print the full join command."
+    ru: У `kubeadm token create` есть параметр, который выводит всю команду.
 solutions:
   - name:
-      en: have kubeadm make the token and the command
+      en: generate the token and the command with kubeadm
       ru: получить и токен, и команду от kubeadm
     steps:
       - where: m1
         do: |
           kubeadm token create --kubeconfig=/etc/kubernetes/super-admin.conf --print-join-command >"/srv/$NS/join"
   - name:
-      en: a new token in the old command
+      en: put a new token in the existing command
       ru: новый токен в старой команде
     steps:
       - where: m1
@@ -110,12 +111,10 @@ solutions:
           edit "/srv/$NS/join" "s/--token [^ ]*/--token $token/"
 explanation:
   en: >
-    For joining a machine needs a token, which shows the cluster that the machine may come, and the hash, which
-    shows the machine that the cluster is the right one. Tokens are short-lived on purpose: whoever has one can
-    bring a node of their own. Nodes that joined have certificates and don't need it any more.
-    kubernetes.io/docs/reference/setup-tools/kubeadm/kubeadm-token
+    The token authenticates the node to the cluster, and the CA hash authenticates the cluster to the node. Tokens
+    are short-lived because anyone who has one can add a node. After joining, a node uses its client certificate
+    instead. kubernetes.io/docs/reference/setup-tools/kubeadm/kubeadm-token
   ru: >
-    Чтобы присоединиться, машине нужны токен — он доказывает кластеру, что машину ждут, — и хеш, который
-    доказывает машине, что кластер тот самый. Токены намеренно живут недолго: с таким токеном кто угодно может
-    подключить свой узел. Узлам, которые уже присоединились, он не нужен: у них есть сертификаты.
-    kubernetes.io/docs/reference/setup-tools/kubeadm/kubeadm-token
+    Токен подтверждает кластеру подлинность узла, а хеш CA подтверждает узлу подлинность кластера. Срок действия
+    токенов мал, потому что с токеном любой может добавить узел. После присоединения узел использует клиентский
+    сертификат. kubernetes.io/docs/reference/setup-tools/kubeadm/kubeadm-token

@@ -1,15 +1,16 @@
 title:
-  en: A token works, and at the next try it is Unauthorized
-  ru: Токен принимают, а при следующей попытке отвечают Unauthorized
+  en: ServiceAccount tokens intermittently get Unauthorized
+  ru: Запросы с токеном ServiceAccount иногда получают Unauthorized
 story:
   en: >
-    Programs that ask the API with a ServiceAccount's token are refused now and then, and succeed when they try
-    again. People with certificates notice nothing. Every token has to be good at every API server.
+    API requests with ServiceAccount tokens sometimes fail and then succeed on retry. Client certificates are not
+    affected. Make every API server accept every token.
   ru: >
-    Программы, которые обращаются к API с токеном ServiceAccount, иногда получают отказ, а при повторе всё
-    работает. Люди с сертификатами ничего не замечают. Любой токен должен подходить к любому API-серверу.
+    Приложения, которые обращаются к API с токеном ServiceAccount, иногда получают отказ, а при повторе всё
+    работает. Клиентские сертификаты работают без сбоев. Любой токен должен подходить к любому API-серверу.
 topology: 3-master
 domain: troubleshooting
+competencies: [high-availability]
 minutes: 10
 begin: m1
 faults:
@@ -44,31 +45,33 @@ checks:
   - points: 5
     where: m1
     claim:
-      en: A token from any API server is good at all of them
+      en: All API servers accept each other's tokens
       ru: Токен, выданный любым API-сервером, принимают все
     look: |
       for from in $MASTERS; do
-        token=$(API=$from kc create token default 2>/dev/null) || found "the API server at $from gives no token"
+        token=$(API=$from kc create token default 2>/dev/null) || found "the API server at $from issued no token"
         for at in $MASTERS; do
           code=$(curl -s -m 10 -o /dev/null -w '%{http_code}' --cacert $PKI/ca.crt \
             -H "Authorization: Bearer $token" "https://$at:6443/api") || true
-          test "$code" = 200 || found "a token from $from gets the answer $code at $at"
+          test "$code" = 200 || found "a token from $from got HTTP $code at $at"
         done
       done
     advice:
-      en: who signs a token, and how another API server can tell that it is good
-      ru: кто подписывает токен и как другой API-сервер узнаёт, что он настоящий
+      en: the keys that sign and verify tokens
+      ru: ключи для подписи и проверки токенов
 hints:
-  - en: The load balancer sends each new connection to another master. Ask each API server by itself.
-    ru: Балансировщик отправляет каждое новое соединение на другой мастер. Спросите каждый API-сервер отдельно.
-  - en: Who signs tokens, and who checks them? The flags of kube-apiserver name two files for service accounts.
+  - en: The load balancer spreads connections across the API servers. Test each one directly.
+    ru: >
+      Балансировщик отправляет каждое новое соединение на другой управляющий узел. Проверьте каждый API-сервер
+      отдельно.
+  - en: Two kube-apiserver flags set the files for signing and verifying ServiceAccount tokens.
     ru: Кто подписывает токены и кто их проверяет? Во флагах kube-apiserver названы два файла для ServiceAccount.
-  - en: Compare the checksums of /etc/kubernetes/pki/sa.* on all masters.
-    ru: Сравните контрольные суммы /etc/kubernetes/pki/sa.* на всех мастерах.
+  - en: Compare the checksums of /etc/kubernetes/pki/sa.* on all control-plane nodes.
+    ru: Сравните контрольные суммы /etc/kubernetes/pki/sa.* на всех управляющих узлах.
 solutions:
   - name:
-      en: the others' pair for the odd one
-      ru: дать отличающемуся мастеру общую пару ключей
+      en: copy the shared key pair to the node that differs
+      ru: дать отличающемуся управляющему узлу общую пару ключей
     steps:
       - where: m1
         do: kc -n kube-system create secret generic for-m3 --from-file=$PKI/sa.key --from-file=$PKI/sa.pub
@@ -80,8 +83,8 @@ solutions:
           API=$M1 kc -n kube-system delete secret for-m3
           restart_pod kube-apiserver kube-controller-manager
   - name:
-      en: the odd one's pair for all; tokens that the others gave out stop working
-      ru: дать всем пару отличающегося мастера; токены, выданные остальными, перестанут действовать
+      en: copy that node's key pair to all others, which invalidates their tokens
+      ru: дать всем пару отличающегося управляющего узла; токены, выданные остальными, перестанут действовать
     steps:
       - where: m3
         do: API=$M1 kc -n kube-system create secret generic for-all --from-file=$PKI/sa.key --from-file=$PKI/sa.pub
@@ -101,12 +104,13 @@ solutions:
       - {where: m1, do: kc -n kube-system delete secret for-all}
 explanation:
   en: >
-    Every API server signs tokens with sa.key and checks them with sa.pub; no authority stands above them, so
-    all masters need the very same pair. kubeadm uploads it for `kubeadm join --control-plane`; a master that
-    was given its files by hand often lacks it. "Now and then" behind a load balancer means: one of several
-    differs. kubernetes.io/docs/setup/best-practices/certificates
+    API servers sign tokens with sa.key and verify them with sa.pub. No CA is involved, so all need the same key
+    pair. kubeadm distributes it for `kubeadm join --control-plane`, but it is easy to miss when copying files
+    manually. Intermittent errors behind a load balancer usually mean that one backend differs.
+    kubernetes.io/docs/setup/best-practices/certificates
   ru: >
-    Каждый API-сервер подписывает токены ключом sa.key и проверяет их ключом sa.pub; над ними нет
-    удостоверяющего центра, поэтому всем мастерам нужна одна и та же пара. kubeadm передаёт её при `kubeadm join
-    --control-plane`; мастеру, которому файлы положили вручную, её часто не хватает. «Иногда» за балансировщиком
-    значит: один из нескольких отличается. kubernetes.io/docs/setup/best-practices/certificates
+    Каждый API-сервер подписывает токены ключом sa.key и проверяет их ключом sa.pub; над ними нет удостоверяющего
+    центра, поэтому всем управляющим узлам нужна одна и та же пара. kubeadm передаёт её при `kubeadm join
+    --control-plane`; управляющему узлу, которому файлы положили вручную, её часто не хватает. Периодические ошибки
+    за балансировщиком обычно означают, что один бэкенд отличается.
+    kubernetes.io/docs/setup/best-practices/certificates

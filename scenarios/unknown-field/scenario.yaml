@@ -1,19 +1,19 @@
 title:
-  en: 'A resource of the team''s own kind is refused: "unknown field"'
-  ru: 'Ресурс собственного вида отклонён: «unknown field»'
+  en: A custom resource is rejected with "unknown field"
+  ru: "Пользовательский ресурс отклонён: «unknown field»"
 story:
   en: >
-    In the namespace $NS prices are kept as resources of a kind of our own, Menu. The new release of its
-    operator also knows coffee, but `kubectl apply -f /srv/$NS/menu.yaml` on m1 is refused. Have it applied,
-    with all its fields. The Menu that is there must not be lost, and a price that is no number must be refused
-    as before.
+    Namespace $NS stores prices in Menu custom resources. The new operator version supports coffee, but `kubectl
+    apply -f /srv/$NS/menu.yaml` on m1 fails. Apply the file with all its fields. Keep the existing Menu, and keep
+    rejecting non-numeric prices.
   ru: >
-    В пространстве имён $NS цены хранятся в ресурсах собственного вида Menu. Новая версия оператора знает и
-    кофе, но `kubectl apply -f /srv/$NS/menu.yaml` на m1 отклоняется. Сделайте так, чтобы файл применился, со
-    всеми полями. Существующий Menu не должен пропасть, а цена, которая не является числом, должна отклоняться,
-    как и раньше.
+    В пространстве имён $NS цены хранятся в пользовательских ресурсах Menu. Новая версия оператора поддерживает
+    кофе, но `kubectl apply -f /srv/$NS/menu.yaml` на m1 отклоняется. Сделайте так, чтобы файл применился, со всеми
+    полями. Существующий Menu не должен пропасть, а цена, которая не является числом, должна отклоняться, как и
+    раньше.
 topology: 1-node
 domain: architecture
+competencies: [crds]
 minutes: 8
 begin: m1
 prepare:
@@ -70,37 +70,37 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: The Menu today has both prices
+      en: Menu today has both prices
       ru: В Menu today есть обе цены
     look: |
       any_api
       said=$(kc -n "$NS" get "menus.$NS.example" today -o 'jsonpath={.prices.tea} {.prices.coffee}' 2>/dev/null) ||
-        found "it can't be read"
-      test "$said" = "300 400" || found "tea and coffee cost: $said"
+        found "failed to read the Menu"
+      test "$said" = "300 400" || found "tea and coffee prices: $said"
     advice:
-      en: what says which fields a Menu may have, and whether the file was applied
+      en: the Menu schema, and whether the file was applied
       ru: где описано, какие поля бывают у Menu, и был ли применён файл
   - points: 2
     where: m1
     claim:
-      en: A price that is no number is refused
+      en: Non-numeric prices are rejected
       ru: Цена, которая не является числом, отклоняется
     look: |
       any_api
       for drink in tea coffee; do
         said=$(kc -n "$NS" patch "menus.$NS.example" today --type=merge --dry-run=server \
-          -p "{\"prices\":{\"$drink\":\"much\"}}" 2>&1) && found "$drink may cost \"much\""
+          -p "{\"prices\":{\"$drink\":\"much\"}}" 2>&1) && found "$drink accepts the price \"much\""
         echo "$said" | grep -q 'must be of type' || found "$(echo "$said" | tail -1 | cut -c1-160)"
       done
     advice:
       en: the type of each field
       ru: тип каждого поля
 hints:
-  - en: "`kubectl explain menu` shows the fields of the kind, as the API server knows them."
+  - en: "`kubectl explain menu` shows the fields that the API server accepts."
     ru: "`kubectl explain menu` показывает поля этого вида, какими их знает API-сервер."
-  - en: They come from a CustomResourceDefinition. Operators bring theirs, and a new release needs the new one.
-    ru: Они берутся из CustomResourceDefinition. Оператор приносит его с собой, и новой версии нужен новый.
-  - en: The schema of prices lists tea alone. coffee is an integer as well.
+  - en: The schema is in a CustomResourceDefinition, which must be upgraded with its operator.
+    ru: Схема задана в CustomResourceDefinition, который нужно обновлять вместе с оператором.
+  - en: The schema of prices lists only tea. Add coffee as an integer.
     ru: В схеме prices указан только tea. coffee — тоже целое число.
 solutions:
   - name:
@@ -114,7 +114,7 @@ solutions:
             -p "[{\"op\":\"add\",\"path\":\"$prices/properties/coffee\",\"value\":{\"type\":\"integer\"}}]"
           soon 30 'kc apply -f "/srv/$NS/menu.yaml"'
   - name:
-      en: allow any drink, with a number as its price
+      en: allow any key with an integer value
       ru: разрешить любой напиток с числом в качестве цены
     steps:
       - where: m1
@@ -125,14 +125,13 @@ solutions:
           soon 30 'kc apply -f "/srv/$NS/menu.yaml"'
 explanation:
   en: >
-    The API server stores only what the schema of a CustomResourceDefinition names. `kubectl` asks for errors; a
-    program that doesn't gets a warning at most, and the field is dropped. Helm installs the definitions in a
-    chart's folder crds once and never updates them, so that this happens after an upgrade. Deleting and making
-    the definition anew deletes all resources of that kind.
+    The API server stores only fields in the CRD schema. `kubectl` requests strict validation; other clients get at
+    most a warning, and the field is pruned. Helm never upgrades CRDs in a chart's crds directory, so this often
+    follows an upgrade. Do not recreate the CRD: deleting it deletes all its resources.
     kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions
   ru: >
-    API-сервер хранит только то, что названо в схеме CustomResourceDefinition. `kubectl` просит сообщать об
-    ошибках; программа, которая этого не делает, получает разве что предупреждение, а поле отбрасывается. Helm
-    устанавливает определения из папки crds чарта один раз и никогда не обновляет, поэтому такое случается после
-    обновления. Если удалить определение и создать заново, пропадут все ресурсы этого вида.
+    API-сервер хранит только то, что названо в схеме CustomResourceDefinition. `kubectl` включает строгую валидацию;
+    другие клиенты получают разве что предупреждение, а поле отбрасывается. Helm устанавливает определения из
+    каталога crds чарта один раз и никогда не обновляет, поэтому такое случается после обновления. Если удалить
+    определение и создать заново, пропадут все ресурсы этого вида.
     kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions

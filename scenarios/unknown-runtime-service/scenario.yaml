@@ -1,16 +1,17 @@
 title:
-  en: 'On m1 `crictl` says "unknown service runtime.v1.RuntimeService"'
-  ru: 'На m1 `crictl` отвечает «unknown service runtime.v1.RuntimeService»'
+  en: '`crictl` on m1 reports "unknown service runtime.v1.RuntimeService"'
+  ru: На m1 `crictl` отвечает «unknown service runtime.v1.RuntimeService»
 story:
   en: >
-    containerd on m1 was installed anew from another vendor's package. What ran before still runs, but of the
-    Deployment web in the namespace $NS, which belongs on m1, the second pod never starts. Have both run there.
+    containerd on m1 was reinstalled from another vendor's package. Existing containers still run, but the second
+    pod of Deployment web in namespace $NS never starts. Get both pods running on m1.
   ru: >
     На m1 заново установили containerd из пакета другого поставщика. То, что работало, продолжает работать, но
-    второй под Deployment web из пространства имён $NS, которому место на m1, так и не запускается. Сделайте
-    так, чтобы там работали оба.
+    второй под Deployment web из пространства имён $NS так и не запускается. Сделайте так, чтобы оба пода работали
+    на m1.
 topology: 1-node
 domain: troubleshooting
+competencies: [extension-interfaces, infrastructure]
 minutes: 7
 begin: m1
 prepare:
@@ -54,16 +55,16 @@ checks:
   - points: 3
     where: m1
     claim:
-      en: Both pods of web are ready, on m1
+      en: Both web pods are ready on m1
       ru: Оба пода web готовы и работают на m1
     look: |
       any_api
       ready=$(kc -n "$NS" get pods -l app=web --field-selector=spec.nodeName=m1 -o json |
         jq '[.items[].status.conditions[]? | select(.type == "Ready" and .status == "True")] | length')
-      test "$ready" = 2 || found "$ready of 2 pods are ready there"
+      test "$ready" = 2 || found "$ready of 2 pods are ready on m1"
     advice:
-      en: which program on m1 the kubelet asks for containers, and what that one doesn't offer
-      ru: у какой программы на m1 kubelet просит контейнеры и чего она не предлагает
+      en: the container runtime on m1 and its plugins
+      ru: среду выполнения контейнеров на m1 и её плагины
   - points: 1
     where: m1
     claim:
@@ -72,20 +73,20 @@ checks:
     look: |
       any_api
       state=$(kc get node m1 -o 'jsonpath={.status.conditions[?(@.type=="Ready")].status}')
-      test "$state" = True || found "its condition Ready is ${state:-gone}"
+      test "$state" = True || found "the Ready condition is ${state:-missing}"
     advice:
-      en: the conditions of the node
+      en: the node conditions
       ru: состояния (conditions) узла
 hints:
-  - en: The message comes from a program that runs and answers, but has no such service.
-    ru: Это сообщение от программы, которая работает и отвечает, но такой службы у неё нет.
-  - en: containerd consists of plugins. `ctr plugins ls` lists them, /etc/containerd/config.toml configures them.
+  - en: The runtime responds but does not provide this gRPC service.
+    ru: Среда выполнения отвечает, но не предоставляет этот сервис gRPC.
+  - en: "`ctr plugins ls` lists the containerd plugins, which are configured in /etc/containerd/config.toml."
     ru: containerd состоит из плагинов. Их показывает `ctr plugins ls`, а настраивает /etc/containerd/config.toml.
-  - en: The plugin cri is switched off in containerd's configuration.
+  - en: The cri plugin is disabled.
     ru: В настройках containerd выключен плагин cri.
 solutions:
   - name:
-      en: switch the plugin on
+      en: enable the plugin
       ru: включить плагин
     steps:
       - where: m1
@@ -93,7 +94,7 @@ solutions:
           edit /etc/containerd/config.toml '/^disabled_plugins/d'
           systemctl restart containerd
   - name:
-      en: a configuration of one's own, which the next package leaves alone
+      en: use a separate configuration file that packages do not overwrite
       ru: собственный файл настроек, который не тронет следующий пакет
     steps:
       - where: m1
@@ -109,12 +110,11 @@ solutions:
           systemctl restart containerd
 explanation:
   en: >
-    The kubelet speaks CRI, and in containerd that is a plugin. Packages that are made for Docker switch it off
-    (`disabled_plugins = ["cri"]`), since Docker doesn't need it: a common reason why `kubeadm init` fails on a
-    fresh machine. Containers that run have a process of their own each, and don't notice.
-    kubernetes.io/docs/setup/production-environment/container-runtimes
+    The kubelet uses CRI, which containerd implements as a plugin. Packages built for Docker set `disabled_plugins =
+    ["cri"]`, a common cause of `kubeadm init` failures on new hosts. Running containers have their own shim
+    processes and are not affected. kubernetes.io/docs/setup/production-environment/container-runtimes
   ru: >
-    Kubelet говорит на языке CRI, и в containerd за него отвечает плагин. Пакеты, рассчитанные на Docker, его
-    выключают (`disabled_plugins = ["cri"]`), ведь Docker он не нужен: это частая причина, по которой `kubeadm
-    init` не проходит на новой машине. У работающих контейнеров свои процессы, и они ничего не замечают.
+    Kubelet использует CRI, и в containerd за него отвечает плагин. Пакеты, рассчитанные на Docker, его выключают
+    (`disabled_plugins = ["cri"]`), ведь Docker он не нужен: это частая причина, по которой `kubeadm init` не
+    проходит на новом узле. У работающих контейнеров свои процессы shim, поэтому они не затронуты.
     kubernetes.io/docs/setup/production-environment/container-runtimes

@@ -1,16 +1,16 @@
 title:
-  en: The claim was created again, and doesn't get its old volume
-  ru: Заявку создали заново, а прежний том к ней не подключается
+  en: A recreated PVC does not bind to its old volume
+  ru: Пересозданный PVC не связывается с прежним томом
 story:
   en: >
-    Somebody deleted the PersistentVolumeClaim data in the namespace $NS and created it again. Since then it is
-    Pending. The volume is there, with a file that nobody has a copy of. Have the pod reader read it again.
+    PVC data in namespace $NS was deleted and recreated, and is now Pending. Its volume still exists and contains a
+    file with no backup. Make that file readable from pod reader again.
   ru: >
-    Кто-то удалил PersistentVolumeClaim data в пространстве имён $NS и создал её заново. С тех пор она в
-    Pending. Том на месте, и на нём файл, копии которого ни у кого нет. Сделайте так, чтобы под reader снова его
-    прочитал.
+    Кто-то удалил PersistentVolumeClaim data в пространстве имён $NS и создал его заново. С тех пор он в Pending.
+    Том на месте, и на нём файл, у которого нет резервной копии. Сделайте так, чтобы под reader снова его прочитал.
 topology: 3-master
 domain: storage
+competencies: [volumes, persistent-volumes]
 minutes: 8
 begin: m1
 prepare:
@@ -72,26 +72,26 @@ checks:
   - points: 4
     where: m1
     claim:
-      en: The pod reader reads the old file
+      en: Pod reader can read the original file
       ru: Под reader читает прежний файл
     look: |
       any_api
-      test -s "/srv/$NS/word" || found "the file on the volume is gone"
-      word=$(kc -n "$NS" exec reader -- cat /data/word 2>/dev/null) || found "the pod reader can't read /data/word"
-      test "$word" = "$(cat "/srv/$NS/word")" || found "it reads another file"
+      test -s "/srv/$NS/word" || found "the file on the volume is missing"
+      word=$(kc -n "$NS" exec reader -- cat /data/word 2>/dev/null) || found "reader cannot read /data/word"
+      test "$word" = "$(cat "/srv/$NS/word")" || found "reader sees a different file"
     advice:
-      en: the state of the volume, and what it means
-      ru: состояние тома и что оно означает
+      en: the phase of the PersistentVolume
+      ru: состояние PersistentVolume
 hints:
-  - en: "`kubectl get pv` has a column with the state. Available is what a claim can take."
-    ru: "В `kubectl get pv` есть столбец с состоянием. Заявка может взять только том в состоянии Available."
-  - en: A claim of the same name is another claim. What in the volume points to the old one?
-    ru: Заявка с тем же именем — это другая заявка. Что в томе указывает на прежнюю?
-  - en: spec.claimRef of the volume has the uid of the claim that is gone.
-    ru: В spec.claimRef тома записан uid заявки, которой больше нет.
+  - en: Check the status in `kubectl get pv`. A new PVC can bind only to an Available volume.
+    ru: В `kubectl get pv` есть столбец с состоянием. PVC может взять только том в состоянии Available.
+  - en: A recreated PVC is a different object. Which PV field refers to the old one?
+    ru: Пересозданный PVC — другой объект. Какое поле PV ссылается на прежний?
+  - en: spec.claimRef contains the UID of the deleted PVC.
+    ru: В spec.claimRef записан UID удалённого PVC.
 solutions:
   - name:
-      en: take the old reference out of the volume
+      en: remove the stale claimRef
       ru: убрать из тома прежнюю ссылку
     steps:
       - where: m1
@@ -99,8 +99,8 @@ solutions:
           kc patch pv "$NS-data" --type=json -p '[{"op":"remove","path":"/spec/claimRef"}]'
           kc -n "$NS" wait --for=condition=Ready pod/reader --timeout=$((90 * PACE))s
   - name:
-      en: reserve the volume for the new claim
-      ru: закрепить том за новой заявкой
+      en: reserve the volume for the new PVC
+      ru: закрепить том за новым PVC
     steps:
       - where: m1
         do: |
@@ -109,10 +109,10 @@ solutions:
           kc -n "$NS" wait --for=condition=Ready pod/reader --timeout=$((90 * PACE))s
 explanation:
   en: >
-    With the policy Retain a volume whose claim was deleted is Released, not Available: it may hold somebody's
-    data, so an administrator has to make it Available again. claimRef names the claim with its uid, and a new
-    claim has another one. kubernetes.io/docs/concepts/storage/persistent-volumes
+    With the Retain policy, deleting a PVC leaves its volume Released. It may still contain data, so an
+    administrator must make it Available again. claimRef includes the PVC's UID, which changes when the PVC is
+    recreated. kubernetes.io/docs/concepts/storage/persistent-volumes
   ru: >
-    При политике Retain том, заявку на который удалили, становится Released, а не Available: на нём могут быть
-    чужие данные, поэтому вернуть его в Available должен администратор. В claimRef записан uid заявки, а у новой
-    заявки он другой. kubernetes.io/docs/concepts/storage/persistent-volumes
+    При политике Retain том после удаления PVC становится Released, а не Available: на нём могут быть чужие данные,
+    поэтому вернуть его в Available должен администратор. В claimRef записан uid PVC, а у нового PVC он другой.
+    kubernetes.io/docs/concepts/storage/persistent-volumes

@@ -1,18 +1,18 @@
 title:
-  en: A ConfigMap was deleted, and nobody admits it
-  ru: ConfigMap удалили, и никто не признаётся
+  en: Find out who deleted a ConfigMap
+  ru: Выясните, кто удалил ConfigMap
 story:
   en: >
-    The ConfigMap prices in the namespace $NS has been gone for a few minutes. Three programs could have
-    deleted it. Find out which one did, and from which address. Write the answer down, the user as Kubernetes
-    names it: `kubectl -n $NS create configmap answer --from-literal=user=... --from-literal=address=...`
+    ConfigMap prices in namespace $NS was deleted a few minutes ago. Three applications had permission to do so.
+    Find the full Kubernetes username and the source IP address, and record them with `kubectl -n $NS create
+    configmap answer --from-literal=user=... --from-literal=address=...`
   ru: >
-    ConfigMap prices в пространстве имён $NS исчез всего несколько минут назад. Удалить его могли три
-    программы. Выясните, какая из них это сделала и с какого адреса. Запишите ответ, пользователя — так, как его
-    называет Kubernetes: `kubectl -n $NS create configmap answer --from-literal=user=...
-    --from-literal=address=...`
+    ConfigMap prices в пространстве имён $NS исчез всего несколько минут назад. Удалить его могли три приложения.
+    Выясните, какое из них это сделало и с какого адреса. Запишите полное имя пользователя и IP-адрес: `kubectl -n
+    $NS create configmap answer --from-literal=user=... --from-literal=address=...`
 topology: 3-master
 domain: troubleshooting
+competencies: [components]
 minutes: 8
 begin: m1
 prepare:
@@ -48,44 +48,44 @@ checks:
   - points: 3
     where: m3
     claim:
-      en: The answer names the user who deleted it
+      en: The answer has the correct username
       ru: В ответе назван пользователь, который его удалил
     look: |
       any_api
       truth=$(grep -h '"verb":"delete"' /var/log/kubernetes/audit/audit*.log | grep "\"$NS\"" | jq -r '
         select(.objectRef.name == "prices" and .responseStatus.code == 200) |
         .user.username + " " + .sourceIPs[0]' | tail -1)
-      test -n "$truth" || cannot "the audit log of m3 no longer has the call"
+      test -n "$truth" || cannot "the request is no longer in the audit log on m3"
       said=$(kc -n "$NS" get configmap answer -o 'jsonpath={.data.user} {.data.address}' 2>/dev/null) ||
-        found "there is no ConfigMap answer"
-      test "${said% *}" = "${truth% *}" || found "it wasn't ${said% *}"
+        found "ConfigMap answer not found"
+      test "${said% *}" = "${truth% *}" || found "wrong user: ${said% *}"
     advice:
-      en: what each API server writes down about every call, and whether a call was allowed and did anything
-      ru: что каждый API-сервер записывает о любом вызове, и был ли вызов разрешён и что-то сделал
+      en: each API server's record of requests and response codes
+      ru: записи о запросах и кодах ответа на каждом API-сервере
   - points: 1
     where: m3
     claim:
-      en: The answer names the address from which the call came
+      en: The answer has the correct source address
       ru: В ответе назван адрес, с которого пришёл вызов
     look: |
       any_api
       said=$(kc -n "$NS" get configmap answer -o 'jsonpath={.data.address}' 2>/dev/null) ||
-        found "there is no ConfigMap answer"
-      test "$said" = "$M2" || found "it didn't come from ${said:-nowhere}"
+        found "ConfigMap answer not found"
+      test "$said" = "$M2" || found "wrong address: ${said:-none}"
     advice:
-      en: the same line of the log
-      ru: та же строка лога
+      en: the same log entry
+      ru: ту же запись журнала
 hints:
-  - en: The API server keeps an audit log. Its flags say where.
+  - en: The API server writes an audit log. Its flags give the path.
     ru: API-сервер ведёт журнал аудита. Где он лежит, сказано в его флагах.
-  - en: Each API server writes down only the calls that it answered itself. Look on each master.
-    ru: Каждый API-сервер записывает только те вызовы, на которые ответил сам. Посмотрите на каждом мастере.
-  - en: Of the newest attempts one succeeded; responseStatus tells which.
+  - en: Each API server logs only the requests that it handled. Check every control-plane node.
+    ru: Каждый API-сервер записывает только те вызовы, на которые ответил сам. Посмотрите на каждом управляющем узле.
+  - en: Only one recent attempt succeeded. Check responseStatus.
     ru: Из последних попыток удалась одна; какая — видно по responseStatus.
 solutions:
   - name:
-      en: look into the log on each master
-      ru: посмотреть журнал на каждом мастере
+      en: search the audit log on each control-plane node
+      ru: посмотреть журнал на каждом управляющем узле
     steps:
       - where: masters
         do: |
@@ -94,7 +94,7 @@ solutions:
             "--from-literal=user=" + .user.username, "--from-literal=address=" + .sourceIPs[0]' |
             tail -n 2 | xargs -r kubectl --kubeconfig=/etc/kubernetes/super-admin.conf -n "$NS" create configmap answer
   - name:
-      en: read all logs from one place, through the kubelets
+      en: fetch all audit logs through the kubelets
       ru: прочитать все журналы из одного места, через kubelet
     steps:
       - where: m1
@@ -110,12 +110,11 @@ solutions:
           rm /root/answer
 explanation:
   en: >
-    An audit log says who asked for what, from where, when, and with which result. With several masters there
-    are as many logs, and the load balancer decides which of them has a call: in production they are sent to one
-    place. A call through the load balancer has its address; X-Forwarded-For can't help, since TLS passes
-    through it. kubernetes.io/docs/tasks/debug/debug-cluster/audit
+    An audit log records the user, action, source, time and result of each request. Every API server has its own, so
+    production clusters collect them centrally. Requests through a TLS passthrough load balancer show its address,
+    because it cannot add X-Forwarded-For. kubernetes.io/docs/tasks/debug/debug-cluster/audit
   ru: >
-    Журнал аудита говорит, кто, о чём, откуда и когда просил и чем это кончилось. Журналов столько же, сколько
-    мастеров, и в какой из них попадёт вызов, решает балансировщик, поэтому на практике их собирают в одном
-    месте. У вызова через балансировщик записан адрес балансировщика: TLS проходит сквозь него, и добавить
+    Журнал аудита фиксирует пользователя, действие, источник, время и результат запроса. Журналов столько же,
+    сколько управляющих узлов, и в какой из них попадёт вызов, решает балансировщик, поэтому на практике их собирают
+    в одном месте. У вызова через балансировщик записан адрес балансировщика: TLS проходит сквозь него, и добавить
     X-Forwarded-For он не может. kubernetes.io/docs/tasks/debug/debug-cluster/audit

@@ -232,7 +232,7 @@ def test_what_a_repair_changes_on_five_masters_is_put_back_on_five(name: str) ->
 @pytest.mark.parametrize("name", ["accepted-but-no-pods", "nothing-can-be-created"])
 def test_a_right_repair_that_takes_effect_late_is_explained(name: str) -> None:
     """A ReplicaSet that was refused often tries again after up to a quarter of an hour."""
-    assert "`kubectl rollout restart` makes it try at once" in library.find(name).hints[-1].en
+    assert "`kubectl rollout restart` retries immediately" in library.find(name).hints[-1].en
 
 
 def test_a_title_is_true_behind_a_load_balancer() -> None:

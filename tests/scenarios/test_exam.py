@@ -200,7 +200,7 @@ def test_a_task_that_was_never_ready_is_not_handed_in(monkeypatch: pytest.Monkey
     desk.play(VOLUME)  # and here it was interrupted
     left = desk.exam.left
     assert [result.scenario.id for result in desk.hand_in().results] == [SERVICE.id]
-    assert desk.undone == [SERVICE.id, VOLUME.id]
+    assert desk.undone == [VOLUME.id]
     assert desk.exam.left == left
     assert desk.exam.task == VOLUME
 
@@ -245,7 +245,7 @@ def test_a_lab_that_is_off_loses_nobody_a_task(monkeypatch: pytest.MonkeyPatch) 
     desk = Desk(monkeypatch, SERVICE)
     desk.begin()
     desk.states["m1"] = "exited"
-    with pytest.raises(UsageError, match="m1 of lab 3-master") as caught:
+    with pytest.raises(UsageError, match="m1 in lab 3-master") as caught:
         desk.hand_in()
     assert caught.value.next_step == "labtool start 3-master"
     assert exams.current(desk.lab.name) == desk.exam
@@ -258,7 +258,7 @@ def test_a_lab_that_can_not_be_reset_keeps_nobody_from_the_score(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], *, handed_in: bool
 ) -> None:
     """The task was judged, now or by `exam next`; what is left to do is named."""
-    desk = Desk(monkeypatch, SERVICE)
+    desk = Desk(monkeypatch, VOLUME)
     desk.begin()
 
     def reset(*_: object) -> NoReturn:
@@ -271,7 +271,7 @@ def test_a_lab_that_can_not_be_reset_keeps_nobody_from_the_score(
         capsys.readouterr()
     assert cli.run(["exam", "end", "--json"]) == 1
     said = capsys.readouterr()
-    assert json.loads(said.out)["tasks"][0]["scenario"] == SERVICE.id
+    assert json.loads(said.out)["tasks"][0]["scenario"] == VOLUME.id
     assert "failed to reset a task: the lab is not as before\nnext: labtool create" in said.err
     assert exams.current(desk.lab.name) is None
 
@@ -285,6 +285,82 @@ def test_an_exam_that_an_earlier_labtool_began_goes_on(monkeypatch: pytest.Monke
     began = data.pop("began")
     file.write_text(json.dumps(data), encoding="utf-8")
     assert exams.require(desk.lab.name).began == began
+
+
+@pytest.fixture
+def sitting(monkeypatch):
+    """A running exam with two isolated tasks and a cluster-wide one."""
+    desk = Desk(monkeypatch, SERVICE, library.find("ends-with-137"), VOLUME)
+    monkeypatch.setattr(_labs, "find", lambda _: (desk.lab, desk.provider))
+    desk.begin()
+    return desk
+
+
+def answer(desk, task, state):
+    desk.answers[task.id] = [Answer(check, state) for check in task.checks]
+
+
+def run(*lines):
+    for line in lines:
+        assert cli.run(["exam", *line.split()]) == 0
+    return exams.require("3-master")
+
+
+def final_points(desk):
+    exam = exams.finish(desk.lab, desk.provider, Console(quiet=True))
+    assert game_state.current(desk.lab.name) is None
+    return [result.counted for result in exam.results]
+
+
+def test_only_cluster_wide_tasks_are_reset_when_left(sitting):
+    first = game_state.current("3-master")
+    exam = run("flag", "open 3", "open 3-master 2")
+    tasks = exams.overview(exam, "en")["tasks"]
+    assert [task["state"] for task in tasks] == ["in progress", "current", "submitted"]
+    assert [task["flagged"] for task in tasks] == [True, False, False]
+    run("open 1")
+    assert game_state.current("3-master") == first
+    assert sitting.undone == [VOLUME.id]
+    assert final_points(sitting) == [0, 0, 0]
+    assert len(set(sitting.undone)) == 3
+
+
+def test_the_best_result_counts_including_work_on_a_task_that_is_not_open(sitting):
+    run("open 3")
+    answer(sitting, VOLUME, State.RIGHT)
+    run("open 2")
+    answer(sitting, VOLUME, State.NOT_YET)
+    answer(sitting, SERVICE, State.RIGHT)
+    run("open 3")
+    answer(sitting, SERVICE, State.NOT_YET)  # disrupted by the cluster-wide task
+    assert final_points(sitting) == [SERVICE.points, 0, VOLUME.points]
+
+
+def test_work_after_the_time_limit_earns_nothing_and_loses_nothing(sitting):
+    answer(sitting, SERVICE, State.RIGHT)
+    exams.keep("3-master", replace(run("open 2", "open 1"), spent=601))
+    answer(sitting, library.find("ends-with-137"), State.RIGHT)
+    assert cli.run(["exam", "open", "2"]) == 2
+    assert final_points(sitting) == [SERVICE.points, 0]
+
+
+@pytest.mark.usefixtures("sitting")
+def test_next_reviews_flagged_tasks_first_with_the_clock_running():
+    exam = run("flag 1", "flag 2", "flag 1 --remove", "next", "next", "next")
+    assert (exam.number, exam.flagged) == (2, (2,))
+    assert exam.began
+
+
+@pytest.mark.parametrize("line", ["open 0", "open 4", "flag 4", "open 3-master two", "flag a 1 2"])
+def test_an_invalid_task_number_changes_nothing(sitting, line):
+    assert cli.run(["exam", *line.split()]) == 2
+    assert exams.current("3-master") == sitting.exam
+
+
+def test_cluster_wide_tasks_are_drawn_last():
+    wide = [not one.isolated for one in exams.draw(ALL, 16, 7)]
+    assert wide == sorted(wide)
+    assert set(wide) == {False, True}
 
 
 def test_the_score_sheet(tmp_path: Path) -> None:
@@ -311,12 +387,12 @@ def test_the_score_sheet(tmp_path: Path) -> None:
 
 def test_a_task_whose_reset_was_interrupted_counts_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """It was handed in already; what is left is to undo it."""
-    desk = Desk(monkeypatch, SERVICE)
+    desk = Desk(monkeypatch, VOLUME)
     desk.begin()
     done = desk.hand_in()
-    desk.play(SERVICE)
+    desk.play(VOLUME)
     assert desk.hand_in() == done
-    assert desk.undone == [SERVICE.id, SERVICE.id]
+    assert desk.undone == [VOLUME.id, VOLUME.id]
 
 
 def test_tasks_that_were_deleted_meanwhile_are_still_scored(

@@ -556,7 +556,9 @@ def test_a_node_that_was_removed_meanwhile_does_not_keep_a_scenario_at_work() ->
     one = library.find("service-refuses")
     fault = Fault(where="m2, m3", do="x", undo="y")
     check = one.checks[0].model_copy(update={"where": "m3"})
-    broken = one.model_copy(update={"faults": (fault,), "checks": (check,), "prepare": ()})
+    broken = one.model_copy(
+        update={"faults": (fault,), "checks": (check,), "prepare": (), "isolated": False}
+    )
     whole, idle = plan("3-master"), Idle()
     left = replace(whole, nodes=tuple(node for node in whole.nodes if node.name != "m3"))
     stage = Stage(left, cast("DockerProvider", idle), "shop")
