@@ -104,6 +104,8 @@ def _own_home(
     """Keep unit tests out of the user's state; real labs use the real cache."""
     if any(request.node.get_closest_marker(m) for m in _COST):
         return
+    # Even if the daemon has the Debian image, unit tests must not build in it.
+    monkeypatch.setattr("labtool.artifacts.base_image._DEFAULT", "labtool/no-such-image")
     monkeypatch.setenv("LABTOOL_HOME", str(tmp_path / "labtool-home"))
     for name in ("LABTOOL_CACHE", "KUBECONFIG", "DOCKER_HOST"):
         monkeypatch.delenv(name, raising=False)

@@ -17,7 +17,7 @@ import pytest
 from second_engine import apart, needs_dockerd, private, short  # noqa: F401 - fixtures
 
 from labtool import artifacts, cli, process
-from labtool.artifacts import missing_parts
+from labtool.artifacts.digests import rootfs_entry
 from labtool.cli import launcher
 from labtool.console import Console
 from labtool.errors import CommandError, LabtoolError, PreflightError, WaitTimeoutError
@@ -375,7 +375,7 @@ def no_engine(monkeypatch: pytest.MonkeyPatch) -> None:
     ("install", "uid", "line"),
     [
         (False, 0, "next: apt-get install -y docker.io"),
-        (True, 1000, "next: sudo apt-get install -y docker.io"),
+        (True, 1000, "setup-host.sh docker.io"),
     ],
 )
 def test_without_leave_nothing_is_installed(
@@ -457,7 +457,7 @@ def test_a_root_file_system_from_a_bundle_needs_no_packages(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The image is put together from what the cache has, without a mirror of Debian's."""
-    missing_parts.rootfs_entry().create(lambda _: {})
+    rootfs_entry().create(lambda _: {})
     monkeypatch.setattr(engine, "has_image", lambda _: False)
     monkeypatch.setattr(artifacts, "compiled", lambda _: {})
     monkeypatch.setattr(resources, "missing_packages", lambda: ("mmdebstrap", "gcc"))

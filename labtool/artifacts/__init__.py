@@ -21,9 +21,15 @@ releases/          the same programs from upstream's releases
 from __future__ import annotations
 
 from labtool.artifacts.cleanup import clean, removable
-from labtool.artifacts.digests import node_image_tag
+from labtool.artifacts.digests import node_image_tag, rootfs_entry
 from labtool.artifacts.earlier import tool_path
-from labtool.artifacts.missing_parts import build_parts, compiled, ensure_node_image, program_path
+from labtool.artifacts.missing_parts import (
+    build_parts,
+    compiled,
+    ensure_node_image,
+    program_path,
+    update_rootfs,
+)
 from labtool.artifacts.part_states import State, list_parts
 
 __all__ = [
@@ -36,5 +42,7 @@ __all__ = [
     "node_image_tag",
     "program_path",
     "removable",
+    "rootfs_entry",
     "tool_path",
+    "update_rootfs",
 ]

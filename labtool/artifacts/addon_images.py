@@ -15,7 +15,7 @@ from labtool import paths
 from labtool.artifacts import builder, debian, imported_images, missing_parts, store
 from labtool.artifacts.addon_parts import IMAGES, PARTS, every_part
 from labtool.artifacts.debian import Rootfs
-from labtool.artifacts.digests import digest, part_digest
+from labtool.artifacts.digests import digest, part_digest, rootfs_entry
 from labtool.artifacts.oci import Layout
 from labtool.artifacts.store import Entry
 from labtool.console import Console
@@ -33,7 +33,7 @@ def entry(add_on: AddOn) -> Entry:
         "recipe": _RECIPE,
         "parts": [part_digest(part) for part in PARTS[add_on.name]],
         "images": [asdict(image) for image in IMAGES[add_on.name]],
-        "rootfs": missing_parts.rootfs_entry().digest,
+        "rootfs": rootfs_entry().digest,
     }
     if add_on.pulled:
         values["imported"] = [one.digest for one in imported_images.for_add_on(add_on)]
@@ -106,7 +106,7 @@ def _write(add_on: AddOn, folder: Path) -> dict[str, object]:
         kinds = [text.strip() for text in texts if _DEFINITION in f"\n{text}"]
         (folder / path.name).write_text("\n---\n".join(kinds) + "\n", encoding="utf-8")
     with (
-        closing(Rootfs(missing_parts.rootfs_entry().path / debian.ROOTFS)) as rootfs,
+        closing(Rootfs(rootfs_entry().path / debian.ROOTFS)) as rootfs,
         tempfile.TemporaryDirectory(prefix=".images-", dir=paths.cache_dir()) as scratch,
         (folder / ARCHIVE).open("wb") as file,
     ):

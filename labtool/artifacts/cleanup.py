@@ -8,9 +8,7 @@ from pathlib import Path
 from labtool.artifacts import builder, imported_images, network_parts, store
 from labtool.artifacts import engine_images as engines
 from labtool.artifacts.addon_parts import every_part
-from labtool.artifacts.debian import own_suite
-from labtool.artifacts.digests import node_image_tag, suite
-from labtool.artifacts.missing_parts import rootfs_entry
+from labtool.artifacts.digests import current_rootfs, node_image_tag, rootfs_entry
 from labtool.artifacts.parts import parts
 from labtool.console import Console
 from labtool.plan.cni import NETWORKS
@@ -31,7 +29,7 @@ def removable(
     images = imported_images.everything()
     # What the user brought can't be built again: `labtool artifacts remove` is for that.
     there -= {one.path for one in images if not one.inputs}
-    if suite() != own_suite():  # nor can this host make another Debian release's file system
+    if rootfs_entry() != current_rootfs():  # nor can the root file system of an earlier release
         there.discard(rootfs_entry().path)
     needed = {path for path in there if path.name in kept}
     known = _known_folders() | {one.path for one in images if one.inputs}

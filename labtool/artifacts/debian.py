@@ -1,14 +1,14 @@
 """The node's root file system from Debian packages, and layers cut from it.
 
-No base image can be relied on (not every user reaches a registry), but every Debian
-machine has a package mirror. mmdebstrap makes a file system from it; images' shared
-layers are the files of some of those packages, so nothing is downloaded twice.
+mmdebstrap builds it from a package mirror, in a container (base_image.py) or on the host. The
+shared layers of images consist of files from the same packages, so nothing is downloaded twice.
 """
 
 from __future__ import annotations
 
-import platform
+import os
 import re
+import shutil
 import tarfile
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -16,7 +16,9 @@ from pathlib import Path
 from labtool import process
 from labtool.errors import ArtifactError
 
-FALLBACK_SUITE = "bookworm"
+# The same on every host. Trixie's nft writes rules that crash the older nft in CNI images
+# (https://github.com/kubernetes/kubernetes/issues/136786).
+SUITE = "bookworm"
 ROOTFS = "rootfs.tar"
 
 # For the cluster, for Ansible's modules and testinfra, and for people on a node.
@@ -72,35 +74,38 @@ PACKAGES = (
     "xz-utils",
     "busybox-static",
 )
-# Merges /usr before the first package is unpacked, where the release asks for that.
-_MERGED_USR = Path("/usr/share/mmdebstrap/hooks/maybe-merged-usr")
+# The hook merges /usr before the first package is unpacked. Mirror URLs may contain passwords, so
+# they go through stdin. Without any, mmdebstrap uses Debian's own mirrors.
+MMDEBSTRAP = """
+hook=/usr/share/mmdebstrap/hooks/maybe-merged-usr
+[ ! -d $hook ] || set -- --hook-dir=$hook "$@"
+[ -n "$SOURCES" ] || exec mmdebstrap "$@"
+echo "$SOURCES" | mmdebstrap "$@" -
+"""
 _EXCLUDED = ("doc", "man", "locale", "info", "lintian", "bug")
 # Dependencies that only matter while packages are configured.
 _NOT_IN_LAYERS = {"debconf", "perl-base", "dpkg", "openssl", "libc-bin", "install-info"}
 
 
-def own_suite() -> str:
-    """The host's own Debian release, whose packages its mirror has; elsewhere a usual one."""
-    release = platform.freedesktop_os_release()
-    if release.get("ID") == "debian":
-        return release.get("VERSION_CODENAME", FALLBACK_SUITE)
-    return FALLBACK_SUITE
+def debian_sources(suite: str = SUITE) -> list[str]:
+    """sources.list lines for a Debian release on the host's own Debian mirrors, if it has any."""
+    main, security = _mirror("Debian"), _mirror("Debian-Security")
+    if not main:
+        return []
+    suites = {suite: main, f"{suite}-security": security}
+    return [f"deb {url} {name} main" for name, url in suites.items() if url]
 
 
-def debian_sources(suite: str, folder: Path = Path("/etc/apt")) -> list[Path]:
-    """The host's own sources of a Debian release, so that its mirror and proxy are used."""
-    files = [folder / "sources.list", *sorted(folder.glob("sources.list.d/*.list"))]
-    files += sorted(folder.glob("sources.list.d/*.sources"))
-    return [path for path in files if path.is_file() and _is_debian(path.read_text("utf-8"), suite)]
-
-
-def _is_debian(text: str, suite: str) -> bool:
-    """Whether active lines name this suite's main archive: other vendors' stay out of nodes."""
-    lines = [line for line in text.splitlines() if not line.lstrip().startswith("#")]
-    body = "\n".join(lines)
-    # Other vendors call their archives so as well; Debian's own has the component main.
-    named = re.search(r"/debian(-security)?/?(\s|$)", body) and re.search(r"\bmain\b", body)
-    return bool(named) and suite in body
+def _mirror(label: str) -> str:
+    """The URL of the repository whose Release file has this label; URLs alone are ambiguous."""
+    if not shutil.which("apt-get"):
+        return ""
+    query = ["indextargets", "--format", "$(REPO_URI)", "Origin: Debian", f"Label: {label}"]
+    url = process.run(["apt-get", *query], check=False).stdout.partition("\n")[0]
+    if url.startswith("mirror+file:"):  # Debian's cloud images
+        listed = Path(url.partition(":")[2]).read_text(encoding="utf-8")
+        return next(iter(re.findall(r"^\w+://\S+", listed, re.MULTILINE)), "")
+    return url
 
 
 def apt_proxies() -> dict[str, str]:
@@ -108,6 +113,8 @@ def apt_proxies() -> dict[str, str]:
 
     As options they would stay in the nodes' file system, with their passwords.
     """
+    if not shutil.which("apt-config"):
+        return {}
     said = process.run(["apt-config", "dump"], check=False).stdout
     found = re.findall(
         r'^Acquire::(https?)::Proxy "(\w+://[^"]+)";$', said, re.MULTILINE | re.IGNORECASE
@@ -115,25 +122,24 @@ def apt_proxies() -> dict[str, str]:
     return {f"{scheme.lower()}_proxy": proxy for scheme, proxy in found}
 
 
-def bootstrap(
-    archive: Path, suite: str, packages: Sequence[str] = PACKAGES
-) -> tuple[list[str], dict[str, str]]:
-    """The command that makes a root file system's archive, and its environment."""
-    excluded = [f"--dpkgopt=path-exclude=/usr/share/{name}/*" for name in _EXCLUDED]
-    argv = [
-        "mmdebstrap",
+def arguments(target: Path, suite: str, packages: Sequence[str]) -> list[str]:
+    """The arguments for the `MMDEBSTRAP` script."""
+    return [
         "--variant=minbase",
         '--aptopt=APT::Install-Recommends "false"',
         '--aptopt=Acquire::Languages "none"',
-        *excluded,
-        *([f"--hook-dir={_MERGED_USR}"] if _MERGED_USR.is_dir() else []),
+        *(f"--dpkgopt=path-exclude=/usr/share/{name}/*" for name in _EXCLUDED),
         f"--include={','.join(packages)}",
         suite,
-        str(archive),
-        *(str(path) for path in debian_sources(suite)),
+        str(target),
     ]
-    env = process.clean_environment({"DEBIAN_FRONTEND": "noninteractive", **apt_proxies()})
-    return argv, env
+
+
+def environment(suite: str) -> dict[str, str]:
+    """The variables for the `MMDEBSTRAP` script."""
+    proxies = {k.lower(): v for k, v in os.environ.items() if k.lower().endswith("_proxy")}
+    sources = "\n".join(debian_sources(suite))
+    return {**proxies, **apt_proxies(), "DEBIAN_FRONTEND": "noninteractive", "SOURCES": sources}
 
 
 class Rootfs:

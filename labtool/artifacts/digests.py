@@ -12,7 +12,7 @@ from typing import Any
 
 from labtool import paths
 from labtool.artifacts import imported_images, network_parts, store
-from labtool.artifacts.debian import PACKAGES, own_suite
+from labtool.artifacts.debian import PACKAGES, SUITE
 from labtool.artifacts.images import images
 from labtool.artifacts.parts import Part, node_files, parts
 from labtool.artifacts.store import Entry
@@ -69,24 +69,23 @@ def part_digest(part: Part) -> str:
     return digest(values, tree(paths.asset("artifacts") / part.folder))
 
 
-def rootfs_of(release: str) -> Entry:
-    """Where the root file system of a Debian release is kept, whether it is there or not.
+def current_rootfs() -> Entry:
+    """The root file system that this release builds; its patch levels depend on the mirror."""
+    values = {"recipe": ROOTFS_RECIPE, "machine": platform.machine(), "suite": SUITE}
+    return Entry(ROOTFS, SUITE, digest({**values, "packages": PACKAGES}))
 
-    Its digest is of what is asked for; its packages' patch levels are the mirror's.
+
+def rootfs_entry() -> Entry:
+    """The root file system in use: the current one, unless only older ones are cached.
+
+    An offline host with a bundle from an earlier release cannot build the current one.
     """
-    values = {"recipe": ROOTFS_RECIPE, "machine": platform.machine(), "suite": release}
-    return Entry(ROOTFS, release, digest({**values, "packages": PACKAGES}))
-
-
-def suite() -> str:
-    """The Debian release of nodes: the host's own, unless another's file system alone is here.
-
-    That came with a bundle, as did the node image that has its name from it: a machine without
-    a network could make no other.
-    """
-    own = own_suite()
-    there = sorted(path.name.split("-")[1] for path in store.parts_dir().glob(f"{ROOTFS}-*-*"))
-    return next((release for release in (own, *there) if rootfs_of(release).present), own)
+    current = current_rootfs()
+    manifests = store.parts_dir().glob(f"{ROOTFS}-*/{store.MANIFEST}")
+    if current.present or not (older := [json.loads(m.read_bytes()) for m in manifests]):
+        return current
+    newest = max(older, key=lambda manifest: manifest.get("built", ""))
+    return Entry(ROOTFS, newest["version"], newest["inputs"])
 
 
 def node_digest(versions: Versions, cni: str) -> str:
@@ -95,7 +94,7 @@ def node_digest(versions: Versions, cni: str) -> str:
     others = network_parts.NETWORKS - {cni}
     values = {
         "versions": {name: v for name, v in versions.as_dict().items() if name not in others},
-        "rootfs": rootfs_of(suite()).digest,
+        "rootfs": rootfs_entry().digest,
         "parts": [part_digest(part) for part in parts(versions)],
         "images": [asdict(image) for image in images(versions)],
         "files": [asdict(file) for file in node_files(versions)],

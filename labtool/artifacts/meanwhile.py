@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import collections
+import os
+import re
 import shutil
 import subprocess
 import threading
@@ -13,15 +15,16 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from labtool import paths, process
-from labtool.artifacts import debian, store
+from labtool.artifacts import base_image, debian, store
 from labtool.artifacts.builder import go_environment
 from labtool.artifacts.parts import Part
 from labtool.artifacts.store import Entry
 from labtool.console import Step
 from labtool.errors import ArtifactError
-from labtool.host import packages
+from labtool.host import container_exec, packages
 
 _LINES = 15
+_USE_CONTAINER = f"set {base_image.VARIABLE} to a Debian 12 image that Docker has or can pull"
 
 
 class _Children:
@@ -123,6 +126,21 @@ class RootfsBuild:
         self._children.stop()
 
     def _make(self, folder: Path) -> dict[str, object]:
+        archive, env = folder / debian.ROOTFS, debian.environment(self._suite)
+        if image := base_image.available():
+            self._progress = f"starting {image}"
+            script = base_image.INSTALL_MMDEBSTRAP + debian.MMDEBSTRAP
+            with base_image.container(image, env, archive) as container:
+                argv = self._command(script, Path("/", archive.name))
+                self._run(container_exec.command(container, argv), dict(os.environ))
+        else:
+            self._run(self._command(debian.MMDEBSTRAP, archive), process.clean_environment(env))
+        return {"built": store.now(), "suite": self._suite}
+
+    def _command(self, script: str, target: Path) -> list[str]:
+        return ["sh", "-ec", script, "sh", *debian.arguments(target, self._suite, self._included)]
+
+    def _run(self, argv: Sequence[str], env: dict[str, str]) -> None:
         lines: collections.deque[str] = collections.deque(maxlen=_LINES)
 
         def said(line: str) -> None:
@@ -130,14 +148,19 @@ class RootfsBuild:
             if line.startswith("I: "):
                 self._progress = line[3:].strip()
 
-        archive = folder / debian.ROOTFS
-        if self._children.run(*debian.bootstrap(archive, self._suite, self._included), said):
+        if self._children.run(argv, env, said):
+            cause = "\n".join(lines)
+            fix = "check that a Debian mirror is reachable"
+            if re.search(r"chroot mode|unshare.*(failed|not permitted)|subuid|newuidmap", cause):
+                fix = (
+                    "without root, mmdebstrap requires the uidmap package, entries in /etc/subuid "
+                    f"and /etc/subgid, and user namespaces; set those up or {_USE_CONTAINER}"
+                )
             raise ArtifactError(
                 "failed to build the node root file system from Debian packages",
-                cause="\n".join(lines),
-                next_step="check that a Debian mirror is reachable, then run the command again",
+                cause=cause,
+                next_step=f"{fix}, then run the command again",
             )
-        return {"built": store.now(), "suite": self._suite}
 
 
 @contextmanager
@@ -149,12 +172,12 @@ def rootfs_made(place: Entry, included: Sequence[str] = debian.PACKAGES) -> Iter
         included: the Debian packages that it has; those of nodes if none are named.
 
     Raises:
-        ArtifactError: mmdebstrap is missing.
+        ArtifactError: neither a base image nor mmdebstrap is available.
     """
-    if shutil.which("mmdebstrap") is None:
+    if shutil.which("mmdebstrap") is None and not base_image.available():
         raise ArtifactError(
-            "mmdebstrap is not installed; it makes the nodes' root file system",
-            next_step=f"{packages.how_to_install(['mmdebstrap'])}; then the same command again",
+            "building the node root file system requires a Debian base image or mmdebstrap",
+            next_step=f"{_USE_CONTAINER}, or: {packages.how_to_install(['mmdebstrap'])}",
         )
     with ThreadPoolExecutor(1) as pool:
         at_work = RootfsBuild(place, pool, included)

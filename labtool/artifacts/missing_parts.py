@@ -10,17 +10,12 @@ from pathlib import Path
 from labtool.artifacts import builder, debian, meanwhile, store
 from labtool.artifacts import engine_images as engines
 from labtool.artifacts.build_time import BuildTime
-from labtool.artifacts.digests import node_image_tag, rootfs_of, suite
+from labtool.artifacts.digests import current_rootfs, node_image_tag, rootfs_entry
 from labtool.artifacts.parts import Part, parts
 from labtool.artifacts.store import Entry, clock
 from labtool.console import Console
 from labtool.errors import ArtifactError
 from labtool.spec.versions import DEFAULT_CNI, Versions
-
-
-def rootfs_entry() -> Entry:
-    """Where the root file system is kept."""
-    return rootfs_of(suite())
 
 
 def program_path(versions: Versions, part: str, binary: str) -> Path:
@@ -119,6 +114,20 @@ def _rootfs(place: Entry, console: Console) -> Iterator[Callable[[], None]]:
             step.update(f"{place.size() / 1e6:.0f} MB")
 
 
+def update_rootfs(console: Console) -> None:
+    """Replace the root file system of an earlier release if possible, or else keep using it."""
+    if rootfs_entry() == current_rootfs():
+        return
+    try:
+        with store.only_builder(console) as tell, _rootfs(current_rootfs(), console):
+            tell("the node root file system")
+    except ArtifactError as error:
+        console.warn(
+            f"{error.what}. Using the one from an earlier labtool release, which lacks newer "
+            "tools such as ssh. To update it once you are online: labtool artifacts build"
+        )
+
+
 def _require_compilers(todo: Mapping[Part, str]) -> None:
     """Find out before minutes of work; who has no compiler is told why one is needed at all."""
     if not todo:
@@ -159,7 +168,9 @@ def ensure_node_image(versions: Versions, console: Console, cni: str = DEFAULT_C
     tag = node_image_tag(versions, cni)
     if engines.image_exists(tag):
         return tag
+    update_rootfs(console)
     build_parts(versions, console)
+    tag = node_image_tag(versions, cni)
     # Its imports are for building only: jinja2 and the engine's SDK.
     from labtool.artifacts import node_image  # noqa: PLC0415
 

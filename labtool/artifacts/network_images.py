@@ -24,7 +24,7 @@ from labtool.artifacts import (
     store,
 )
 from labtool.artifacts.debian import Rootfs
-from labtool.artifacts.digests import digest, part_digest, suite
+from labtool.artifacts.digests import digest, part_digest, rootfs_entry
 from labtool.artifacts.images import Image, Layer
 from labtool.artifacts.network_parts import Made, made
 from labtool.artifacts.oci import Layout
@@ -82,7 +82,7 @@ def ensure(versions: Versions, cni: str, console: Console) -> None:
     inputs = _digest(wanted)
     missing_parts.obtain_parts(wanted.parts, console)
     packages = _packages(wanted)
-    place = Entry(f"packages-{cni}", suite(), digest(packages))
+    place = Entry(f"packages-{cni}", debian.SUITE, digest(packages))
     archive = place.path / "images.tar"
     with store.only_builder(console):
         if names <= present(versions, cni):  # another labtool made them while this one waited
@@ -101,7 +101,7 @@ def _digest(wanted: Made) -> str:
             "recipe": _RECIPE,
             "parts": [part_digest(part) for part in wanted.parts],
             "images": [asdict(image) for image in wanted.images],
-            "packages": [suite(), *wanted.packages],
+            "packages": [rootfs_entry().version, *wanted.packages],
         }
     )
 

@@ -19,9 +19,9 @@ from typing import IO
 from labtool import paths
 from labtool.artifacts import debian, empty_snapshot, imported_images, store
 from labtool.artifacts.debian import Rootfs
-from labtool.artifacts.digests import TEMPLATE, digest, node_digest
+from labtool.artifacts.digests import TEMPLATE, digest, node_digest, rootfs_entry
 from labtool.artifacts.images import Image, images
-from labtool.artifacts.missing_parts import build_parts, program_path, rootfs_entry
+from labtool.artifacts.missing_parts import build_parts, program_path
 from labtool.artifacts.node_layer import templates
 from labtool.artifacts.oci import Layout
 from labtool.artifacts.parts import NodeFile, node_files

@@ -8,9 +8,8 @@ from pathlib import Path
 from labtool.artifacts import builder, imported_images, network_parts
 from labtool.artifacts import engine_images as engines
 from labtool.artifacts.addon_parts import every_part
-from labtool.artifacts.digests import ROOTFS, node_digest, node_image_tag, part_digest
+from labtool.artifacts.digests import ROOTFS, node_digest, node_image_tag, part_digest, rootfs_entry
 from labtool.artifacts.imported_images import ImportedImage
-from labtool.artifacts.missing_parts import rootfs_entry
 from labtool.artifacts.parts import Part, parts
 from labtool.spec.versions import DEFAULT_CNI, Versions
 

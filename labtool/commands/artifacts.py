@@ -111,6 +111,7 @@ def build(
     for add_on in (ADD_ONS[name] for name in asked.addons):
         addon_images.have(add_on, console)
     # An image that was there already has brought no program to this machine's user.
+    artifacts.update_rootfs(console)
     artifacts.build_parts(versions, console)
     console.show(artifacts.ensure_node_image(versions, console, asked.cni))
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from labtool.artifacts import missing_parts
+from labtool.artifacts.digests import rootfs_entry
 from labtool.commands.load import wanted
 from labtool.console import Console
 from labtool.errors import UsageError
@@ -88,7 +89,7 @@ def load(console: Console, file: Path) -> None:
 
     found = offline_bundle.load(file, console)
     own = RELEASES.get(found.kubernetes)
-    whole = missing_parts.rootfs_entry().present
+    whole = rootfs_entry().present
     if own is None or missing_parts.missing_parts(own) or not whole:
         console.warn(
             f"this bundle was created by labtool {found.labtool} and lacks artifacts that this "

@@ -30,8 +30,6 @@ FEATURES = {
     ),
     "br_netfilter": ("BRIDGE_NETFILTER", "Service traffic between pods on the same node"),
 }
-_CALL_IPTABLES = Path("/proc/sys/net/bridge/bridge-nf-call-iptables")
-_CALL_IP6TABLES = Path("/proc/sys/net/bridge/bridge-nf-call-ip6tables")
 _IPV6_OFF = Path("sys/net/ipv6/conf/all/disable_ipv6")
 _LINK_TYPES = frozenset({"bridge", "veth", "vxlan"})
 
@@ -43,19 +41,15 @@ class KernelFacts:
     Attributes:
         present: features there or loaded by themselves when used.
         absent: features that this kernel was built without, or whose module isn't here.
-        bridge_nf_call: the value that new network namespaces get; None where
-            br_netfilter isn't loaded.
         swap_bytes: how much swap is on.
-        bridge_nf_call6: as `bridge_nf_call`, for IPv6.
         ipv6: why there is no IPv6: `absent`, or `off` by a setting; else `on`.
     """
 
     release: str
     present: frozenset[str]
     absent: frozenset[str]
-    bridge_nf_call: int | None
+    br_netfilter_loaded: bool
     swap_bytes: int
-    bridge_nf_call6: int | None = 1
     ipv6: str = "on"
 
     @property
@@ -82,9 +76,8 @@ def gather(proc: Path = Path("/proc"), boot: Path = Path("/boot")) -> KernelFact
         release=release,
         present=frozenset(present),
         absent=frozenset(absent),
-        bridge_nf_call=_bridge_nf_call(_CALL_IPTABLES),
+        br_netfilter_loaded=(proc / "sys/net/bridge").exists(),
         swap_bytes=_swap_bytes(proc / "swaps"),
-        bridge_nf_call6=_bridge_nf_call(_CALL_IP6TABLES),
         ipv6=_ipv6(proc / _IPV6_OFF),
     )
 
@@ -136,17 +129,6 @@ def _in_a_new_network(*argv: str) -> subprocess.CompletedProcess[str]:
     """Run a command in a network namespace of its own; for all but root, in a user's as well."""
     user = [] if os.geteuid() == 0 else ["--map-root-user"]
     return process.run(["unshare", *user, "--net", *argv], check=False)
-
-
-def _bridge_nf_call(setting: Path) -> int | None:
-    """Its value in a new network namespace, as nodes get; where none can be made the host's own."""
-    if not setting.exists():
-        return None
-    if shutil.which("unshare"):
-        probe = _in_a_new_network("cat", str(setting))
-        if probe.returncode == 0 and probe.stdout.strip().isdigit():
-            return int(probe.stdout)
-    return int(setting.read_text(encoding="ascii"))
 
 
 def _ipv6(setting: Path) -> str:

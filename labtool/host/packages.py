@@ -30,7 +30,8 @@ _BUNDLE = (
 
 def is_apt() -> bool:
     """Whether this machine is one whose packages labtool may install."""
-    return Path("/usr/bin/apt-get").exists()
+    # Fedora's mmdebstrap package also installs apt-get.
+    return Path("/usr/bin/apt-get").exists() and Path("/etc/debian_version").exists()
 
 
 def with_client(packages: Sequence[str]) -> list[str]:

@@ -22,6 +22,7 @@ _SPARE_BYTES = 64 << 20
 # The Debian packages that building the node image takes, and how to see each is there.
 BUILD_PACKAGES = {
     "mmdebstrap": "mmdebstrap",
+    "uidmap": "newuidmap",  # for mmdebstrap without root
     # Debian has it; others that are made of Debian's packages don't.
     "debian-archive-keyring": "/usr/share/keyrings/debian-archive-keyring.gpg",
     "gcc": "gcc",
@@ -32,7 +33,7 @@ BUILD_PACKAGES = {
 # Of these what compiles programs, which upstream's releases make needless.
 COMPILERS = ("gcc", "libseccomp-dev", "libc6-dev", "pkg-config")
 # What installs Debian's packages, which a root file system in the cache makes needless.
-INSTALLERS = ("mmdebstrap", "debian-archive-keyring")
+INSTALLERS = ("mmdebstrap", "uidmap", "debian-archive-keyring")
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +97,7 @@ def missing_packages() -> tuple[str, ...]:
         package
         for package, proof in BUILD_PACKAGES.items()
         if not (Path(proof).exists() if proof.startswith("/") else shutil.which(proof))
+        and (package != "uidmap" or os.geteuid() != 0)
     )
 
 

@@ -175,4 +175,4 @@ def check_host(topology: Topology, console: Console) -> None:
         facts = host_facts.gather()
         there = engine.has_image(node_image_tag(topology.versions, topology.spec["cni"]))
         findings = inspection.inspect(topology, facts, engine.facts(), image_present=there)
-        inspection.require(inspection.heal(findings, console))
+        inspection.enforce(findings, console)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ipaddress
-import itertools
 from collections.abc import Iterable
 
 from labtool.errors import PreflightError
@@ -11,9 +10,16 @@ from labtool.host.host_facts import HostFacts
 from labtool.spec import networks
 from labtool.spec.lab_spec import LabSpec
 
-# Where they are chosen from, and the size of each.
-_POOLS = {networks.IPV4: ("172.30.0.0/16", 24), networks.IPV6: ("fd00:172:30::/48", 64)}
-_POOL_TRIES = 256
+# Private address space (RFC 1918, RFC 4193) in order of preference, and the size of a node subnet.
+# Home and office networks, which a laptop may join later, favor the low end of each block.
+_POOLS = {
+    networks.IPV4: (
+        ("172.30.0.0/16", "10.208.0.0/12", "172.16.0.0/12", "192.168.128.0/17", "10.0.0.0/8",
+         "192.168.0.0/17"),
+        24,
+    ),
+    networks.IPV6: (("fd00:172:30::/48", "fd00::/8"), 64),
+}  # fmt: skip
 
 
 def choose(
@@ -31,10 +37,10 @@ def choose(
         PreflightError: address ranges collide; names both.
     """
     taken = [
-        ("the pod range", spec.network.pods),
-        ("the Service range", spec.network.services),
-        *(("a network of the container engine", s) for s in used),
-        *(("a route of this host", r) for r in host.routes),
+        ("the pod CIDR", spec.network.pods),
+        ("the Service CIDR", spec.network.services),
+        *(("the Docker network", s) for s in used),
+        *(("the host route", r) for r in host.routes),
     ]
     _refuse_shadowed_routes(spec, host)
     if spec.network.nodes != networks.AUTO:
@@ -42,7 +48,7 @@ def choose(
         if clash:
             raise PreflightError(
                 f"network.nodes {spec.network.nodes} overlaps {clash}",
-                next_step="choose another range, or leave network.nodes on auto",
+                next_step="choose another CIDR, or set network.nodes to auto",
             )
         return networks.parts(spec.network.nodes)
     taken += [("the network of a saved lab", s) for s in avoided]
@@ -50,28 +56,40 @@ def choose(
 
 
 def _free(family: str, taken: list[tuple[str, str]]) -> str:
-    """The first range of a family's pool that overlaps nothing."""
-    pool, prefix = _POOLS[family]
-    candidates = ipaddress.ip_network(pool).subnets(new_prefix=prefix)
-    for candidate in itertools.islice(candidates, _POOL_TRIES):
-        if not _first_overlap(str(candidate), taken):
-            return str(candidate)
+    """The first private subnet that overlaps nothing."""
+    pools, prefix = _POOLS[family]
+    obstacles = []
+    for pool in pools:
+        pending = [ipaddress.ip_network(pool)]
+        while pending:  # bisect: a pool can have too many subnets to try each one
+            block = pending.pop()
+            if not _first_overlap(str(block), taken):
+                return str(next(block.subnets(new_prefix=prefix)))
+            covering = [
+                f"{what} {cidr}"
+                for what, cidrs in taken
+                for cidr in networks.parts(cidrs)
+                if networks.inside(str(block), cidr)
+            ]
+            obstacles += covering
+            if not covering and block.prefixlen < prefix:
+                pending += reversed(list(block.subnets()))
     raise PreflightError(
-        f"no free /{prefix} is left in {pool} for the nodes",
-        next_step="delete labs and saves that you no longer need (labtool list, labtool saves "
-        "list), or set network.nodes",
+        f"no free /{prefix} is left for the nodes in any private address range",
+        cause=f"in use by {', '.join(dict.fromkeys(obstacles))}",
+        next_step="remove one of these networks or routes, or set network.nodes to an unused CIDR",
     )
 
 
 def _refuse_shadowed_routes(spec: LabSpec, host: HostFacts) -> None:
     """A pod or Service range over a route of the host hides that network from pods."""
-    routes = [("the host's route", r) for r in host.routes]
+    routes = [("the host route", r) for r in host.routes]
     for name, cidr in (("pods", spec.network.pods), ("services", spec.network.services)):
         clash = _first_overlap(cidr, routes)
         if clash:
             raise PreflightError(
                 f"network.{name} {cidr} overlaps {clash}",
-                next_step=f"set another range: network.{name} in lab.yaml",
+                next_step=f"set network.{name} to another CIDR in lab.yaml",
             )
 
 

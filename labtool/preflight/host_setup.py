@@ -18,7 +18,8 @@ from labtool.console import Console
 from labtool.errors import CommandError, PreflightError, WaitTimeoutError
 from labtool.host import endpoint, engine, packages, resources, suitability
 from labtool.host.engine import Answer
-from labtool.spec import versions
+from labtool.preflight import root_step
+from labtool.spec import downloads, versions
 from labtool.spec.lab_spec import LabSpec
 from labtool.wait import poll
 
@@ -33,7 +34,16 @@ _PID_FILE = Path("/var/run/docker.pid")
 def denied_error(where: str) -> PreflightError:
     """The engine is there and this user may not use it."""
     what, next_step = suitability.denied(where)
+    if where in endpoint.OWN_URLS:
+        next_step = f"{_root_step()}, then log in again"
     return PreflightError(what, next_step=next_step)
+
+
+def _root_step(wanted: Sequence[str] = ()) -> str:
+    """The setup command, including the packages that a source build would ask for next."""
+    builds = packages.is_apt() and downloads.chosen().source == "build"
+    later = resources.missing_packages() if builds else ()
+    return root_step.command(list(dict.fromkeys([*wanted, *later])))
 
 
 def ensure_engine(console: Console, *, install: bool) -> None:
@@ -65,7 +75,7 @@ def ensure_engine(console: Console, *, install: bool) -> None:
         raise PreflightError(
             "Docker is installed, but the daemon is not responding",
             cause=found.detail,
-            next_step="sudo systemctl start docker",
+            next_step=_root_step(),
         )
     _start(console)
 
@@ -99,13 +109,14 @@ def ensure_packages(
     if not missing or (not programs and node_image_present(spec)):
         return
     from labtool import artifacts  # noqa: PLC0415 - only when it matters
-    from labtool.artifacts import missing_parts, network_images  # noqa: PLC0415 - as above
+    from labtool.artifacts import base_image, network_images  # noqa: PLC0415 - as above
 
     release = versions.RELEASES[spec.release]
     builds = network_images.buildable(release, spec.cni)
-    installs = not missing_parts.rootfs_entry().present or (
+    installs = not artifacts.rootfs_entry().present or (
         builds and bool(network_images.missing(release, spec.cni))
     )
+    installs = installs and not base_image.available()
     compiled = artifacts.compiled(release)
     if missing := resources.needed(missing, compiles=bool(compiled), installs=installs):
         why = "\n".join(
@@ -141,6 +152,9 @@ def install_packages(console: Console, names: Sequence[str], why: str, *, instal
             f"{why}, and automatic installation requires Debian or Ubuntu", next_step=line
         )
     if os.geteuid() != 0:
+        # A host without Docker that does not ask for it only drives labs over SSH.
+        if packages.ENGINE in wanted or shutil.which("dockerd"):
+            line = _root_step(wanted)
         raise PreflightError(f"{why}, and installing packages requires root", next_step=line)
     console.say(f"{why}: installing {', '.join(wanted)}")
     with console.step(f"apt-get install {' '.join(wanted)}"):

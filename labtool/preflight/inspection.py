@@ -7,11 +7,13 @@ that is left at once.
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from labtool import artifacts, process
-from labtool.artifacts import missing_parts
+from labtool.artifacts import base_image
+from labtool.artifacts.digests import rootfs_entry
 from labtool.console import Console
 from labtool.errors import LabtoolError, PreflightError
 from labtool.host import engine as docker_engine
@@ -21,10 +23,19 @@ from labtool.host.host_facts import HostFacts
 from labtool.host.kernel import KernelFacts
 from labtool.host.resources import MachineFacts
 from labtool.plan.topology import Topology
-from labtool.preflight import host_access, image_access, room_checks, software_checks
+from labtool.preflight import host_access, image_access, room_checks, root_step, software_checks
 from labtool.preflight.host_finding import Finding, Level
 
-__all__ = ["Finding", "Level", "checks", "heal", "inspect", "require", "restore_settings"]
+__all__ = [
+    "Finding",
+    "Level",
+    "checks",
+    "enforce",
+    "heal",
+    "inspect",
+    "require",
+    "restore_settings",
+]
 
 
 def inspect(
@@ -32,15 +43,13 @@ def inspect(
 ) -> list[Finding]:
     """Gather what is not known yet and run every check; changes nothing."""
     compiled = {} if image_present else artifacts.compiled(topology.versions)
-    installs = not image_present and (
-        not missing_parts.rootfs_entry().present or image_access.builds(topology)
-    )
+    installs = not image_present and (not rootfs_entry().present or image_access.builds(topology))
     found = resources.gather(
         engine,
         api_port=topology.api_port,
         image_present=image_present,
         compiled=compiled.values(),
-        installs=installs,
+        installs=installs and not base_image.available(),
     )
     findings = checks(topology, host, engine, kernel.gather(), found)
     # A lab that is there has them.
@@ -80,7 +89,7 @@ def checks(
         found += room_checks.check_disk(topology, engine, here)
         if not here.image_present:
             found += software_checks.check_build(here)
-    return found
+    return root_step.collect(found, here.missing_packages)
 
 
 def restore_settings(topology: Topology, console: Console) -> None:
@@ -93,12 +102,28 @@ def restore_settings(topology: Topology, console: Console) -> None:
         return
     found = software_checks.check_kernel(topology, kernel.gather())
     found += room_checks.check_inotify(topology, host_facts.gather(), docker_engine.facts())
-    for finding in heal([f for f in found if f.fix], console):
+    _warn(heal(root_step.collect(f for f in found if f.fix), console), console)
+
+
+def enforce(findings: Sequence[Finding], console: Console) -> None:
+    """Fix what can be fixed, stop on failures, and print the warnings.
+
+    Raises:
+        PreflightError: a check failed.
+    """
+    left = heal(findings, console)
+    require(left)
+    _warn(left, console)
+
+
+def _warn(findings: Iterable[Finding], console: Console) -> None:
+    for finding in findings:
         if finding.level is not Level.OK:
-            console.warn(f"{finding.what}. next: {finding.cure}")
+            fix = f". next: {finding.cure}" if finding.cure and not finding.fix else ""
+            console.warn(f"{finding.what}{fix}")
 
 
-def require(findings: Iterable[Finding]) -> None:
+def require(findings: Sequence[Finding]) -> None:
     """Stop unless nothing failed.
 
     Raises:
@@ -107,18 +132,17 @@ def require(findings: Iterable[Finding]) -> None:
     failed = [f for f in findings if f.level is Level.FAIL]
     if not failed:
         return
-    lines = []
-    for finding in failed:
+    lines, fixes = [], list[str]()
+    for finding in (*(f for f in findings if f.name == root_step.NAME), *failed):
         lines.append(f"{finding.name}: {finding.what}")
-        if finding.cure:
+        if finding.cure not in {"", *fixes} and not finding.fix:
             lines.append(f"  fix: {finding.cure}")
+            fixes.append(finding.cure)
     noun = "check" if len(failed) == 1 else "checks"
     raise PreflightError(
         f"{len(failed)} preflight {noun} failed; nothing was created",
         cause="\n".join(lines),
-        next_step=failed[0].cure
-        if len(failed) == 1
-        else "apply the fixes, then run: labtool doctor",
+        next_step=fixes[0] if len(fixes) == 1 else "apply the fixes, then run: labtool doctor",
     )
 
 
@@ -128,11 +152,11 @@ def heal(findings: Sequence[Finding], console: Console) -> list[Finding]:
 
 
 def _healed(finding: Finding, console: Console) -> Finding:
-    line = " ".join(finding.fix)
+    line = shlex.join(finding.fix)
     try:
         process.run(finding.fix)
     except LabtoolError as error:  # that program may be missing, too
         said = error.cause.splitlines()[-1] if error.cause else str(error).splitlines()[0]
         return replace(finding, what=f"{finding.what} ({line}: {said})")
-    console.say(f"{finding.what}; until the next boot: {line}")
-    return Finding(Level.OK, finding.name, f"{finding.what}; done: {line}")
+    console.say(f"{finding.what}. Fixed until the next reboot: {line}")
+    return Finding(Level.OK, finding.name, f"{finding.what}; fixed: {line}")

@@ -29,6 +29,10 @@ _MEMORY_HEADROOM_MIB = 512
 INOTIFY_INSTANCES = {Role.MASTER: 32, Role.WORKER: 16, Role.ETCD: 5, Role.LOAD_BALANCER: 5}
 # Counted likewise: 190-230; the kubelet's grow with the containers on a node.
 INOTIFY_WATCHES = {Role.MASTER: 1000, Role.WORKER: 1000, Role.ETCD: 50, Role.LOAD_BALANCER: 50}
+# On cgroup v2 the containerd shim opens one more per container, sandboxes included.
+_INOTIFY_PER_NODE_V2 = {Role.MASTER: 16, Role.WORKER: 10}
+# For the host's own daemons: the minimum, and enough for some workloads as well.
+_INOTIFY_RESERVED = 16
 _INOTIFY_HEADROOM = 64
 _INOTIFY_STEP = 1024
 _WATCHES_STEP = 524288
@@ -41,24 +45,28 @@ _FETCH_DISK_GIB = 3
 
 def check_inotify(topology: Topology, host: HostFacts, engine: EngineFacts) -> list[Finding]:
     """File watches of all nodes count against one limit of the host's root user."""
-    others = sum(1 for _, lab in engine.owners if lab and lab != topology.name)
-    instances = sum(INOTIFY_INSTANCES[n.role] for n in topology.nodes) + _INOTIFY_HEADROOM
-    instances += others * INOTIFY_INSTANCES[Role.MASTER]
+    # The roles of other labs' nodes are unknown, so only the warning takes them into account.
+    others = sum(1 for _, lab in engine.owners if lab not in {"", topology.name, *engine.stopped})
+    shims = _INOTIFY_PER_NODE_V2 if host.cgroup_version > 1 else {}
+    per_node = {role: count + shims.get(role, 0) for role, count in INOTIFY_INSTANCES.items()}
+    instances = sum(per_node[n.role] for n in topology.nodes)
+    minimum = instances + _INOTIFY_RESERVED
+    instances += others * per_node[Role.MASTER] + _INOTIFY_HEADROOM
     watches = sum(INOTIFY_WATCHES[n.role] for n in topology.nodes)
     watches += others * INOTIFY_WATCHES[Role.MASTER]
     return [
-        _inotify("instances", host.inotify_instances, instances, _INOTIFY_STEP),
+        _inotify("instances", host.inotify_instances, instances, _INOTIFY_STEP, minimum),
         _inotify("watches", host.inotify_watches, watches, _WATCHES_STEP),
     ]
 
 
-def _inotify(kind: str, have: int, need: int, step: int) -> Finding:
+def _inotify(kind: str, have: int, need: int, step: int, minimum: int = 0) -> Finding:
     name = f"inotify {kind}"
     if have >= need:
         return Finding(Level.OK, name, f"{have} (about {need} needed)")
     setting = f"fs.inotify.max_user_{kind}={max(step, -(-need // step) * step)}"
     return Finding(
-        Level.WARN,
+        Level.FAIL if 0 < have < minimum else Level.WARN,  # 0: the limit could not be read
         name,
         f"the inotify {kind} limit is {have}, but about {need} are needed to avoid 'too many open "
         "files' errors",

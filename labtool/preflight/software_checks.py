@@ -6,6 +6,7 @@ Pure decisions over facts, each with its numbers.
 from __future__ import annotations
 
 import re
+import shlex
 
 from labtool.host import packages, suitability
 from labtool.host.engine import Answer, EngineFacts
@@ -92,7 +93,7 @@ def check_kernel(topology: Topology, kernel: KernelFacts) -> list[Finding]:
         )
         for feature in sorted(needed & kernel.absent)
     ]
-    found += _bridge_findings(topology, kernel)
+    found += _bridge_findings(kernel)
     if networks.IPV6 in topology.families:
         found += _ipv6_findings(kernel)
     if _numbers(kernel.release) < topology.cni.kernel:
@@ -123,35 +124,14 @@ def check_kernel(topology: Topology, kernel: KernelFacts) -> list[Finding]:
     return found
 
 
-def _bridge_findings(topology: Topology, kernel: KernelFacts) -> list[Finding]:
-    if "br_netfilter" in kernel.absent:
+def _bridge_findings(kernel: KernelFacts) -> list[Finding]:
+    if kernel.br_netfilter_loaded or "br_netfilter" in kernel.absent:
         return []
-    if kernel.bridge_nf_call is None:
-        return [
-            Finding(
-                Level.FAIL,
-                "bridge-nf-call",
-                "br_netfilter is not loaded, so pods cannot reach Service endpoints on their own "
-                "node",
-                packages.as_root("modprobe br_netfilter"),
-                ("modprobe", "br_netfilter"),
-            )
-        ]
-    values = {
-        networks.IPV4: ("net.bridge.bridge-nf-call-iptables", kernel.bridge_nf_call),
-        networks.IPV6: ("net.bridge.bridge-nf-call-ip6tables", kernel.bridge_nf_call6),
-    }
-    return [
-        Finding(
-            Level.FAIL,
-            "bridge-nf-call",
-            f"{name} is 0: a pod could not reach a Service's pod on its own node",
-            packages.as_root(f"sysctl -w {name}=1"),
-            ("sysctl", "-w", f"{name}=1"),
-        )
-        for name, value in (values[family] for family in topology.families)
-        if value == 0
-    ]
+    # The host's own bridges must keep bypassing its firewall (see setup-host.sh).
+    keys = " ".join(f"net.bridge.bridge-nf-call-{name}=0" for name in ("iptables", "ip6tables"))
+    fix = ("sh", "-c", f"modprobe br_netfilter && sysctl -w {keys}")
+    what = "br_netfilter is not loaded, so pods cannot reach Service endpoints on their own node"
+    return [Finding(Level.FAIL, "bridge-nf-call", what, packages.as_root(shlex.join(fix)), fix)]
 
 
 def _ipv6_findings(kernel: KernelFacts) -> list[Finding]:

@@ -52,9 +52,10 @@ def images(save: Save, console: Console) -> dict[str, str]:
         network_images.ensure(save.topology.versions, cni, console)
     # A lab that was upgraded lies over the image of the release that it was made with.
     mine = {node_image_tag(versions, cni): versions for versions in RELEASES.values()}
-    if missing <= mine.keys():
-        for image in sorted(missing):
-            ensure_node_image(mine[image], console, cni)
+    # The build yields another image if it first replaces an outdated root file system.
+    if missing <= mine.keys() and all(
+        ensure_node_image(mine[image], console, cni) == image for image in sorted(missing)
+    ):
         return save.images
     now = _successor(save)
     console.say(

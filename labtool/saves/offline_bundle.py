@@ -23,8 +23,9 @@ from typing import IO, Any
 from isal import igzip, igzip_threaded, isal_zlib
 
 from labtool import __version__, artifacts, paths
-from labtool.artifacts import addon_images, builder, imported_images, missing_parts, store
+from labtool.artifacts import addon_images, builder, imported_images, store
 from labtool.artifacts import engine_images as engines
+from labtool.artifacts.digests import rootfs_entry
 from labtool.artifacts.parts import parts
 from labtool.console import Console
 from labtool.controller import image as controller_image
@@ -159,7 +160,7 @@ def _files(versions: Versions, scratch: Path) -> dict[str, Path]:
     """Every file of a bundle by its name there: parts as they lie, the rest from the scratch."""
     folders = [
         *(builder.entry(part).path for part in parts(versions)),
-        missing_parts.rootfs_entry().path,
+        rootfs_entry().path,
         *(one.path for one in imported_images.everything()),
         *addon_images.present(),
     ]

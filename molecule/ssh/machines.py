@@ -31,7 +31,7 @@ from labtool.spec.lab_yaml import build
 from labtool.state import lab
 
 LABEL = "labtool.test-machine"
-IMAGE = f"labtool/stock:{debian.own_suite()}"
+IMAGE = f"labtool/stock:{debian.SUITE}"
 PACKAGES = "systemd-sysv,dbus,openssh-server,sudo,python3"
 USER = "ops"
 GROUPS = {"lb": "load_balancers", "e": "etcd", "m": "masters", "w": "workers"}
@@ -63,9 +63,9 @@ def image(client: docker.DockerClient) -> str:
             subprocess.run(
                 [
                     *argv,
-                    debian.own_suite(),
+                    debian.SUITE,
                     archive,
-                    *map(str, debian.debian_sources(debian.own_suite())),
+                    *debian.debian_sources(),
                 ],
                 check=True,
                 stderr=subprocess.DEVNULL,

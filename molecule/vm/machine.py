@@ -51,8 +51,8 @@ def disk(folder: Path) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
     argv = ["mmdebstrap", "--variant=minbase", f"--include={','.join(PACKAGES)}"]
     argv += ['--aptopt=APT::Install-Recommends "false"']
-    sources = map(str, debian.debian_sources(debian.own_suite()))
-    subprocess.run([*argv, debian.own_suite(), root, *sources], check=True)
+    sources = debian.debian_sources()
+    subprocess.run([*argv, debian.SUITE, root, *sources], check=True)
     subprocess.run(["useradd", "--root", root, "-m", "-s", "/bin/bash", USER], check=True)
     write(root / "etc/hostname", "VM1.Lab.Example\n")
     write(root / "etc/sudoers.d/ops", f"{USER} ALL=(ALL) NOPASSWD: ALL\n")

@@ -13,6 +13,7 @@ import pytest
 
 from labtool import artifacts, cli
 from labtool.artifacts import builder, debian, missing_parts, store
+from labtool.artifacts.digests import rootfs_entry
 from labtool.artifacts.parts import Binary, Part, parts
 from labtool.console import Console
 from labtool.errors import ArtifactError
@@ -151,7 +152,7 @@ def small(monkeypatch: pytest.MonkeyPatch, versions: Versions) -> list[Part]:
     """Three parts instead of eleven, and a root file system that is there."""
     few = [part(versions, name) for name in ("etcd", "coredns", "crictl")]
     monkeypatch.setattr(missing_parts, "parts", lambda _: few)
-    place = missing_parts.rootfs_entry()
+    place = rootfs_entry()
 
     def fill(folder: Path) -> dict[str, object]:
         (folder / debian.ROOTFS).write_text("")

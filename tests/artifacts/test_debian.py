@@ -2,20 +2,15 @@
 
 from __future__ import annotations
 
+import hashlib
 from pathlib import Path
 
 import pytest
 
+from labtool import process
 from labtool.artifacts import debian
 from labtool.artifacts.debian import Rootfs, debian_sources
 from labtool.errors import ArtifactError
-
-MAIN = """\
-Types: deb
-URIs: http://mirror.example/debian
-Suites: {suite} {suite}-updates
-Components: main
-"""
 
 
 def test_closure_follows_dependencies(rootfs: Rootfs) -> None:
@@ -46,23 +41,36 @@ def test_files_are_as_the_archive_has_them(rootfs: Rootfs) -> None:
     }
 
 
-def test_only_debians_sources_are_used(tmp_path: Path) -> None:
-    """Another vendor's packages stay out of nodes, and commented lines don't count."""
-    lists = tmp_path / "sources.list.d"
-    lists.mkdir()
-    suite = "bookworm"
-    (lists / "debian.sources").write_text(MAIN.format(suite=suite))
-    (lists / "vendor.list").write_text(f"deb https://vendor.example/apt {suite} main\n")
-    (lists / "docker.list").write_text(f"deb https://docker.example/linux/debian {suite} stable\n")
-    (tmp_path / "sources.list").write_text(f"# deb http://mirror.example/debian {suite} main\n")
-    assert debian_sources(suite, tmp_path) == [lists / "debian.sources"]
-
-
-def test_classic_sources_list(tmp_path: Path) -> None:
-    """The one-line form is understood as well."""
-    path = tmp_path / "sources.list"
-    path.write_text("deb http://mirror.example/debian/ bookworm main\n")
-    assert debian_sources("bookworm", tmp_path) == [path]
+@pytest.mark.skipif(not Path("/usr/bin/apt-get").exists(), reason="requires apt")
+@pytest.mark.parametrize("mirror_list", [False, True])
+def test_only_debian_mirrors_are_used(tmp_path, monkeypatch, mirror_list):
+    """Another vendor's URL can look like Debian's, and the host may run another release."""
+    for name, origin in (("a-vendor", "Vendor"), ("mirror", "Debian")):
+        release = tmp_path / name / "debian/dists/trixie/Release"
+        index = release.with_name("main") / "binary-amd64/Packages"
+        index.parent.mkdir(parents=True)
+        index.write_text("Package: x\n")
+        digest = hashlib.sha256(index.read_bytes()).hexdigest()
+        release.write_text(
+            f"Origin: {origin}\nLabel: {origin}\nSHA256:\n {digest} 11 main/binary-amd64/Packages\n"
+        )
+    url = f"file://{tmp_path}/mirror/debian/"
+    (tmp_path / "mirrors").write_text(f"# comment\n{url}\tpriority:1\n")
+    urls = (
+        f"file://{tmp_path}/a-vendor/debian",
+        f"mirror+file://{tmp_path}/mirrors" if mirror_list else url,
+    )
+    (tmp_path / "sources.list").write_text(
+        "".join(f"deb [trusted=yes arch=amd64] {one} trixie main\n" for one in urls)
+    )
+    (tmp_path / "lists/partial").mkdir(parents=True)
+    settings = "".join(f'Dir::{key} "{tmp_path}";\n' for key in ("Etc", "State", "Cache"))
+    (tmp_path / "config").write_text(f'{settings}APT::Sandbox::User "root";\n')
+    monkeypatch.setenv("APT_CONFIG", str(tmp_path / "config"))
+    assert debian_sources() == []
+    process.run(["apt-get", "update"])
+    (line,) = debian_sources()
+    assert line.endswith(f"{tmp_path}/mirror/debian/ bookworm main")
 
 
 def test_the_hosts_apt_proxy_is_used_for_nodes_packages(

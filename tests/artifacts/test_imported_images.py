@@ -15,7 +15,6 @@ from click.testing import CliRunner
 from labtool import artifacts, paths
 from labtool.artifacts import (
     archives,
-    cleanup,
     digests,
     engine_images,
     imported_images,
@@ -204,9 +203,8 @@ def test_a_file_system_of_another_release_than_the_hosts_stays(
 ) -> None:
     """It came with a bundle, and this host can make its own alone."""
     monkeypatch.setattr(engine_images, "node_tags", list)
-    for module in (cleanup, digests):
-        monkeypatch.setattr(module, "own_suite", lambda: own)
-    there = digests.rootfs_of("bookworm")
+    there = digests.current_rootfs()
     there.create(lambda _: {})
+    monkeypatch.setattr(digests, "SUITE", own)
     gone, _ = artifacts.removable(everything=True)
     assert (there.path in gone) == (own == "bookworm")

@@ -70,6 +70,12 @@ def test_an_unreachable_mirror_ends_the_build_at_the_next_part(
     assert not [path for path in store.parts_dir().iterdir() if path.is_dir()]
 
 
+def test_missing_subordinate_ids_are_not_blamed_on_the_mirror(mmdebstrap):
+    mmdebstrap("echo E: unable to pick chroot mode automatically; exit 25")
+    with pytest.raises(ArtifactError, match="/etc/subuid"), meanwhile.rootfs_made(PLACE) as build:
+        look_between_parts(build)
+
+
 def test_it_ends_with_a_build_that_fails(mmdebstrap: Callable[[str], None], tmp_path: Path) -> None:
     """No process goes on in the background, nor what it has started."""
     mmdebstrap(f"sleep 60 & echo $! >{tmp_path}/pid; wait")

@@ -21,6 +21,7 @@ from labtool.artifacts import (
     store,
 )
 from labtool.artifacts.addon_parts import every_part
+from labtool.artifacts.digests import rootfs_entry
 from labtool.artifacts.parts import parts
 from labtool.commands.artifacts import command
 from labtool.console import Console
@@ -62,7 +63,7 @@ def cache(versions: Versions) -> dict[str, Path]:
 @pytest.fixture
 def programs(versions: Versions) -> None:
     """Every part of the newest release, so that none is built."""
-    for place in (*map(builder.entry, parts(versions)), missing_parts.rootfs_entry()):
+    for place in (*map(builder.entry, parts(versions)), rootfs_entry()):
         place.create(lambda _: {})
 
 

@@ -16,9 +16,8 @@ from xml.etree import ElementTree as ET
 from harness import RELEASE, ROOT, execute
 
 from labtool import artifacts
-from labtool.artifacts.digests import digest, tree
+from labtool.artifacts.digests import digest, rootfs_entry, tree
 from labtool.artifacts.images import STATIC, Image, Layer, images
-from labtool.artifacts.missing_parts import rootfs_entry
 from labtool.artifacts.oci import Layout, Rootfs
 from labtool.artifacts.parts import parts
 from labtool.artifacts.store import Entry

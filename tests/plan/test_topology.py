@@ -150,9 +150,24 @@ def test_t11_nodes_over_a_route_are_refused() -> None:
 
 
 def test_no_free_range_left_says_what_to_do() -> None:
-    """The pool has an end."""
-    with pytest.raises(PreflightError, match="no free /24"):
-        plan("1-node", replace(HOST, routes=("172.16.0.0/12",)))
+    routes = ("172.16.0.0/12", "192.168.0.0/16", "10.0.0.0/8")
+    elsewhere = {"pods": "100.64.0.0/16", "services": "100.65.0.0/16"}
+    with pytest.raises(PreflightError, match="no free /24") as caught:
+        plan("1-node", replace(HOST, routes=routes), network=elsewhere)
+    assert all(f"the host route {route}" in caught.value.cause for route in routes)
+
+
+@pytest.mark.parametrize(
+    ("routes", "subnet"),
+    [
+        (("172.30.0.0/24", "172.30.1.7/32"), "172.30.2.0/24"),
+        (tuple(f"172.{n}.0.0/16" for n in range(17, 32)), "10.208.0.0/24"),
+        (("172.16.0.0/12", "10.208.0.0/12"), "192.168.128.0/24"),
+        (("172.16.0.0/12", "10.208.0.0/12", "192.168.0.0/16", "10.0.0.0/10"), "10.64.0.0/24"),
+    ],
+)
+def test_any_free_private_subnet_is_used(routes, subnet):
+    assert plan("1-node", replace(HOST, routes=routes)).subnet == subnet
 
 
 def test_a_node_is_found_by_either_name() -> None:
@@ -219,7 +234,7 @@ def test_t11_t12_routes_of_both_families_count() -> None:
         "172.30.1.0/24,fd00:172:30:2::/64"
     )
     shadowed = replace(HOST, routes=("fd00:10::/32",))
-    with pytest.raises(PreflightError, match=r"network\.pods .* overlaps the host's route fd00:10"):
+    with pytest.raises(PreflightError, match=r"network\.pods .* overlaps the host route fd00:10"):
         plan("1-node", shadowed, network={"family": "ipv6"})
     assert plan("1-node", shadowed).families == ("ipv4",)
 

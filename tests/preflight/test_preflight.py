@@ -14,7 +14,7 @@ import pytest
 from plans import HOST, plan
 
 from labtool import artifacts, process
-from labtool.artifacts import missing_parts
+from labtool.artifacts.digests import rootfs_entry
 from labtool.console import Console
 from labtool.errors import PreflightError
 from labtool.host import engine, host_facts, kernel, packages, resources
@@ -35,7 +35,9 @@ ENGINE = EngineFacts(
     cgroup_version=2,
     memory_bytes=16 * GIB,
 )
-KERNEL = KernelFacts("6.1.0-18-amd64", frozenset(FEATURES), frozenset(), 1, 0)
+KERNEL = KernelFacts(
+    "6.1.0-18-amd64", frozenset(FEATURES), frozenset(), br_netfilter_loaded=True, swap_bytes=0
+)
 MACHINE = MachineFacts(
     image_present=True,
     api_port_free=True,
@@ -66,7 +68,7 @@ def test_all_failures_come_at_once_with_their_cures(three_masters: Topology) -> 
         three_masters,
         replace(HOST, memory_bytes=GIB),
         replace(ENGINE, owners=(("3-master-m1", ""),)),
-        replace(KERNEL, bridge_nf_call=0),
+        replace(KERNEL, br_netfilter_loaded=False),
         replace(MACHINE, image_present=False, go_version=None, missing_packages=("gcc",)),
     )
     with pytest.raises(PreflightError) as caught:
@@ -76,11 +78,28 @@ def test_all_failures_come_at_once_with_their_cures(three_masters: Topology) -> 
         "5 preflight checks failed",
         "memory: 1024 MiB available; 3-master needs about 1560 MiB",
         "choose another name with --name",
-        "sysctl -w net.bridge.bridge-nf-call-iptables=1",
         "requires Go",
-        "apt-get install -y gcc",
     ):
         assert part in said
+    assert caught.value.cause.splitlines()[1].endswith("setup-host.sh gcc")
+    assert said.count("setup-host.sh") == 1
+
+
+def test_the_default_inotify_limit_stops_three_control_plane_nodes_on_cgroup_v2(
+    monkeypatch, capsys
+):
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+
+    def create(word, **host):
+        stock = replace(HOST, inotify_instances=128, **host)
+        inspection.enforce(inspection.checks(plan(word), stock, ENGINE, KERNEL, MACHINE), Console())
+        return capsys.readouterr().err
+
+    assert create("1-node") == ""
+    assert "warning: the inotify instances limit" in create("3-master", cgroup_version=1)
+    assert "warning: 1024 MiB" in create("1-master-1-worker", memory_bytes=GIB)
+    with pytest.raises(PreflightError, match=r"next: sudo sh \S+setup-host.sh$"):
+        create("3-master")
 
 
 def test_t13_few_inotify_instances() -> None:
@@ -88,7 +107,7 @@ def test_t13_few_inotify_instances() -> None:
     lab = plan("3-master-3-worker")
     low = replace(HOST, inotify_instances=128, inotify_watches=4096)
     instances, watches = room_checks.check_inotify(lab, low, ENGINE)
-    assert instances.level is watches.level is Level.WARN
+    assert (instances.level, watches.level) == (Level.FAIL, Level.WARN)
     assert "limit is 128" in instances.what
     assert instances.cure == packages.as_root("sysctl -w fs.inotify.max_user_instances=1024")
     assert "limit is 4096" in watches.what
@@ -97,7 +116,7 @@ def test_t13_few_inotify_instances() -> None:
 
 def test_t13_other_labs_count(three_masters: Topology) -> None:
     """T13: the limit is one for all labs."""
-    host = replace(HOST, inotify_instances=256)
+    host = replace(HOST, inotify_instances=300)
     others = tuple((f"other-m{i}", "other") for i in range(7))
     assert bad(room_checks.check_inotify(three_masters, host, ENGINE)) == []
     assert bad(room_checks.check_inotify(three_masters, host, replace(ENGINE, owners=others)))
@@ -113,7 +132,7 @@ def test_t13_root_raises_the_limit_and_says_so(
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     (healed,) = inspection.heal([finding], Console())
     assert healed.level is Level.OK
-    assert "until the next boot: echo done" in capsys.readouterr().err
+    assert "until the next reboot: echo done" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("user", [0, 1000])
@@ -130,7 +149,7 @@ def test_what_a_reboot_took_from_a_lab_is_brought_back(
         ran.append(" ".join(argv))
         return subprocess.CompletedProcess(argv, 0, "", "")
 
-    booted = replace(KERNEL, bridge_nf_call=None, absent=frozenset({"vxlan"}))
+    booted = replace(KERNEL, br_netfilter_loaded=False, absent=frozenset({"vxlan"}))
     monkeypatch.setattr(kernel, "gather", lambda: booted)
     monkeypatch.setattr(host_facts, "gather", lambda: HOST)
     monkeypatch.setattr(engine, "facts", lambda: ENGINE)
@@ -140,9 +159,9 @@ def test_what_a_reboot_took_from_a_lab_is_brought_back(
     said = capsys.readouterr().err
     assert "br_netfilter is not loaded" in said
     assert "vxlan" not in said
-    assert ran == ([] if user else ["modprobe br_netfilter"])
-    assert "modprobe br_netfilter\n" in said
-    assert ("warning" in said) == bool(user)
+    assert ["modprobe br_netfilter" in line for line in ran] == ([] if user else [True])
+    assert "setup-host.sh\n" in said
+    assert ("warning: br_netfilter" in said) == bool(user)
 
 
 @pytest.mark.parametrize(
@@ -162,29 +181,16 @@ def test_a_cure_that_fails_leaves_the_finding(
     assert said in left.what
 
 
-@pytest.mark.parametrize(
-    ("facts", "cure"),
-    [
-        (replace(KERNEL, bridge_nf_call=None), "modprobe br_netfilter"),
-        (
-            replace(KERNEL, bridge_nf_call=0),
-            "sysctl -w net.bridge.bridge-nf-call-iptables=1",
-        ),
-    ],
-)
-def test_t14_br_netfilter_missing_or_off(
-    facts: KernelFacts, cure: str, three_masters: Topology
-) -> None:
-    """T14: a Service's pod on the same node could not be reached."""
+def test_t14_br_netfilter_is_loaded_without_filtering_the_hosts_bridges(three_masters):
+    facts = replace(KERNEL, br_netfilter_loaded=False)
     (finding,) = software_checks.check_kernel(three_masters, facts)
     assert finding.level is Level.FAIL
-    assert finding.cure == packages.as_root(cure)
-    assert " ".join(finding.fix) == cure
+    assert "br_netfilter && sysctl -w net.bridge.bridge-nf-call-iptables=0" in finding.cure
 
 
 def test_cures_that_take_root_can_be_typed_by_others(monkeypatch: pytest.MonkeyPatch) -> None:
     """As they are printed: a member of group docker makes labs, and loads no module."""
-    lacking = replace(KERNEL, bridge_nf_call=None, ipv6="off")
+    lacking = replace(KERNEL, br_netfilter_loaded=False, ipv6="off")
     dual = plan("1-node", network={"family": "dual"})
     low = replace(HOST, inotify_instances=1, inotify_watches=1)
     for user, sudo in ((1000, True), (0, False)):
@@ -199,7 +205,6 @@ def test_cures_that_take_root_can_be_typed_by_others(monkeypatch: pytest.MonkeyP
     [
         (replace(KERNEL, ipv6="off"), "sysctl -w net.ipv6.conf.all.disable_ipv6=0"),
         (replace(KERNEL, ipv6="absent"), "without ipv6.disable=1"),
-        (replace(KERNEL, bridge_nf_call6=0), "sysctl -w net.bridge.bridge-nf-call-ip6tables=1"),
     ],
 )
 @pytest.mark.parametrize("family", ["ipv6", "dual"])
@@ -257,7 +262,7 @@ def test_a_root_file_system_from_a_bundle_needs_no_packages(
         return next(one for one in found if one.name == "packages")
 
     assert "requires these packages: mmdebstrap" in packages().what
-    missing_parts.rootfs_entry().create(lambda _: {})
+    rootfs_entry().create(lambda _: {})
     assert packages().level is Level.OK
     monkeypatch.setattr(image_access, "builds", lambda _: True)
     assert packages().level is Level.FAIL
@@ -455,7 +460,7 @@ def test_a_kernel_that_tells_nothing_is_unknown_not_absent(
     monkeypatch.setattr("shutil.which", lambda _: None)
     facts = kernel.gather(tmp_path, tmp_path)
     assert facts.unknown == set(FEATURES)
-    findings = software_checks.check_kernel(three_masters, replace(facts, bridge_nf_call=1))
+    findings = software_checks.check_kernel(three_masters, replace(facts, br_netfilter_loaded=True))
     assert [f.level for f in findings] == [Level.OK]
     assert "could not detect" in findings[0].what
 

@@ -6,7 +6,6 @@ import gzip
 import io
 import json
 import os
-import platform
 import subprocess
 import tarfile
 from collections.abc import Callable
@@ -16,8 +15,9 @@ from pathlib import Path
 import pytest
 
 from labtool import artifacts, paths
-from labtool.artifacts import builder, digests, missing_parts, store
+from labtool.artifacts import base_image, builder, digests, missing_parts, store
 from labtool.artifacts import engine_images as engines
+from labtool.artifacts.digests import rootfs_entry
 from labtool.artifacts.parts import Part, parts
 from labtool.console import Console
 from labtool.errors import UsageError
@@ -52,9 +52,7 @@ def bundle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         lambda _, target: target.write_bytes((images / "there").read_bytes()),
     )
     monkeypatch.setattr(engines, "load_image", lambda source: source.rename(images / "there"))
-    missing_parts.rootfs_entry().create(
-        lambda folder: {"size": (folder / "rootfs.tar").write_text("")}
-    )
+    rootfs_entry().create(lambda folder: {"size": (folder / "rootfs.tar").write_text("")})
     for part in parts(VERSIONS):
         builder.entry(part).create(partial(programs, part))
     file = tmp_path / "class.bundle"
@@ -70,7 +68,7 @@ def test_another_machine_has_all_of_it(bundle: Path) -> None:
     for _ in range(2):
         offline_bundle.load(bundle, Console(quiet=True))
         assert missing_parts.missing_parts(VERSIONS) == []
-        assert missing_parts.rootfs_entry().present
+        assert rootfs_entry().present
         assert engine.has_image(TAG)
     kubectl = missing_parts.program_path(VERSIONS, "kubernetes", "kubectl")
     assert kubectl.read_text() == "kubectl"
@@ -78,25 +76,19 @@ def test_another_machine_has_all_of_it(bundle: Path) -> None:
     assert bundle.stat().st_mode & 0o777 == 0o600
 
 
-def of_debian(monkeypatch: pytest.MonkeyPatch, release: str) -> str:
-    """The node image's name on a machine with this release."""
-    about = {"ID": "debian", "VERSION_CODENAME": release}
-    monkeypatch.setattr(platform, "freedesktop_os_release", lambda: about)
-    return artifacts.node_image_tag(VERSIONS)
-
-
-def test_a_machine_with_another_debian_uses_the_image_that_came(
-    bundle: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """It has no network to make one from its own release; who made one keeps that."""
-    wanted = artifacts.node_image_tag(VERSIONS)
-    own = of_debian(monkeypatch, "forky")
-    assert own != wanted
+def test_the_rootfs_of_an_older_bundle_is_used_until_it_can_be_replaced(
+    bundle, monkeypatch, capsys
+):
+    bundled = digests.current_rootfs()
+    monkeypatch.setattr(digests, "PACKAGES", ("a-new-package",))
     offline_bundle.load(bundle, Console(quiet=True))
-    assert artifacts.node_image_tag(VERSIONS) == wanted
-    assert missing_parts.rootfs_entry().present
-    digests.rootfs_of("forky").create(lambda _: {})
-    assert artifacts.node_image_tag(VERSIONS) == own
+    monkeypatch.setenv("PATH", "/nowhere")
+    monkeypatch.setattr(base_image, "available", str)
+    artifacts.update_rootfs(Console())
+    assert "earlier labtool release" in " ".join(capsys.readouterr().err.split())
+    assert rootfs_entry() == bundled
+    digests.current_rootfs().create(lambda _: {})
+    assert rootfs_entry() == digests.current_rootfs() != bundled
 
 
 def test_saves_come_along_with_the_image_that_they_are_loaded_over(

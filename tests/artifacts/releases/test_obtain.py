@@ -11,6 +11,7 @@ import pytest
 from loopback import Upstream, other, record, serving, trickles
 
 from labtool.artifacts import builder, missing_parts, network_parts, store
+from labtool.artifacts.digests import rootfs_entry
 from labtool.artifacts.parts import Part, parts
 from labtool.artifacts.releases import fetch, obtain, reach, sources
 from labtool.console import Console
@@ -28,9 +29,7 @@ def program(part: str, name: str) -> bytes:
 @pytest.fixture
 def upstream(monkeypatch: pytest.MonkeyPatch) -> Iterator[Upstream]:
     """Everything of the newest release, on loopback alone."""
-    missing_parts.rootfs_entry().create(
-        lambda folder: {"size": (folder / "rootfs.tar").write_text("")}
-    )
+    rootfs_entry().create(lambda folder: {"size": (folder / "rootfs.tar").write_text("")})
     there = Upstream()
     record([row for part in parts(VERSIONS) for row in there.publish(part, program)],
            sources.own_table())  # fmt: skip
@@ -105,9 +104,7 @@ def test_unreachable_releases_are_found_out_within_seconds(
     how: str,
 ) -> None:
     """Then all is built, which is said with the reason; nothing hangs."""
-    missing_parts.rootfs_entry().create(
-        lambda folder: {"size": (folder / "rootfs.tar").write_text("")}
-    )
+    rootfs_entry().create(lambda folder: {"size": (folder / "rootfs.tar").write_text("")})
     monkeypatch.setattr(reach, "DEADLINE_SECONDS", 1.0)
     with socket.create_server(("127.0.0.1", 0)) as server:
         if how == "refused":

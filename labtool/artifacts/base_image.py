@@ -1,0 +1,87 @@
+"""The Debian image in which root file systems are built, so that the host needs no mmdebstrap."""
+
+from __future__ import annotations
+
+import functools
+import io
+import os
+import tarfile
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+
+from labtool.artifacts import debian
+from labtool.artifacts import engine_images as engines
+from labtool.host import engine
+from labtool.spec import downloads
+
+VARIABLE = "LABTOOL_BASE_IMAGE"
+_DEFAULT = f"docker.io/library/debian:{debian.SUITE}-slim"
+_CA_BUNDLE = Path("/etc/ssl/certs/ca-certificates.crt")
+_REGISTRY_TIMEOUT = 20
+# A container left by a killed build removes itself after this many seconds.
+_LIFETIME = 7200
+INSTALL_MMDEBSTRAP = """
+echo 'I: installing mmdebstrap'
+if [ -n "$SOURCES" ]; then
+  rm -f /etc/apt/sources.list.d/*
+  echo "$SOURCES" >/etc/apt/sources.list
+fi
+apt-get -q -o Acquire::Retries=1 --error-on=any update
+apt-get -q -y --no-install-recommends install mmdebstrap
+"""
+
+
+def available() -> str:
+    """The image's name if the daemon has it or can pull it, otherwise an empty string."""
+    image, settings = os.environ.get(VARIABLE) or _DEFAULT, downloads.chosen()
+    may_pull = image != _DEFAULT or not (settings.source == "build" or settings.mirrors_only)
+    return image if engine.has_image(image) or (may_pull and _in_registry(image)) else ""
+
+
+@functools.cache
+def _in_registry(image: str) -> bool:
+    from docker.errors import DockerException  # noqa: PLC0415 - slow import
+
+    try:
+        engine.client(timeout=_REGISTRY_TIMEOUT).images.get_registry_data(image)
+    except (DockerException, OSError):
+        return False
+    return True
+
+
+@contextmanager
+def container(image: str, environment: Mapping[str, str], output: Path) -> Iterator[str]:
+    """Run an idle container and yield its ID; afterwards copy its `/<output.name>` to `output`.
+
+    Raises:
+        ArtifactError: the daemon failed to pull or run the image.
+    """
+    with engines.reported(f"building a root file system in {image}"):
+        running = engines.client().containers.run(
+            image,
+            entrypoint=["sleep", str(_LIFETIME)],
+            environment=dict(environment),
+            # The host's apt mirror or proxy may be on loopback or behind a VPN.
+            network_mode="host",
+            labels=engines.labels("rootfs"),
+            auto_remove=True,
+            detach=True,
+        )
+        try:
+            if _CA_BUNDLE.is_file():  # for HTTPS mirrors; the image trusts no CA
+                archive = io.BytesIO()
+                with tarfile.open(fileobj=archive, mode="w", dereference=True) as tar:
+                    tar.add(_CA_BUNDLE)
+                running.put_archive("/", archive.getvalue())
+            yield str(running.id)
+            chunks, _ = running.get_archive(f"/{output.name}")
+            _extract(engines.Readable(chunks), output)
+        finally:
+            running.remove(force=True)
+
+
+def _extract(archive: engines.Readable, output: Path) -> None:
+    with tarfile.open(fileobj=archive, mode="r|") as tar:  # type: ignore[call-overload]
+        tar.makefile(tar.next(), output)
+    archive.read()

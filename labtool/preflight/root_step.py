@@ -1,0 +1,33 @@
+"""The single command that applies every fix that requires root (setup-host.sh)."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from labtool.host import packages
+from labtool.preflight.host_finding import Finding, Level
+
+NAME = "host setup"
+SCRIPT = Path(__file__).with_name("setup-host.sh")
+
+
+def command(install: Sequence[str] = ()) -> str:
+    """The command line, which also installs these Debian packages."""
+    return packages.as_root(shlex.join(["sh", str(SCRIPT), *install]))
+
+
+def collect(findings: Iterable[Finding], missing_packages: Sequence[str] = ()) -> list[Finding]:
+    """The findings, preceded by one that resolves all kernel settings and missing packages."""
+    found = list(findings)
+    covered = [f for f in found if f.fix]
+    if not covered:
+        return found
+    install = missing_packages if packages.is_apt() else ()
+    if install:
+        found = [replace(f, cure=command(install)) if f.name == "packages" else f for f in found]
+    names = ", ".join([*(f.name for f in covered), *install])
+    what = f"one command fixes these permanently: {names}"
+    return [Finding(Level.WARN, NAME, what, command(install)), *found]
