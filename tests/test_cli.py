@@ -212,7 +212,7 @@ def test_t11_doctor_shows_ranges_that_collide(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr(doctor.host_facts, "gather", lambda: type(real)(**values))
     findings = {f.name: f for f in doctor.examine("1-node")}
     assert findings["subnets"].level is Level.FAIL
-    assert "10.244.0.0/16 overlaps the host's route 10.244.0.0/24" in findings["subnets"].what
+    assert "10.244.0.0/16 overlaps the host route 10.244.0.0/24" in findings["subnets"].what
     assert "memory" in findings
 
 
