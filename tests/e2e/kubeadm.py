@@ -2,12 +2,20 @@
 
 import re
 
+from harness import until
+
 FLANNEL = "/etc/kubernetes/addons/kube-flannel.yaml"
 
 
 def ssh(lab, node, script, code=0):
     """Run a script on a node as a user would type it, and return its output."""
     return lab.run("ssh", node, "--", "bash", "-ec", script, code=code, timeout=600).out
+
+
+def eventually(lab, script):
+    """Repeat a script on m1 until it succeeds."""
+    paced = f"sleep 1; {script}"
+    until(lambda: lab.on("m1", "bash", "-ec", paced, code=None).code == 0, 120, script)
 
 
 def init(lab):

@@ -274,7 +274,7 @@ data:
         mountPath: /etc/kubernetes/authentication.yaml
         pathType: File
         readOnly: true
-      - name: audit-log
+      - name: audit-log-dir
         hostPath: /var/log/kubernetes/audit
         mountPath: /var/log/kubernetes/audit
         pathType: DirectoryOrCreate

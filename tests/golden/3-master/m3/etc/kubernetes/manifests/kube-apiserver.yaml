@@ -104,7 +104,7 @@ spec:
       name: ca-certs
       readOnly: true
     - mountPath: /var/log/kubernetes/audit
-      name: audit-log
+      name: audit-log-dir
   hostNetwork: true
   priority: 2000001000
   # Told to end it takes nothing new and answers what is under way; then it would wait for watches, which
@@ -131,7 +131,7 @@ spec:
     hostPath:
       path: /etc/ssl/certs
       type: DirectoryOrCreate
-  - name: audit-log
+  - name: audit-log-dir
     hostPath:
       path: /var/log/kubernetes/audit
       type: DirectoryOrCreate
