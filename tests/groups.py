@@ -21,6 +21,7 @@ GROUPS = frozenset(
         "drill",
         "learn",
         "addons",
+        "observe",
         "engines",
     }
 )

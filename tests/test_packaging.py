@@ -49,6 +49,7 @@ def test_the_wheel_carries_every_folder(wheel: Path) -> None:
         }
         assert wanted <= inside
     assert any(name.startswith("labtool/collections/") for name in inside)
+    assert {f"labtool/_assets/xterm/{name}" for name in ("xterm.mjs", "LICENSE.xterm")} <= inside
     assert any(name.endswith("/licenses/LICENSE") for name in inside)
 
 

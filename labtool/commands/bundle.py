@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from labtool.artifacts import missing_parts
+from labtool.artifacts import missing_parts, xterm
 from labtool.artifacts.digests import rootfs_entry
 from labtool.commands.load import wanted
 from labtool.console import Console
@@ -70,6 +70,7 @@ def create(  # noqa: PLR0913 - one for each option
     names = {*spec.images, *lab_yaml.build({"images": list(images)}).images}
     names.update(*(one.spec.get("images", ()) for one in labs))
     pulled = image_load.pull(sorted(names), console)
+    xterm.ensure(console)
     made = offline_bundle.create(
         file, RELEASES[release], chosen, console, replace=replace, images=pulled
     )

@@ -315,6 +315,11 @@ class Lab:
         # By name, since loopback is of the lab's primary family.
         return self.on(node, *_ETCDCTL, "--endpoints=https://localhost:2379", *words, code=code)
 
+    def is_etcd_leader(self, node: str) -> bool:
+        """Whether the node's etcd member reports itself as the leader."""
+        status = self.etcdctl(node, "endpoint", "status", "-w", "json").data[0]["Status"]
+        return bool(status["header"]["member_id"] == status.get("leader"))
+
     def voters(self, node: str) -> set[str]:
         """The names of the etcd members that vote, as `node`'s member has them."""
         members = self.etcdctl(node, "member", "list", "-w", "json").data["members"]

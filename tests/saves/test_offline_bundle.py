@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from labtool import artifacts, paths
-from labtool.artifacts import base_image, builder, digests, missing_parts, store
+from labtool.artifacts import base_image, builder, digests, missing_parts, store, xterm
 from labtool.artifacts import engine_images as engines
 from labtool.artifacts.digests import rootfs_entry
 from labtool.artifacts.parts import Part, parts
@@ -53,6 +53,7 @@ def bundle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     )
     monkeypatch.setattr(engines, "load_image", lambda source: source.rename(images / "there"))
     rootfs_entry().create(lambda folder: {"size": (folder / "rootfs.tar").write_text("")})
+    xterm.ENTRY.create(lambda _: {})
     for part in parts(VERSIONS):
         builder.entry(part).create(partial(programs, part))
     file = tmp_path / "class.bundle"
@@ -69,6 +70,7 @@ def test_another_machine_has_all_of_it(bundle: Path) -> None:
         offline_bundle.load(bundle, Console(quiet=True))
         assert missing_parts.missing_parts(VERSIONS) == []
         assert rootfs_entry().present
+        assert xterm.ENTRY.present
         assert engine.has_image(TAG)
     kubectl = missing_parts.program_path(VERSIONS, "kubernetes", "kubectl")
     assert kubectl.read_text() == "kubectl"
