@@ -10,9 +10,10 @@ under the same lock file that kubectl takes.
 
 from __future__ import annotations
 
+import errno
 import os
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -291,6 +292,24 @@ def _document(place: Path, text: str) -> Document:
 
 def _write(place: Path, content: bytes) -> None:
     try:
-        text_file.replace(place, content)
+        try:
+            text_file.replace(place, content)
+        except OSError as error:
+            # A bind-mounted file cannot be renamed over, and its directory often belongs to root.
+            if error.errno not in {errno.EBUSY, errno.EACCES, errno.EROFS} or not _exists(place):
+                raise
+            _overwrite(place, content)
     except OSError as error:
         raise _refusal(f"failed to write {place}", error) from error
+
+
+def _overwrite(place: Path, content: bytes) -> None:
+    """Write in place. The file grows first, so a full disk leaves its entries intact."""
+    with place.open("ab") as file:
+        file.write(b"\n" * (len(content) - file.tell()))
+    with suppress(PermissionError):
+        place.chmod(0o600)
+    with place.open("r+b") as file:
+        file.write(content)
+        file.truncate()
+        os.fsync(file.fileno())

@@ -438,3 +438,26 @@ def test_a_lock_of_a_process_that_is_gone_is_told_so(
     mine.with_name("config.lock").write_text(f"{dead.pid} {host}\n", encoding="utf-8")
     with pytest.raises(LabBusyError, match="which has exited"):
         merge("a")
+
+
+@pytest.mark.parametrize("directory_mode", ["rw", "ro"])
+def test_a_bind_mounted_kubeconfig_is_written_in_place(mine, tmp_path, monkeypatch, directory_mode):
+    if subprocess.run(["sh", "-c", "unshare -rm true"], check=False).returncode:
+        pytest.skip("requires user namespaces")
+    mounted = tmp_path / "kube" / "config"
+    mounted.parent.mkdir()
+    mounted.touch()
+    monkeypatch.setenv("KUBECONFIG", str(mounted))
+    mounts = (
+        f"mount --bind -o {directory_mode} {mounted.parent} {mounted.parent}; "
+        f'mount --bind {mine} {mounted}; exec "$@"'
+    )
+
+    def run(call):
+        python = [sys.executable, "-c", f"from labtool.kubeconfig.user_config import *; {call}"]
+        subprocess.run(["unshare", "-rm", "sh", "-ec", mounts, "sh", *python], check=True)
+
+    run(f"merge(Path('{own('a')}'), 'labtool-a')")
+    assert yaml.safe_load(mine.read_text())["current-context"] == "labtool-a"
+    run("remove('labtool-a')")
+    assert mine.read_text() == OTHERS.replace('"work"', "work")
