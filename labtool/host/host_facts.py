@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ipaddress
 import platform
+import re
 import shutil
 import socket
 from dataclasses import dataclass
@@ -16,6 +17,7 @@ from pathlib import Path
 from labtool import process
 from labtool.spec import networks
 
+DOCKER_DNS = "127.0.0.11"
 _RESOLVERS = (Path("/etc/resolv.conf"), Path("/run/systemd/resolve/resolv.conf"))
 
 
@@ -27,7 +29,7 @@ class HostFacts:
         cgroup_version: 1 (also hybrid) or 2.
         memory_bytes: available, not total.
         routes: destination networks of the host's routing tables, without the default.
-        nameservers: upstream resolvers that a pod could reach, so no loopback.
+        nameservers: as returned by `nameservers`.
     """
 
     cgroup_version: int
@@ -111,21 +113,35 @@ def _route(line: str) -> str:
 
 
 def nameservers() -> tuple[str, ...]:
-    """Resolvers from resolv.conf, or from systemd-resolved's own where that has only its stub."""
-    for path in _RESOLVERS:
-        try:
-            lines = path.read_text(encoding="utf-8").splitlines()
-        except OSError:
-            continue
-        servers = [
-            words[1]
-            for line in lines
-            if len(words := line.split()) > 1 and words[0] == "nameserver"
-        ]
-        usable = tuple(s for s in servers if _reachable(s))
-        if usable:
-            return usable
-    return ()
+    """The host's DNS servers that a pod could reach.
+
+    `DOCKER_DNS` comes first if resolv.conf has no such IPv4 server, as with systemd-resolved or
+    dnsmasq. Going through Docker then preserves the host's split DNS. systemd-resolved's upstream
+    servers follow, for IPv6-only labs.
+    """
+    configured, *others = map(_listed_servers, _RESOLVERS)
+    usable = tuple(filter(_reachable, configured))
+    if not configured or networks.of_families(usable, [networks.IPV4]):
+        return usable
+    return (DOCKER_DNS, *(usable or (s for listed in others for s in listed if _reachable(s))))
+
+
+def pod_nameservers(servers: tuple[str, ...], gateway: str) -> tuple[str, ...]:
+    """The DNS servers for the pods of a lab with these gateway addresses.
+
+    Nodes redirect queries for the gateway to Docker (templates/kubelet, labtool-dns-relay).
+    """
+    gateways = networks.by_family(gateway)
+    usable = networks.of_families(servers, gateways)
+    return (gateways[networks.IPV4],) if DOCKER_DNS in usable else usable
+
+
+def _listed_servers(path: Path) -> list[str]:
+    try:
+        text = path.read_text(encoding="utf-8", errors="replace")
+    except OSError:
+        return []
+    return re.findall(r"^[ \t]*nameserver[ \t]+(\S+)", text, re.MULTILINE)
 
 
 def _reachable(server: str) -> bool:

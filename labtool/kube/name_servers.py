@@ -13,7 +13,6 @@ from labtool.ansible.playbook import Playbook
 from labtool.console import Console
 from labtool.host import host_facts
 from labtool.plan.topology import Topology
-from labtool.spec import networks
 from labtool.state import lab, operations
 
 
@@ -21,7 +20,7 @@ def present(topology: Topology) -> tuple[str, ...]:
     """The name servers that a lab should know; what it knows where this machine has none now."""
     if topology.over_ssh:
         return topology.nameservers
-    found = networks.of_families(host_facts.nameservers(), topology.families)
+    found = host_facts.pod_nameservers(host_facts.nameservers(), topology.gateway)
     return found or topology.nameservers
 
 

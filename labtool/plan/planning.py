@@ -10,7 +10,7 @@ import ipaddress
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 
-from labtool.host.host_facts import HostFacts
+from labtool.host.host_facts import HostFacts, pod_nameservers
 from labtool.plan import subnets
 from labtool.plan.addons import ADD_ONS
 from labtool.plan.components import Role
@@ -51,6 +51,7 @@ def plan(
     virtual = networks.places(ranges, PLACES[Role.LOAD_BALANCER][1])[0] if spec.lb > 1 else ""
     front = virtual or next(n.address for n in nodes if n.role in _WAYS_IN)
     api_service = str(services[1])
+    gateway = ",".join(networks.places(ranges, 1))
     decided = Topology(
         name=name,
         # Add-ons come when the cluster serves (labtool.kube.addon_change), and are noted then.
@@ -58,7 +59,7 @@ def plan(
         versions=RELEASES[spec.release],
         nodes=nodes,
         subnet=",".join(ranges),
-        gateway=",".join(networks.places(ranges, 1)),
+        gateway=gateway,
         pod_cidr=spec.network.pods,
         service_cidr=spec.network.services,
         api_service_address=api_service,
@@ -68,7 +69,7 @@ def plan(
         api_port=0 if virtual else api_port,
         api_sans=api_sans(spec, nodes, api_service, virtual),
         cgroup_version=host.cgroup_version,
-        nameservers=networks.of_families(host.nameservers, networks.families(spec.network.pods)),
+        nameservers=pod_nameservers(host.nameservers, gateway),
         virtual_address=virtual,
     )
     return begun(decided)

@@ -77,7 +77,7 @@ def checks(
         room_checks.check_swap(linux),
     ]
     found += room_checks.check_inotify(topology, host, engine)
-    found.append(room_checks.check_subnets(topology))
+    found += [room_checks.check_subnets(topology), *room_checks.check_dns(topology)]
     if engine.answer is Answer.READY:
         found.append(software_checks.check_storage(engine))
     if topology.name not in engine.labs:

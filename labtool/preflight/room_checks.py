@@ -94,6 +94,15 @@ def check_subnets(topology: Topology) -> Finding:
     return Finding(Level.OK, "subnets", f"{said}: no overlap with each other or with host routes")
 
 
+def check_dns(topology: Topology) -> list[Finding]:
+    """Warn if CoreDNS has no upstream server."""
+    if topology.nameservers:
+        return []
+    what = "pods cannot resolve external names: the host has no DNS server that they can reach"
+    fix = "add a nameserver to /etc/resolv.conf (an IPv6 one for an IPv6-only lab)"
+    return [Finding(Level.WARN, "dns", what, fix)]
+
+
 def check_memory(topology: Topology, host: HostFacts, engine: EngineFacts) -> Finding:
     """Every machine of the lab fits into what is available now."""
     need = sum(MEMORY_MIB[n.role] for n in topology.nodes)

@@ -63,17 +63,20 @@ def test_routes_without_defaults_and_with_host_routes(monkeypatch: pytest.Monkey
 def test_t46_a_resolver_on_loopback_is_no_resolver_for_pods(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """T46: systemd-resolved's stub is passed over for its real servers."""
-    stub, real = tmp_path / "stub", tmp_path / "real"
-    stub.write_text("nameserver 127.0.0.53\nnameserver fe80::1\noptions edns0\n", encoding="utf-8")
-    real.write_text("nameserver 192.0.2.1\nnameserver 192.0.2.2\n", encoding="utf-8")
-    monkeypatch.setattr(host_facts, "_RESOLVERS", (stub, tmp_path / "missing", real))
-    assert host_facts.nameservers() == ("192.0.2.1", "192.0.2.2")
-    monkeypatch.setattr(host_facts, "_RESOLVERS", (stub,))
-    assert host_facts.nameservers() == ()
-    real.write_text("nameserver ::1\nnameserver 2001:db8::53\nnameserver x\n", encoding="utf-8")
-    monkeypatch.setattr(host_facts, "_RESOLVERS", (real,))
-    assert host_facts.nameservers() == ("2001:db8::53",)
+    stub, upstream = tmp_path / "stub", tmp_path / "upstream"
+    monkeypatch.setattr(host_facts, "_RESOLVERS", (stub, upstream))
+
+    def for_pods(servers, gateway="172.30.0.1"):
+        stub.write_text("".join(f"nameserver {server}\n" for server in servers.split()))
+        return host_facts.pod_nameservers(host_facts.nameservers(), gateway)
+
+    for unreachable in ("127.0.0.53", "::1 x", "fe80::1%eth0", "169.254.0.2", "2001:db8::53"):
+        assert for_pods(unreachable) == ("172.30.0.1",)
+    assert for_pods("127.0.0.53", "fd00::1,172.30.0.1") == ("172.30.0.1",)
+    assert for_pods("127.0.0.1 192.0.2.1") == ("192.0.2.1",)
+    assert for_pods("") == for_pods("127.0.0.53", "fd00::1") == ()
+    upstream.write_text("nameserver 192.0.2.1\nnameserver 2001:db8::53\n")
+    assert for_pods("127.0.0.53", "fd00::1") == ("2001:db8::53",)
 
 
 def test_a_taken_port_is_seen() -> None:

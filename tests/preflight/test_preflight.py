@@ -102,6 +102,12 @@ def test_the_default_inotify_limit_stops_three_control_plane_nodes_on_cgroup_v2(
         create("3-master")
 
 
+def test_a_lab_without_upstream_dns_gets_a_warning():
+    lab = plan("1-node", network={"family": "ipv6"})
+    (finding,) = bad(inspection.checks(lab, HOST, ENGINE, KERNEL, MACHINE))
+    assert (finding.name, finding.level) == ("dns", Level.WARN)
+
+
 def test_t13_few_inotify_instances() -> None:
     """T13: the values, what is needed, and the sysctl line."""
     lab = plan("3-master-3-worker")
