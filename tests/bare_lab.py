@@ -13,6 +13,8 @@ from labtool.plan import planning
 from labtool.spec import lab_yaml
 from labtool.state import lab
 
+BOOTED = "timeout 60 sh -c 'until [ -S /run/dbus/system_bus_socket ]; do sleep 0.1; done'"
+
 
 def create(name, image, **settings):
     provider = DockerProvider()

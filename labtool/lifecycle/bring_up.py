@@ -18,7 +18,7 @@ from labtool.ansible.playbook import Outcome, Playbook
 from labtool.console import Console
 from labtool.etcd.drill import timed_faults
 from labtool.kube import image_load, name_servers, power
-from labtool.lifecycle import rebuild
+from labtool.lifecycle import migrate_nodes, rebuild
 from labtool.lifecycle.decide import decide
 from labtool.lifecycle.switch_on import switch_on
 from labtool.machines import Provider
@@ -67,6 +67,7 @@ def create(spec: LabSpec, console: Console, *, machines_only: bool = False) -> C
         if not new:
             inspection.restore_settings(topology, console)
             timed_faults.heal_left(topology, provider, console)
+            migrate_nodes.migrate(topology, provider, console)
         for operation in operations.unfinished(topology.name):
             console.warn(str(operation))
         if not machines_only:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from labtool.console import Console
 from labtool.kube import name_servers, power
-from labtool.lifecycle import rebuild
+from labtool.lifecycle import migrate_nodes, rebuild
 from labtool.lifecycle.bring_up import bring_up
 from labtool.lifecycle.switch_on import switch_on
 from labtool.machines import Provider, removed
@@ -41,6 +41,7 @@ def start(topology: Topology, provider: Provider, console: Console) -> None:
         lab.require_keys(topology)
         lab.require_created(topology)
         inspection.restore_settings(topology, console)
+        migrate_nodes.migrate(topology, provider, console)
         gone = provider.removed(topology)
         if not gone and not operations.find(topology.name, Kind.REBUILD):
             _, restarted = switch_on(topology, provider, console)

@@ -21,7 +21,13 @@ from labtool.errors import ProviderError
 from labtool.host import container_exec, engine, owners
 from labtool.host.owners import Owner
 from labtool.machines import docker_containers, docker_isolation, docker_networks
-from labtool.machines.docker_labels import LABEL_LAB, LABEL_NODE, LABEL_TOPOLOGY, of_lab
+from labtool.machines.docker_labels import (
+    LABEL_ISOLATION,
+    LABEL_LAB,
+    LABEL_NODE,
+    LABEL_TOPOLOGY,
+    of_lab,
+)
 from labtool.machines.removed import Removed
 from labtool.plan.components import CLUSTER, Role
 from labtool.plan.node import Node
@@ -120,7 +126,7 @@ class DockerProvider:
 
     def prepare(self, topology: Topology, console: Console) -> None:
         """Have the network, and the node image where a machine is still to be made of it."""
-        self._connect(topology)
+        self.connect(topology)
         states = self.states(topology)
         if "missing" in states.values():
             own = [self.image(n) for n in topology.nodes if states[n.name] != "missing"]
@@ -160,6 +166,20 @@ class DockerProvider:
             lambda n: docker_containers.create(api, topology, n, privileges, images[n.name]),
             [n for n in topology.nodes if n.name in images],
         )
+
+    def outdated(self, topology: Topology) -> dict[str, str]:
+        """The image of each node whose container predates the current host isolation."""
+        return {
+            c["Labels"][LABEL_NODE]: c["Image"]
+            for c in self._containers(topology.name)
+            if LABEL_NODE in c["Labels"]
+            and int(c["Labels"].get(LABEL_ISOLATION, 0)) < docker_isolation.REVISION
+        }
+
+    def recreate(self, topology: Topology, node: Node, image: str) -> None:
+        """Replace a node's container with a new, stopped one that has the same volumes."""
+        self._each(partial(docker_containers.remove, self._api), [node.machine])
+        self.make(topology, {node.name: image})
 
     def image(self, node: Node) -> str:
         """The name of the image that a machine was made of."""
@@ -270,7 +290,7 @@ class DockerProvider:
         """
         docker_networks.make(self._api, topology)
 
-    def _connect(self, topology: Topology) -> None:
+    def connect(self, topology: Topology) -> None:
         """Have the lab's network, and all machines in it."""
         docker_networks.connect(self._api, topology, self._containers(topology.name))
 

@@ -18,7 +18,6 @@ from labtool.spec.versions import DEFAULT, RELEASES
 
 pytestmark = [pytest.mark.e2e, pytest.mark.cni]
 
-BOOTED = "timeout 60 sh -c 'until [ -S /run/dbus/system_bus_socket ]; do sleep 0.1; done'"
 GATEWAY = """
 nft add table inet t
 nft add chain inet t c '{ type filter hook prerouting priority -300; }'
@@ -57,8 +56,8 @@ def run():
 
     try:
         lab = bare_lab.create(name, image, topology="1-master-1-worker", network={"family": "dual"})
-        run("w1", BOOTED + GATEWAY)
-        run("m1", BOOTED + POD)
+        run("w1", bare_lab.BOOTED + GATEWAY)
+        run("m1", bare_lab.BOOTED + POD)
         for address in lab.node("w1").addresses:
             run("m1", f"ip route replace default via {address}; ping -c1 -w10 {address}")
         run("m1", "nft flush ruleset; iptables -F; ip6tables -F")

@@ -217,7 +217,7 @@ def provider(client: FakeClient) -> DockerProvider:
 
 def ensure(provider: DockerProvider, planned: Topology, image: str = "image") -> list[str]:
     """Make the machines from an image that `prepare` has found."""
-    provider._connect(planned)
+    provider.connect(planned)
     provider._image = image
     return provider.ensure(planned, cast("Step", None))
 
