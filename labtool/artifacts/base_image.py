@@ -12,7 +12,8 @@ from pathlib import Path
 
 from labtool.artifacts import debian
 from labtool.artifacts import engine_images as engines
-from labtool.host import engine
+from labtool.controller import image as controller_image
+from labtool.host import engine, location
 from labtool.spec import downloads
 
 VARIABLE = "LABTOOL_BASE_IMAGE"
@@ -34,6 +35,8 @@ apt-get -q -y --no-install-recommends install mmdebstrap
 
 def available() -> str:
     """The image's name if the daemon has it or can pull it, otherwise an empty string."""
+    if location.in_controller() and not os.environ.get(VARIABLE):
+        return controller_image.tag()  # also Debian, and already present
     image, settings = os.environ.get(VARIABLE) or _DEFAULT, downloads.chosen()
     may_pull = image != _DEFAULT or not (settings.source == "build" or settings.mirrors_only)
     return image if engine.has_image(image) or (may_pull and _in_registry(image)) else ""
@@ -44,7 +47,11 @@ def _in_registry(image: str) -> bool:
     from docker.errors import DockerException  # noqa: PLC0415 - slow import
 
     try:
-        engine.client(timeout=_REGISTRY_TIMEOUT).images.get_registry_data(image)
+        images = engine.client(timeout=_REGISTRY_TIMEOUT).images
+        if engine.is_podman():  # it cannot query a registry without pulling
+            images.pull(image)
+        else:
+            images.get_registry_data(image)
     except (DockerException, OSError):
         return False
     return True

@@ -19,6 +19,7 @@ from typing import IO, TYPE_CHECKING, Any
 
 from labtool import paths
 from labtool.errors import ArtifactError
+from labtool.host import endpoint
 from labtool.host import engine as host_engine
 
 if TYPE_CHECKING:
@@ -139,8 +140,7 @@ def export_image(tag: str, target: Path) -> None:
         ArtifactError: the engine refused, or hasn't got it.
     """
     with reported(f"exporting image {tag}"), target.open("wb") as file:
-        for chunk in client().images.get(tag).save(chunk_size=_CHUNK, named=tag):
-            file.write(chunk)
+        endpoint.download(f"/images/{tag}/get", file)
 
 
 def load_image(source: Path) -> None:
@@ -150,7 +150,9 @@ def load_image(source: Path) -> None:
         ArtifactError: the engine refused.
     """
     with reported("loading an image"), source.open("rb") as file:
-        client().images.load(file)
+        for image in client().images.load(file):
+            for tag in image.tags:  # an archive from Podman has qualified names
+                image.tag(*host_engine.short_name(tag).rsplit(":", 1))
 
 
 @contextmanager
@@ -226,7 +228,7 @@ def node_tags() -> list[str]:
         found = labelled(client(), "node")
     except ArtifactError:
         return []
-    return sorted(tag for image in found for tag in image.tags)
+    return sorted({host_engine.short_name(tag) for image in found for tag in image.tags})
 
 
 def remove_image(tag: str) -> bool:

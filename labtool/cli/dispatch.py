@@ -64,7 +64,7 @@ def host_paths(argv: Sequence[str]) -> list[str]:
         arguments.remove("--")
     # Paths in a command for a node or pod are not the host's.
     own = () if command in {"shell", "ssh"} else takewhile("--".__ne__, arguments)
-    found = [word.rpartition("=")[2] for word in own]
+    found = [word.rpartition("=")[2].partition(":")[0] for word in own]
     specs = list(_labs().values())
     if spec := requested_lab(argv):
         specs.append(spec.model_dump())

@@ -8,4 +8,5 @@ shares.py   selects the directories and variables that the container gets
 session.py  runs one command: streams, signals and exit code
 tunnels.py  forwards the ports that the command listens on
 agent.py    the part that runs inside the container
+vm.py       applies kernel settings in the VM
 """

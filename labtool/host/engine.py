@@ -209,6 +209,11 @@ def architecture() -> str:
     return {"amd64": "x86_64", "arm64": "aarch64"}.get(name, name)  # Podman uses Go's names
 
 
+def short_name(image: str) -> str:
+    """An image name without the registry that Podman adds to local images."""
+    return image.removeprefix("localhost/").removeprefix("docker.io/")
+
+
 def has_image(tag: str, where: str | None = None) -> bool:
     """Whether the engine has an image with this name."""
     try:

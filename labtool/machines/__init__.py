@@ -7,6 +7,7 @@ docker_networks.py    the network that they are in
 docker_labels.py      by which all of it is found
 docker_disks.py       everything on their disks, read while they are paused
 docker_changes.py     which of it makes one differ from its image
+podman.py             creates a node container on Podman
 ssh.py                machines that are there: reached, equipped, and left as they were
 files.py              files between this host and a machine of either kind
 archives.py           archives of programs, unpacked on one of either kind

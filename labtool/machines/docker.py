@@ -183,7 +183,7 @@ class DockerProvider:
 
     def image(self, node: Node) -> str:
         """The name of the image that a machine was made of."""
-        return str(self._api.inspect_container(node.machine)["Config"]["Image"])
+        return engine.short_name(self._api.inspect_container(node.machine)["Config"]["Image"])
 
     def start(self, topology: Topology, machines: Sequence[Node]) -> Restarted:
         """Start machines that exist; one that is paused is resumed."""

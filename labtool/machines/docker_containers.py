@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import io
 import tarfile
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from docker import APIClient
@@ -11,8 +13,8 @@ from docker.errors import APIError, ImageNotFound, NotFound
 from docker.types import Mount
 
 from labtool.errors import ProviderError
-from labtool.host import owners
-from labtool.machines import docker_isolation, docker_networks
+from labtool.host import engine, owners
+from labtool.machines import docker_isolation, docker_networks, podman
 from labtool.machines.docker_labels import LABEL_ISOLATION, LABEL_LAB, LABEL_NODE
 from labtool.plan.components import Role
 from labtool.plan.node import API_PORT, Node
@@ -101,8 +103,11 @@ def create(
         ipv6_address=addresses.get(networks.IPV6),
         aliases=[node.name, node.machine],
     )
+    create_container: Callable[..., object] = (
+        partial(podman.create_container, api) if engine.is_podman() else api.create_container
+    )
     try:
-        api.create_container(
+        create_container(
             image,
             name=node.machine,
             hostname=node.name,

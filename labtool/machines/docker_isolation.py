@@ -15,6 +15,7 @@ from docker import APIClient
 from docker.errors import APIError
 
 from labtool import paths
+from labtool.host import engine
 from labtool.plan.topology import Topology
 from labtool.spec import networks
 
@@ -60,6 +61,10 @@ def privileges(api: APIClient, image: str, cgroup_version: int) -> dict[str, Any
     """Arguments of `create_host_config` for a node container."""
     wanted = [name for name in _available(api, image) if name not in _HOST_ONLY]
     seccomp = SECCOMP_PROFILE.read_text(encoding="utf-8")
+    if engine.is_podman():  # it takes a path, and the cache is also shared with its VM
+        file = paths.private_dir(paths.cache_dir()) / SECCOMP_PROFILE.name
+        paths.write_private(file, seccomp.encode())
+        seccomp = str(file)
     return {
         "cap_add": _known_to_engine(api, wanted),
         "security_opt": [f"seccomp={seccomp}", "apparmor=unconfined", "label=disable"],

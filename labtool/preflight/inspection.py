@@ -15,9 +15,10 @@ from labtool import artifacts, process
 from labtool.artifacts import base_image
 from labtool.artifacts.digests import rootfs_entry
 from labtool.console import Console
+from labtool.controller import vm
 from labtool.errors import LabtoolError, PreflightError
 from labtool.host import engine as docker_engine
-from labtool.host import host_facts, kernel, resources
+from labtool.host import host_facts, kernel, location, resources
 from labtool.host.engine import Answer, EngineFacts
 from labtool.host.host_facts import HostFacts
 from labtool.host.kernel import KernelFacts
@@ -148,13 +149,16 @@ def require(findings: Sequence[Finding]) -> None:
 
 def heal(findings: Sequence[Finding], console: Console) -> list[Finding]:
     """As root, run the cures that only change the running system; say each one aloud."""
-    return [_healed(f, console) if f.fix and os.geteuid() == 0 else f for f in findings]
+    in_vm = location.in_dedicated_vm()
+    if in_vm:  # the permanent fix would change the user's host, not the VM
+        findings = [f for f in findings if f.name != root_step.NAME]
+    return [_healed(f, console) if f.fix and (in_vm or os.geteuid() == 0) else f for f in findings]
 
 
 def _healed(finding: Finding, console: Console) -> Finding:
     line = shlex.join(finding.fix)
     try:
-        process.run(finding.fix)
+        (vm.run_as_root if location.in_dedicated_vm() else process.run)(finding.fix)
     except LabtoolError as error:  # that program may be missing, too
         said = error.cause.splitlines()[-1] if error.cause else str(error).splitlines()[0]
         return replace(finding, what=f"{finding.what} ({line}: {said})")

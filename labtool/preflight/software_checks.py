@@ -18,6 +18,7 @@ from labtool.preflight.host_finding import Finding, Level
 from labtool.spec import networks
 
 _ENGINE_MINIMUM = (20, 10)
+_PODMAN_MINIMUM = (4, 3)
 # kube-proxy's nftables mode asks for it: https://kubernetes.io/docs/reference/networking/virtual-ips/
 _NFTABLES_KERNEL = (5, 13)
 _GO_MINIMUM = (1, 26)
@@ -38,14 +39,22 @@ def check_engine(engine: EngineFacts) -> Finding:
             f"{packages.as_root('systemctl start docker')}; if Docker is not installed: "
             f"{packages.how_to_install([packages.ENGINE])}",
         )
-    if _numbers(engine.version) < _ENGINE_MINIMUM and engine.version[:1].isdigit():
+    if engine.podman and _numbers(engine.version) < _PODMAN_MINIMUM:
+        what = f"Podman {engine.version} is too old"
+        return Finding(Level.FAIL, "engine", what, "install Podman 4.3 or later")
+    if (
+        not engine.podman
+        and _numbers(engine.version) < _ENGINE_MINIMUM
+        and engine.version[:1].isdigit()
+    ):
         return Finding(
             Level.FAIL,
             "engine",
             f"Docker {engine.version} is too old: cgroup namespaces require 20.10 or later",
             f"{packages.how_to_install([packages.ENGINE])}, or upgrade Docker Engine",
         )
-    return Finding(Level.OK, "engine", f"Docker {engine.version} at {engine.url}")
+    product = "Podman" if engine.podman else "Docker"
+    return Finding(Level.OK, "engine", f"{product} {engine.version} at {engine.url}")
 
 
 def check_storage(engine: EngineFacts) -> Finding:

@@ -1,0 +1,84 @@
+---
+# What cannot be tested offline: other hosts and architectures, and upstream's downloads.
+name: Online tests
+
+"on":
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 4 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  lab:
+    name: ${{ matrix.runner }}, ${{ matrix.lab.name }}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+        lab:
+          - {name: add-ons, options: --addons=cka}
+          - {name: calico, options: --cni=calico}
+          - {name: controller, controller: always}
+          - {name: podman}
+    env:
+      # Fail instead of compiling if a download is broken.
+      LABTOOL_SOURCE: release
+      LABTOOL_CONTROLLER: ${{ matrix.lab.controller }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Set up the host
+        run: sudo sh labtool/preflight/setup-host.sh
+      - name: Start rootful Podman
+        if: matrix.lab.name == 'podman'
+        run: |
+          sudo apt-get update
+          sudo apt-get install -y podman netavark aardvark-dns
+          sudo mkdir -p /etc/systemd/system/podman.socket.d
+          printf '[Socket]\nListenStream=\nListenStream=/run/podman.sock\nSocketUser=%s\n' "$USER" |
+            sudo tee /etc/systemd/system/podman.socket.d/user.conf
+          sudo systemctl daemon-reload
+          sudo systemctl stop podman.service
+          sudo systemctl restart podman.socket
+          echo DOCKER_HOST=unix:///run/podman.sock >>"$GITHUB_ENV"
+      - run: ./lab create 3-master ${{ matrix.lab.options }}
+      - run: ./lab verify
+      - name: Pull an image from a public registry
+        run: |
+          ./lab kubectl -- run pull --image=registry.k8s.io/pause:3.9
+          ./lab kubectl -- wait pod/pull --for=condition=Ready --timeout=180s
+      - name: Save and load
+        run: |
+          ./lab save healthy
+          ./lab load healthy
+          ./lab verify
+      - name: Print diagnostics
+        if: failure()
+        run: |
+          ./lab doctor || true
+          ./lab kubectl -- get pods,events --all-namespaces
+      - run: ./lab delete --yes
+
+  # These runners cannot start a VM, so only the client is tested.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: ./lab create --help
+      - name: Report the missing daemon
+        run: ./lab create 2>&1 | grep 'cannot connect to the Docker daemon'

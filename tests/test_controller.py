@@ -1,0 +1,102 @@
+"""Which commands use the controller container, and what the container gets."""
+
+import json
+import os
+import platform
+import socket
+
+import pytest
+
+from labtool import cli, paths
+from labtool.cli import dispatch
+from labtool.console import Console
+from labtool.controller import agent, image, shares, vm
+from labtool.preflight import inspection, root_step
+from labtool.preflight.host_finding import Finding, Level
+
+
+@pytest.mark.parametrize(
+    ("line", "linux", "macos"),
+    [
+        ("create 3-master", True, True),
+        ("list", True, True),
+        ("kubectl containers -- --help", True, True),
+        ("create --help", False, False),
+        ("etcd status --endpoints=127.0.0.1:2379", False, False),
+        ("etcd drill --local", False, True),
+        ("create --inventory hosts.yml", False, True),
+        ("-q verify servers", False, True),
+    ],
+)
+def test_routing(line, linux, macos, monkeypatch):
+    monkeypatch.setenv("LABTOOL_CONTROLLER", "always")
+    for name, provider in (("containers", "docker"), ("servers", "ssh")):
+        state = paths.private_dir(paths.lab_dir(name)) / "topology.json"
+        state.write_text(json.dumps({"spec": {"provider": provider}}))
+    assert dispatch.uses_controller(line.split()) == linux
+    monkeypatch.setattr(platform, "system", lambda: "Darwin")
+    assert dispatch.uses_controller(line.split()) == macos
+
+
+def test_macos_without_a_running_daemon(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(platform, "system", lambda: "Darwin")
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none")
+    assert cli.run(["create"]) == 1
+    assert "start Docker Desktop" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("line", "shared"),
+    [
+        ("verify --report=DIR/new/report.html", True),
+        ("bundle create ../other/file", True),
+        ("kubectl lab -- apply -f link/pod.yaml", True),
+        ("create --set mounts=DIR:/mnt", True),
+        ("kubectl -- exec web -- ls DIR", False),
+        ("shell m1 ls DIR", False),
+        ("kubectl get --raw /readyz /etc/passwd /var", False),
+    ],
+)
+def test_directories_in_arguments_are_shared(line, shared, tmp_path, monkeypatch):
+    home, other = (paths.private_dir(tmp_path / name) for name in ("home", "other"))
+    (home / "link").symlink_to(other)
+    monkeypatch.setenv("HOME", str(home))
+    monkeypatch.setenv("LABTOOL_HOME", str(home))
+    monkeypatch.chdir(home)
+    named = dispatch.host_paths(line.replace("DIR", str(other)).split())
+    assert shares.directories(named) == ([home, other] if shared else [home])
+
+
+def test_unrelated_variables_stay_on_the_host(monkeypatch):
+    names = {"CLOUD_TOKEN", "DOCKER_HOST", "https_proxy", "LABTOOL_MIRRORS"}
+    for name in names:
+        monkeypatch.setenv(name, "x")
+    assert names & shares.environment().keys() == {"https_proxy", "LABTOOL_MIRRORS"}
+
+
+def test_the_image_has_only_runtime_dependencies():
+    names = {line.partition("==")[0] for line in image.requirements().splitlines()}
+    assert {"ansible-core", "pydantic-core", "cffi"} <= names
+    assert not {"mypy", "molecule"} & names
+
+
+def test_only_the_commands_own_listeners_are_forwarded():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        port = server.getsockname()[1]
+        assert port in agent.listening_ports(os.getpid())
+        assert port not in agent.listening_ports(os.getppid())
+
+
+@pytest.mark.parametrize(
+    ("client_kernel", "fixed"), [("24.1.0", True), (platform.release(), False)]
+)
+def test_a_kernel_shared_with_the_users_host_is_left_alone(client_kernel, fixed, monkeypatch):
+    applied = []
+    monkeypatch.setenv("LABTOOL_CLIENT_KERNEL", client_kernel)
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    monkeypatch.setattr(vm, "run_as_root", applied.append)
+    found = root_step.collect([Finding(Level.FAIL, "inotify", "too low", "", ("true",))])
+    levels = [finding.level for finding in inspection.heal(found, Console(quiet=True))]
+    assert (applied, levels) == (
+        ([("true",)], [Level.OK]) if fixed else ([], [Level.WARN, Level.FAIL])
+    )
