@@ -23,6 +23,7 @@ GROUPS = frozenset(
         "addons",
         "observe",
         "engines",
+        "stock-host",
     }
 )
 # What every change can break. What is added here is paid for by everybody, each time.
@@ -62,5 +63,5 @@ def read(arguments: Sequence[str], expression: str) -> tuple[list[str], str]:
 
 def named_in(expression: str) -> set[str]:
     """The markers that -m asks for; not those that it is to leave out."""
-    without_not = re.sub(r"\bnot\s*(\([^()]*\)|\w+)", "", expression)
-    return set(re.findall(r"\w+", without_not)) - {"and", "or"}
+    without_not = re.sub(r"\bnot\s*(\([^()]*\)|[\w-]+)", "", expression)
+    return set(re.findall(r"[\w-]+", without_not)) - {"and", "or"}

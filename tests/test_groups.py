@@ -65,6 +65,8 @@ def test_groups_are_read_among_the_arguments(
     [
         ("", set()),
         ("long", {"long"}),
+        ("stock-host", {"stock-host"}),
+        ("not stock-host", set()),
         ("not e2e and not molecule", set()),
         ("e2e and not (ha or etcd)", {"e2e"}),
         ("long or not long", {"long"}),
