@@ -126,9 +126,9 @@ def import_image(
     Raises:
         ArtifactError: the engine refused it.
     """
-    repository, _, version = tag.rpartition(":")
     with piped(write) as stream:
-        said = engine.api.import_image_from_stream(stream, repository, version, changes)
+        # Podman ignores a tag that is passed separately.
+        said = engine.api.import_image_from_stream(stream, tag, changes=changes)
     if '"error"' in said:
         raise ArtifactError(f"failed to import image {tag} into Docker", cause=said)
 

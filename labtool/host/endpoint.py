@@ -153,4 +153,6 @@ def refusal(status: int, said: bytes) -> EngineError:
         words = str(json.loads(said)["message"])
     except (ValueError, KeyError, TypeError):
         words = said[:200].decode(errors="replace")
+    if "container state improper" in words:  # Podman responds with 500
+        status = http.HTTPStatus.CONFLICT
     return EngineError(status, words or f"HTTP status {status}")

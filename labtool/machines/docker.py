@@ -203,6 +203,8 @@ class DockerProvider:
         running = [n for n in machines if states[n.name] in {"running", "paused", "restarting"}]
         patience = {n.machine: _STOP_SECONDS for n in running}
         patience |= {n.machine: _ETCD_STOP_SECONDS for n in running if n.role is Role.ETCD}
+        if engine.is_podman():  # it cannot stop a paused container
+            self.start(topology, [n for n in running if states[n.name] == "paused"])
         self._each(lambda n: self._api.stop(n.machine, timeout=patience[n.machine]), running)
 
     def pause(self, topology: Topology, machines: Sequence[Node]) -> None:

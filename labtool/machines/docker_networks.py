@@ -94,7 +94,8 @@ def attach(api: APIClient, topology: Topology, container: dict[str, Any], networ
     """
     joined = container["NetworkSettings"]["Networks"].get(topology.name)
     node = next((n for n in topology.nodes if n.name == container["Labels"].get(LABEL_NODE)), None)
-    if node is None or (joined and joined["NetworkID"] == network):
+    # Podman refers to networks by name.
+    if node is None or (joined and joined["NetworkID"] in {network, topology.name}):
         return
     at = addresses(topology, node)
     if joined:
