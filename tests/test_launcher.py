@@ -37,7 +37,7 @@ case "$*" in
 *flock*) exec "{real}" "$@" ;;
 "-m venv "*) mkdir -p "$3/bin"; cp "$0" "$3/bin/python" ;;
 *--require-hashes*) [ ! -e "{fail}" ] || {{ echo 'pip: no route to host' >&2; exit 1; }} ;;
-"-m labtool.cli.launcher"*) echo "ran:$4"; exit 7 ;;
+"-P -m labtool.cli.launcher"*) echo "ran:$5"; exit 7 ;;
 esac
 """
 
@@ -105,7 +105,7 @@ def test_a_first_run_makes_the_environment_and_says_how_to_get_labtool(
     # Asked to resolve as well, pip looks for newer releases, whose hashes the lock doesn't have.
     assert [c for c in calls if "--no-deps --require-hashes" in c]
     assert [c for c in calls if "--no-deps --no-build-isolation --editable" in c]
-    assert calls[-1] == "-m labtool.cli.launcher list --json"
+    assert calls[-1] == "-P -m labtool.cli.launcher list --json"
     assert done.returncode == 7
     assert done.stdout == "ran:--json\n", "only the command's own result is on stdout"
     last = done.stderr.splitlines()[-1]
@@ -137,7 +137,7 @@ def test_a_second_run_only_runs_the_command(checkout: Checkout) -> None:
     done = checkout.run("create", "3-master", "-q")
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
     assert after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime < pace.here(0.1)
-    assert checkout.calls() == ["-m labtool.cli.launcher create 3-master -q"]
+    assert checkout.calls() == ["-P -m labtool.cli.launcher create 3-master -q"]
     assert done.stderr == ""
 
 

@@ -152,7 +152,8 @@ def load_image(source: Path) -> None:
     with reported("loading an image"), source.open("rb") as file:
         for image in client().images.load(file):
             for tag in image.tags:  # an archive from Podman has qualified names
-                image.tag(*host_engine.short_name(tag).rsplit(":", 1))
+                if tag.startswith("localhost/labtool/"):
+                    image.tag(*host_engine.short_name(tag).rsplit(":", 1))
 
 
 @contextmanager

@@ -52,6 +52,12 @@ def run_in_controller(argv: Sequence[str]) -> int:
         from labtool.saves import offline_bundle
 
         offline_bundle.load_image(Path(words[2]), image.tag(), console)
+    if (spec := requested_lab(argv)) and spec.lab_name not in _labs():
+        from labtool.preflight import host_access, inspection
+
+        # The controller can only check the VM's ports.
+        ports = {(spec.api_port, "tcp"), *((p.host_port, p.protocol) for p in spec.ports)}
+        inspection.require(host_access.check_ports(ports))
     # An etcd drill listens on ports for its own use.
     return session.run(argv, host_paths(argv), console, forward=words[0] != "etcd")
 

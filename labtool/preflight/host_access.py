@@ -14,15 +14,20 @@ def check(topology: Topology, replaces: Topology | None = None) -> list[Finding]
     """Return the failures. Ports of the lab that this one replaces count as free."""
     ports = _ports(topology) - (_ports(replaces) if replaces else set())
     paths = {mount["host_path"] for node in topology.nodes for mount in topology.mounts(node)}
+    return check_ports(ports) + [
+        Finding(Level.FAIL, "mounts", f"mount source {path} does not exist", "create it")
+        for path in sorted(paths)
+        if not os.access(path, os.F_OK)
+    ]
+
+
+def check_ports(ports: set[tuple[int, str]]) -> list[Finding]:
+    """Return a failure for each (port, protocol) that is in use on 127.0.0.1."""
     fix = "choose another host port, or stop the process that uses it"
     return [
         Finding(Level.FAIL, "ports", f"127.0.0.1:{port}/{protocol} is already in use", fix)
         for port, protocol in sorted(ports)
         if _in_use(port, protocol)
-    ] + [
-        Finding(Level.FAIL, "mounts", f"mount source {path} does not exist", "create it")
-        for path in sorted(paths)
-        if not os.access(path, os.F_OK)
     ]
 
 
