@@ -1,6 +1,7 @@
 """What is asked of a lab's Kubernetes API, and done over it.
 
 api_client.py   a client of it; retries.py says which requests it repeats
+blank.py        the cluster that a user built with kubeadm in a blank lab
 readiness.py    whether a lab serves, and waiting for it
 stale_state.py  what is said of before its machines were started
 workloads.py    which pods should run

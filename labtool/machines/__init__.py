@@ -10,6 +10,7 @@ docker_changes.py     which of it makes one differ from its image
 podman.py             creates a node container on Podman
 ssh.py                machines that are there: reached, equipped, and left as they were
 files.py              files between this host and a machine of either kind
+copy.py               files and directories that the user copies with `labtool cp`
 archives.py           archives of programs, unpacked on one of either kind
 programs.py           programs for people on them, brought and taken away
 remote/               the inventory that names those, and what they are
