@@ -5,15 +5,19 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd_client.client import Client
-from labtool.etcd_client.credentials import ClientTLS
+from labtool.etcd_client.credentials import ClientTLS, Session
 from labtool.machines import Provider
 from labtool.plan.node import Node, client_url
 from labtool.plan.topology import Topology
 from labtool.state import lab
+
+if TYPE_CHECKING:
+    from labtool.etcd.health.inventory_target import Nodes
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,6 +28,8 @@ class Target:
         name: as messages call it: `lab 3-master`, or its first endpoint.
         urls: client URLs, at least one.
         topology, provider: of the lab that it belongs to; None for any other etcd.
+        session, metrics_urls: for a cluster selected with --endpoints.
+        nodes: for a cluster selected with --inventory.
     """
 
     name: str
@@ -31,6 +37,14 @@ class Target:
     proof: ClientTLS
     topology: Topology | None = None
     provider: Provider | None = None
+    session: Session | None = None
+    metrics_urls: tuple[str, ...] = ()
+    nodes: Nodes | None = None
+
+    @property
+    def routable(self) -> bool:
+        """Whether this host is known to have a route to every member, so silence means failure."""
+        return self.topology is not None and self.topology.reached_directly
 
     @property
     def patience(self) -> int:
@@ -39,7 +53,10 @@ class Target:
 
     def client(self, url: str) -> Client:
         """A client of one endpoint."""
-        return Client(url, self.proof.context() if url.startswith("https:") else None)
+        if self.nodes:
+            return Client(url, relay=self.nodes)
+        context = self.proof.context() if url.startswith("https:") else None
+        return Client(url, context, session=self.session)
 
     def command(self, words: str) -> str:
         """The labtool command with these words after `etcd`, for this etcd."""
@@ -48,6 +65,10 @@ class Target:
             return f"labtool etcd {verb} {self.topology.name} {rest}".strip()
         proof = {"cacert": self.proof.ca, "cert": self.proof.cert, "key": self.proof.key}
         files = [f"--{name} {shlex.quote(str(file))}" for name, file in proof.items() if file]
+        if self.nodes:
+            files = [f"--{name} PEM" for name in proof]
+        if self.session and self.session.user:
+            files.append(f"--user {shlex.quote(self.session.user)}")
         urls = shlex.quote(",".join(self.urls))
         return " ".join([f"labtool etcd {words} --endpoints {urls}", *files])
 
@@ -90,12 +111,19 @@ def of_lab(topology: Topology, provider: Provider) -> Target:
     return Target(f"lab {topology.name}", urls, ClientTLS(*found), topology, provider)
 
 
-def of_endpoints(endpoints: Iterable[str], proof: ClientTLS) -> Target:
+def of_endpoints(
+    endpoints: Iterable[str],
+    proof: ClientTLS,
+    session: Session | None = None,
+    metrics_urls: Iterable[str] = (),
+) -> Target:
     """A target for any etcd, by its endpoints.
 
     Args:
         endpoints: URLs, or `address:port` and then https where a CA or certificate is given.
         proof: files for TLS.
+        session: enables login and protocol detection.
+        metrics_urls: the members' --listen-metrics-urls, in any order.
 
     Raises:
         UsageError: an endpoint is no such thing, or a file can't be used.
@@ -104,7 +132,8 @@ def of_endpoints(endpoints: Iterable[str], proof: ClientTLS) -> Target:
     urls = tuple(dict.fromkeys(_url(endpoint.strip(), secure=secure) for endpoint in endpoints))
     if any(url.startswith("https:") for url in urls):
         proof.context()  # wrong files are reported once, not by each endpoint
-    return Target(urls[0].partition("://")[2], urls, proof)
+    metrics = tuple(_url(url.removesuffix("/metrics"), secure=False) for url in metrics_urls)
+    return Target(urls[0].partition("://")[2], urls, proof, session=session, metrics_urls=metrics)
 
 
 def _url(endpoint: str, *, secure: bool) -> str:

@@ -1,8 +1,8 @@
 """One endpoint of etcd, asked by its JSON gateway and over plain HTTP.
 
 Every call of etcd's gRPC API is served as JSON on the client port too
-(https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/, on by default), so that neither a
-program nor protobuf is needed here. /metrics, /version and /health are on the same port.
+(https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/, on by default). If the gateway is not
+usable, the client falls back to gRPC.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import ssl
 import time
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import replace
 from email.utils import parsedate_to_datetime
 from types import TracebackType
@@ -22,7 +22,7 @@ from typing import IO, Any, Self
 
 import httpx2
 
-from labtool.etcd_client import etcd_errors
+from labtool.etcd_client import etcd_errors, refusals
 from labtool.etcd_client.answers import (
     Alarm,
     Hash,
@@ -33,7 +33,15 @@ from labtool.etcd_client.answers import (
     members_of,
     revision_of,
 )
-from labtool.etcd_client.etcd_errors import CompactedError, EtcdError
+from labtool.etcd_client.credentials import Session
+from labtool.etcd_client.etcd_errors import (
+    CompactedError,
+    DistrustError,
+    EtcdError,
+    GatewayError,
+    NotReachedError,
+    SilentError,
+)
 from labtool.etcd_client.metrics import Metrics
 
 # A machine that is off answers nothing: quorum loss must be said within seconds.
@@ -45,6 +53,9 @@ ANSWER_SECONDS = 3.0
 LONG_SECONDS = 600.0
 _SHA256 = 32
 _UNIX = "unix://"
+_LOGIN = "auth/authenticate"
+# The first requests to a member. They are safe to repeat over gRPC, whatever became of them.
+_PROBES = {_LOGIN, "maintenance/status"}
 
 
 class Client:
@@ -53,15 +64,31 @@ class Client:
     Args:
         url: `https://address:port`, or `unix:///path` for a socket.
         context: for https; None for anything else.
+        session: enables login and protocol detection.
+        relay: sends the HTTP requests instead of this host.
+
+    Attributes:
+        overhead: seconds that the relay added to the last request.
     """
 
-    def __init__(self, url: str, context: ssl.SSLContext | None = None) -> None:
+    def __init__(
+        self,
+        url: str,
+        context: ssl.SSLContext | None = None,
+        *,
+        session: Session | None = None,
+        relay: httpx2.BaseTransport | None = None,
+    ) -> None:
+        self._context, self._session = context, session
+        self._direct = relay is None and not url.startswith(_UNIX)
+        self.overhead = 0.0
         self.url = url.rstrip("/")
         self._at, socket = self.url, None
         if self.url.startswith(_UNIX):
             self._at, socket = "http://localhost", self.url.removeprefix(_UNIX)
         self._http = httpx2.Client(
-            transport=httpx2.HTTPTransport(verify=context or False, uds=socket, trust_env=False),
+            transport=relay
+            or httpx2.HTTPTransport(verify=context or False, uds=socket, trust_env=False),
             trust_env=False,
             timeout=httpx2.Timeout(ANSWER_SECONDS, connect=CONNECT_SECONDS),
         )
@@ -171,14 +198,12 @@ class Client:
             EtcdError: the stream broke off, or what came is not what was sent.
         """
         digest, last = hashlib.sha256(), b""
-        with self._answering("/v3/maintenance/snapshot") as answer:
-            for line in answer.iter_lines():
-                part = self._part(line)
-                blob = base64.b64decode(part.get("blob", ""))
-                # The hash comes last, by itself, when nothing remains.
-                into.write(blob)
-                digest.update(last)
-                last = blob
+        for part in self._stream("maintenance/snapshot", {}, LONG_SECONDS):
+            blob = base64.b64decode(part.get("blob", ""))
+            # The hash comes last, by itself, when nothing remains.
+            into.write(blob)
+            digest.update(last)
+            last = blob
         if len(last) != _SHA256 or last != digest.digest():
             raise EtcdError(
                 f"the snapshot from {self.url} is incomplete or has an invalid checksum"
@@ -199,9 +224,80 @@ class Client:
             EtcdError: no answer, or an error; in etcd's words.
         """
         wait = seconds or ANSWER_SECONDS
-        timeout = httpx2.Timeout(wait, connect=CONNECT_SECONDS)
-        answer: Json = self._send("POST", f"/v3/{name}", json=body or {}, timeout=timeout).json()
+        self._log_in()
+        try:
+            return self._call(name, body or {}, wait)
+        except EtcdError as error:
+            if not (self._session and refusals.LOGIN_EXPIRED in error.what):
+                raise
+            self._session.tokens.pop(self.url, None)
+        self._log_in()
+        return self._call(name, body or {}, wait)
+
+    def _log_in(self) -> None:
+        session = self._session
+        if not (session and session.user) or self.url in session.tokens:
+            return
+        login = {"name": session.user, "password": session.password}
+        try:
+            session.tokens[self.url] = self._call(_LOGIN, login, ANSWER_SECONDS).get("token", "")
+        except EtcdError as error:
+            if refusals.AUTH_DISABLED not in error.what:
+                raise
+            session.tokens[self.url] = ""
+
+    @property
+    def _headers(self) -> dict[str, str]:
+        token = self._session.tokens.get(self.url) if self._session else ""
+        return {"authorization": token} if token else {}
+
+    @property
+    def _grpc_only(self) -> bool:
+        return self._session is not None and self.url in self._session.grpc_only
+
+    def _call(self, name: str, body: Json, seconds: float) -> Json:
+        if self._grpc_only:
+            return [*self._grpc(name, body, seconds)][-1]
+        try:
+            return self._post(name, body, seconds)
+        except EtcdError as error:
+            if not self._may_need_grpc(name, error):
+                raise
+            try:
+                answer = [*self._grpc(name, body, seconds)][-1]
+            except (NotReachedError, SilentError) as second:
+                if isinstance(error, GatewayError) and name not in _PROBES:
+                    raise
+                raise etcd_errors.of_mismatch(self.url) or error from second
+        if self._session:
+            self._session.grpc_only.add(self.url)
         return answer
+
+    def _may_need_grpc(self, name: str, error: EtcdError) -> bool:
+        """Whether to retry over gRPC.
+
+        A gRPC-only port just drops the connection, and a gateway fails in varying ways if the
+        server certificate, which it uses as a client, is not valid for clientAuth.
+        """
+        if isinstance(error, GatewayError):
+            return self._direct
+        timed_out = isinstance(error.__cause__, httpx2.TimeoutException)
+        explained = timed_out or isinstance(error, DistrustError) or "etcdserver: " in error.what
+        return self._session is not None and name in _PROBES and not explained
+
+    def _grpc(self, name: str, body: Json, seconds: float) -> Iterator[Json]:
+        from labtool.etcd_client.grpc_channel import Channel  # noqa: PLC0415 - slow import
+
+        channel = Channel(self.url, self._context, self._headers, CONNECT_SECONDS)
+        return channel.call(name, body, seconds)
+
+    def _post(self, name: str, body: Json, seconds: float) -> Json:
+        timeout = httpx2.Timeout(seconds, connect=CONNECT_SECONDS)
+        sent = self._send("POST", f"/v3/{name}", json=body, timeout=timeout, headers=self._headers)
+        with suppress(ValueError):
+            if isinstance(answer := sent.json(), dict):
+                return answer
+        raise EtcdError(f"{self.url} is not an etcd client URL: the response is not a JSON object")
 
     def _send(self, method: str, path: str, **more: Any) -> httpx2.Response:
         sent = time.time()
@@ -210,24 +306,29 @@ class Client:
         except httpx2.HTTPError as error:
             raise etcd_errors.of_failure(self.url, error) from error
         self._note_clock(answer, sent)
+        if "seconds" in answer.extensions:
+            self.overhead = time.time() - sent - answer.extensions["seconds"]
         if answer.is_error:
             raise etcd_errors.of_answer(self.url, path, answer)
         return answer
 
-    @contextmanager
-    def _answering(
-        self, path: str, body: Json | None = None, *, seconds: float = LONG_SECONDS
-    ) -> Iterator[httpx2.Response]:
-        timeout = httpx2.Timeout(seconds, connect=CONNECT_SECONDS)
-        request = self._http.stream("POST", self._at + path, json=body or {}, timeout=timeout)
+    def _stream(self, name: str, body: Json, seconds: float) -> Iterator[Json]:
+        self._log_in()
+        if self._grpc_only:
+            yield from self._grpc(name, body, seconds)
+            return
+        path, timeout = f"/v3/{name}", httpx2.Timeout(seconds, connect=CONNECT_SECONDS)
+        request = self._http.stream(
+            "POST", self._at + path, json=body, timeout=timeout, headers=self._headers
+        )
         try:
             with request as answer:
                 if answer.is_error:
                     answer.read()
-                    raise EtcdError(f"{self.url} answered {path}: {etcd_errors.complaint(answer)}")
-                yield answer
+                    raise etcd_errors.of_answer(self.url, path, answer)
+                yield from map(self._part, answer.iter_lines())
         except httpx2.HTTPError as error:
-            raise EtcdError(f"{self.url} broke off: {_words(error)}") from error
+            raise EtcdError(f"the stream from {self.url} failed: {_words(error)}") from error
 
     def watch(self, prefix: str, revision: int) -> Iterator[WatchResponse]:
         """What happens to all keys with a prefix, from a revision on; for ever, or until it ends.
@@ -238,12 +339,10 @@ class Client:
         end = prefix[:-1] + chr(ord(prefix[-1]) + 1)
         wanted = {"key": encode(prefix), "range_end": encode(end), "start_revision": str(revision)}
         body = {"create_request": wanted}
-        with self._answering("/v3/watch", body, seconds=ANSWER_SECONDS) as answer:
-            for line in answer.iter_lines():
-                told = WatchResponse.read(self._part(line))
-                yield told
-                if told.compacted:
-                    return
+        for told in map(WatchResponse.read, self._stream("watch", body, ANSWER_SECONDS)):
+            yield told
+            if told.compacted:
+                return
 
     def _part(self, line: str) -> Json:
         """One message of a stream."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ssl
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtool.errors import UsageError
@@ -30,6 +30,8 @@ class ClientTLS:
         """
         try:
             made = ssl.create_default_context(cafile=self.ca)
+            # Python 3.13 requires extensions that etcd and etcdctl do not.
+            made.verify_flags &= ~ssl.VERIFY_X509_STRICT
             if self.cert:
                 made.load_cert_chain(self.cert, self.key)
         except (OSError, ssl.SSLError) as error:
@@ -39,3 +41,19 @@ class ClientTLS:
                 next_step="pass PEM files to --cacert, --cert and --key",
             ) from error
         return made
+
+
+@dataclass(frozen=True, slots=True)
+class Session:
+    """State shared by the clients of a cluster that labtool did not configure.
+
+    Attributes:
+        user, password: for etcd's own authentication.
+        tokens: login tokens by URL; empty strings if authentication is disabled.
+        grpc_only: URLs found to have no usable JSON gateway.
+    """
+
+    user: str = ""
+    password: str = field(default="", repr=False)
+    tokens: dict[str, str] = field(default_factory=dict, repr=False)
+    grpc_only: set[str] = field(default_factory=set)

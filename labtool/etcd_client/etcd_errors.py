@@ -9,7 +9,6 @@ import httpx2
 from labtool.errors import LabtoolError
 from labtool.etcd_client.refusals import COMPACTED, NO_SPACE
 from labtool.etcd_client.tls import inspect_tls
-from labtool.pki.x509_info import usages
 
 
 class EtcdError(LabtoolError):
@@ -40,22 +39,12 @@ class NoSpaceError(EtcdError):
     """
 
 
-class GatewayError(EtcdError):
-    """A member doesn't let its own JSON gateway in, by which it is asked.
+class GatewayError(NotDoneError):
+    """The port has no usable JSON gateway; gRPC may work.
 
-    The gateway comes to the member as a client, with the member's server certificate unless it was
-    given another (etcd, server/embed/etcd.go, grpcGatewayDial).
+    The gateway can be disabled or on another port. It rejects certificates with a common name if
+    etcd has users (etcd, server/embed/serve.go).
     """
-
-    def __init__(self, url: str, complaint: str) -> None:
-        super().__init__(
-            f"{url} refuses its own JSON gateway, by which labtool asks it: the gateway shows the "
-            "server's certificate, which isn't accepted as a client's",
-            cause=complaint,
-            next_step="restart etcd with --client-cert-file and --client-key-file, a client's "
-            "certificate for the gateway (etcd 3.5 and later), or with a server certificate for "
-            "both serverAuth and clientAuth; until then use etcdctl, which needs no gateway",
-        )
 
 
 class CompactedError(NotDoneError):
@@ -64,42 +53,47 @@ class CompactedError(NotDoneError):
 
 # In what OpenSSL says of a certificate that one side lacks, or that the other one refuses.
 _DISTRUST = ("CERTIFICATE", "UNKNOWN_CA")
+_NO_GATEWAY = {HTTPStatus.BAD_REQUEST, HTTPStatus.NOT_FOUND, HTTPStatus.UNSUPPORTED_MEDIA_TYPE}
 _KINDS = {NO_SPACE: NoSpaceError, COMPACTED: CompactedError}
 
 
-def of_failure(url: str, error: httpx2.HTTPError) -> EtcdError:
+def of_failure(url: str, error: Exception) -> EtcdError:
     """What it means for a request that it got no answer."""
     said = str(error) or type(error).__name__
     if any(words in said.upper() for words in _DISTRUST):
-        return DistrustError(f"{url} is there, and TLS with it fails: {said}")
-    if isinstance(error, (httpx2.ConnectError, httpx2.ConnectTimeout)):
+        return DistrustError(f"TLS handshake with {url} failed: {said}")
+    if isinstance(error, (httpx2.ConnectError, httpx2.ConnectTimeout, ConnectionRefusedError)):
         return NotReachedError(f"cannot connect to {url}: {said}")
-    return SilentError(f"{url} did not answer: {said}")
+    return SilentError(f"{url} did not respond: {said}")
+
+
+def of_mismatch(url: str) -> EtcdError | None:
+    """Explain a dropped connection if the client and the port disagree about TLS."""
+    shown, secure = inspect_tls(url), url.startswith("https:")
+    if shown.certificate and not secure and not shown.plain:
+        return DistrustError(f"{url} requires TLS; use https with --cacert, --cert and --key")
+    if shown.plain and secure and not shown.certificate:
+        return DistrustError(f"{url} does not use TLS; use an http:// URL")
+    return None
 
 
 def of_answer(url: str, path: str, answer: httpx2.Response) -> EtcdError:
     """What an answer that is an error means for its request."""
     said = complaint(answer)
-    if _gateway_is_refused(url, answer, said):
-        return GatewayError(url, said)
-    kind = next((k for refusal, k in _KINDS.items() if refusal in said), EtcdError)
-    return kind(f"{url} answered {path} with an error: {said}")
+    if path.startswith("/v3/") and "etcdserver: " not in said and answer.status_code in _NO_GATEWAY:
+        return GatewayError(f"{url} does not serve etcd's JSON API: {said}")
+    return of_message(url, path, said)
 
 
-def _gateway_is_refused(url: str, answer: httpx2.Response, said: str) -> bool:
-    """Whether the gateway can't get to its own member, though we have just got to both.
-
-    It mostly tells of the handshake that the member ended, and at times of a broken pipe.
-    """
-    if answer.status_code != HTTPStatus.SERVICE_UNAVAILABLE or "etcdserver: " in said:
-        return False
-    shown = inspect_tls(url).certificate if url.startswith("https:") else None
-    return "remote error: tls: " in said or bool(shown and "clientAuth" not in usages(shown))
+def of_message(url: str, path: str, message: str) -> EtcdError:
+    """Classify an error message from etcd."""
+    kind = next((k for refusal, k in _KINDS.items() if refusal in message), EtcdError)
+    return kind(f"{url} rejected {path}: {message}")
 
 
 def complaint(answer: httpx2.Response) -> str:
     """What an error answer says: gRPC's message, or the plain text."""
     try:
         return str(answer.json().get("message", answer.text))
-    except ValueError:
+    except (ValueError, AttributeError):
         return answer.text.strip()[:300] or f"HTTP {answer.status_code}"

@@ -14,6 +14,8 @@ from dataclasses import dataclass
 _LINE = re.compile(r"^([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\{(.*)\})? ([+-]?(?:\d\S*|Inf|NaN))")
 _LABEL = re.compile(r'([a-zA-Z_][a-zA-Z0-9_]*)="((?:[^"\\]|\\.)*)"')
 
+START_TIME = "process_start_time_seconds"
+
 Labels = Mapping[str, str]
 
 
@@ -32,6 +34,16 @@ class Metrics:
                 name, labels, value = match.groups()
                 found[name].append((dict(_LABEL.findall(labels or "")), float(value)))
         return cls({name: tuple(rows) for name, rows in found.items()})
+
+    def since(self, earlier: Metrics) -> Metrics:
+        """Return the increase of counters and histograms. A restart has reset them to zero."""
+        if (self.value(START_TIME) or 0) > (earlier.value(START_TIME) or 0) + 1:
+            return self
+        increase = {}
+        for name, rows in self.samples.items():
+            before = {frozenset(of.items()): v for of, v in earlier.samples.get(name, ())}
+            increase[name] = tuple((of, v - before.get(frozenset(of.items()), 0)) for of, v in rows)
+        return Metrics(increase)
 
     def value(self, name: str, **labels: str) -> float | None:
         """The sum of the samples with this name and these labels; None where there is none."""

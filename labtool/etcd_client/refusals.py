@@ -7,6 +7,10 @@ from __future__ import annotations
 
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
+DENIED = "etcdserver: permission denied"
+NO_USER = "etcdserver: user name is empty"
+AUTH_DISABLED = "etcdserver: authentication is not enabled"
+LOGIN_EXPIRED = "etcdserver: invalid auth token"
 BEHIND = "etcdserver: can only promote a learner member which is in sync with leader"
 # It passes by itself: an election, a member that was restarted, an answer that came too late.
 _PASSING = (

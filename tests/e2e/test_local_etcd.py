@@ -177,7 +177,7 @@ def test_status_and_check_from_one_endpoint(cli: CommandLine, three: LocalCluste
     assert {m["role"] for m in said["members"]} == {"leader", "follower"}
     assert said["quorum"]["needed"] == 2
     revision = max(m["revision"] for m in said["members"])
-    report = cli.run("etcd", "check", *options(three, 1), "--json")
+    report = cli.run("etcd", "check", *options(three, 1), "--snapshot", "--json")
     # How quick this disk is says nothing of labtool.
     assert not {*failing(report)} - {"S10"}, report
     levels = {(r["check"], r["level"]) for r in report.data["findings"]}
@@ -475,9 +475,9 @@ def test_wrong_words(cli: CommandLine, three: LocalCluster, tmp_path: Path) -> N
     url = three.members[0].client_url
     assert "https" in cli.run("etcd", "status", "--endpoints", "nonsense", code=2).err
     alone = cli.run("etcd", "status", "--cacert", str(three.proof.ca), code=2)
-    assert "--endpoints, which is missing" in alone.err
+    assert "can only be used with --endpoints" in alone.err
     half = ("--endpoints", url, "--cert", str(three.proof.cert))
-    assert "belong together" in cli.run("etcd", "status", *half, code=2).err
+    assert "must be used together" in cli.run("etcd", "status", *half, code=2).err
     nobody = cli.run("etcd", "status", "--endpoints", url, "--cacert", str(three.proof.ca), code=1)
     assert "quorum is unknown: the cluster cannot be observed from here" in nobody.out
     assert "LOST" not in nobody.out
@@ -494,25 +494,16 @@ def test_wrong_words(cli: CommandLine, three: LocalCluster, tmp_path: Path) -> N
 def test_server_certificates_for_servers_alone(
     cli: CommandLine, found: Programs, tmp_path: Path
 ) -> None:
-    """etcd serves etcdctl then and not its own JSON gateway: that is said, and its cure works."""
+    """etcd serves etcdctl then and not its own JSON gateway, so labtool uses gRPC too."""
     with local.cluster(found.etcd, tmp_path, 1) as made:
         (member,) = made.members
         alone = CertSpec("server", "etcd-ca", "server", usages=(SERVER,), names=(local.HOST,))
         local.lay_leaf(member.folder / "server", made.authority, alone)
         member.stop()
         member.start()
-        refused = "refuses its own JSON gateway"
-        until(lambda: refused in ask(cli, made, "status", code=None).err, 60, "it serves again")
-        for command in ("status", "check", "alarm", "defrag"):
-            said = " ".join(ask(cli, made, command, code=1).err.split())
-            assert refused in said
-            assert "--client-cert-file" in said
-            assert "LOST" not in said
-        member.stop()
-        member.flags += [f"--client-cert-file={made.proof.cert}",
-                         f"--client-key-file={made.proof.key}"]  # fmt: skip
-        member.start()
-        made.wait()
+        until(lambda: ask(cli, made, "status", code=None).code == 0, 60, "it serves again")
+        for command in ("check", "alarm", "defrag"):
+            ask(cli, made, command)
         assert ask(cli, made, "status", "--json").data["healthy"]
 
 

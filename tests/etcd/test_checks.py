@@ -21,9 +21,13 @@ GIB = 1024**3
 FAILED, WARNING, SKIPPED = Level.FAILED, Level.WARNING, Level.SKIPPED
 
 
+def run(of):
+    return [finding for check in checks.CHECKS for finding in check.run(of)]
+
+
 def findings(of: Evidence, check: str) -> list[Finding]:
     """What one check finds."""
-    return [f for f in checks.run(of) if f.check == check]
+    return [f for f in run(of) if f.check == check]
 
 
 def peer(**changed: Any) -> dict[str, Shown]:
@@ -117,23 +121,22 @@ CASES = (
          "disk"),
     Case("S10", WARNING, "round trip to m2 p99 199.0 ms",
          one(3, metrics=made_up.metrics(trip=0.2)), "network"),
-    # More than enough, since these cases grow old until their turn.
-    Case("S11", WARNING, " leader changes in 15 minutes",
-         one(metrics=made_up.metrics(elections=40)), "S10"),
-    Case("S11", WARNING, " failed proposals a second",
-         one(metrics=made_up.metrics(failed=36_000, up=3600)), "S10"),
+    Case("S11", WARNING, "40 leader changes since it started 30 days ago",
+         one(metrics=made_up.metrics(elections=40, up=30 * 86400)), "--window"),
+    Case("S11", WARNING, "36000 failed proposals",
+         one(metrics=made_up.metrics(failed=36_000, up=30 * 86400)), "--window"),
     Case("S12", WARNING, "the clocks of m1 and m2 differ by at least 1.7 s",
          one(ahead=(1.8, 2.1)), "NTP"),
-    Case("S13", WARNING, f"the API server of m2 asks {', '.join(made_up.URLS)}",
+    Case("S13", WARNING, f"the API server on m2 uses {', '.join(made_up.URLS)}",
          {"machines": (made_up.machine(2, apiserver={"etcd-servers": ",".join(made_up.URLS)}),)},
          "labtool create"),
-    Case("S13", FAILED, f"the API server of m2 asks {made_up.URLS[0]}",
+    Case("S13", FAILED, f"the API server on m2 uses {made_up.URLS[0]}",
          {"machines": (made_up.machine(2, apiserver={"etcd-servers": made_up.URLS[0]}),)},
          "labtool create"),
-    Case("S13", FAILED, "no certificate for etcd of its CA",
+    Case("S13", FAILED, "not signed by etcd's CA",
          {"machines": (made_up.machine(2, client=(made_up.certificate((), by=OTHER_CA),)),)},
          "apiserver-etcd-client"),
-    Case("S13", FAILED, "kube-apiserver doesn't run there",
+    Case("S13", FAILED, "kube-apiserver is not running",
          {"machines": (made_up.machine(2, apiserver={}),)}, "labtool logs lab m2 kube-apiserver"),
     Case("S14", FAILED, "m2 accepts a client without a certificate on its peer port",
          {"peers": peer(stranger=True)}, "labtool create lab"),
@@ -149,8 +152,8 @@ CASES = (
              2, etcd={"quota-backend-bytes": "1"}))}, "same flags"),
     Case("S17", WARNING, "m2: InitialCorruptCheck off, CompactHashCheck off",
          one(metrics=made_up.metrics(initial=0)), "--feature-gates"),
-    Case("S18", FAILED, "with other data than its source", {"trial": made_up.tried(restored=8)}),
-    Case("S18", FAILED, "no snapshot can be restored: broke off",
+    Case("S18", FAILED, "differs from its source", {"trial": made_up.tried(restored=8)}),
+    Case("S18", FAILED, "the test restore failed: broke off",
          {"trial": Trial("", "broke off", "m2")}),
     Case("S18", SKIPPED, "no programs", {"trial": Trial("no programs")}),
 )  # fmt: skip
@@ -187,7 +190,7 @@ def test_no_check_is_without_a_case() -> None:
 
 def test_what_is_well_is_said_by_every_check() -> None:
     """And nothing else is."""
-    found = checks.run(evidence())
+    found = run(evidence())
     assert {f.level for f in found} == {Level.OK}, [f for f in found if f.level is not Level.OK]
     assert {f.check for f in found} == {c.id for c in checks.CHECKS}
     assert not [f for f in found if f.cure]
@@ -195,7 +198,7 @@ def test_what_is_well_is_said_by_every_check() -> None:
 
 def test_any_etcd_is_checked_without_its_machines() -> None:
     """What can't be seen is skipped, with the reason; cures name its endpoints."""
-    found = checks.run(evidence(sight=sight(of=None), machines=()))
+    found = run(evidence(sight=sight(of=None), machines=()))
     skipped = {f.check for f in found if f.level is SKIPPED}
     assert skipped == {"S13", "S15", "S16"}
     assert not [f for f in found if f.level in {FAILED, WARNING}]
@@ -263,7 +266,8 @@ def test_elections_are_counted_over_a_window() -> None:
     quiet = evidence(sight=before, before=before, window=60.0)
     assert {f.level for f in findings(quiet, "S11")} == {Level.OK}
     busy = evidence(sight=after, before=before, window=60.0)
-    assert "15.0 leader changes in 15 minutes, counted over 60 s" in findings(busy, "S11")[0].what
+    assert "1 leader changes in the last 60 s" in findings(busy, "S11")[0].what
+    assert {f.level for f in findings(busy, "S11")} == {Level.OK}
 
 
 def test_few_fsyncs_have_no_p99() -> None:
@@ -290,3 +294,38 @@ def test_a_certificate_without_usages_is_for_everything() -> None:
     shown = peer(certificate=CA.certificate)
     found = findings(evidence(peers=shown), "S1")
     assert not [f for f in found if "is not valid" in f.what]
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "level"),
+    [
+        ((10**7, 0), (10**7, 200), FAILED),
+        ((10**7, 0), (10**7, 30), FAILED),
+        ((0, 10**6), (200, 10**6), Level.OK),
+    ],
+    ids=["slow now", "too slow for 100 samples", "slow in the past"],
+)
+def test_a_window_measures_current_disk_latency(before, after, level):
+    def scraped(fast, slow):
+        name = "etcd_disk_wal_fsync_duration_seconds"
+        buckets = {"0.004": fast, "0.512": fast, "1.024": fast + slow, "+Inf": fast + slow}
+        lines = [f'{name}_bucket{{le="{bound}"}} {count}' for bound, count in buckets.items()]
+        text = "\n".join([*lines, f"{name}_count {fast + slow}"])
+        return sight(seen(1, metrics=made_up.Metrics.parse(text)))
+
+    found = findings(evidence(before=scraped(*before), sight=scraped(*after), window=60), "S10")
+    assert found[0].level is level
+
+
+def test_a_restart_during_the_window_resets_the_counters():
+    before = sight(seen(1, metrics=made_up.metrics(elections=20)))
+    after = sight(seen(1, metrics=made_up.metrics(elections=5, up=30)))
+    found = findings(evidence(before=before, sight=after, window=60), "S11")
+    assert (found[0].level, found[0].value) == (WARNING, "5.0")
+
+
+def test_a_member_behind_a_firewall_is_not_a_failure():
+    connected = made_up.Metrics.parse('etcd_network_active_peers{Local="1",Remote="3"} 1\n')
+    for metrics, level in ((connected, WARNING), (None, WARNING), (made_up.metrics(), FAILED)):
+        rows = sight(seen(1, metrics=metrics), seen(2, metrics=metrics), made_up.absent(3), of=None)
+        assert findings(evidence(sight=rows), "S1")[0].level is level

@@ -18,9 +18,9 @@ from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import target
 from labtool.etcd.backup import recover, restore, restore_proof, restore_state, snapshot
 from labtool.etcd.health import observe, overview, quorum
-from labtool.etcd.health.machine_facts import flags
 from labtool.etcd.health.observe import MemberStatus, Read
 from labtool.etcd.quantities import seconds_text, size_text
+from labtool.etcd.settings import from_arguments
 from labtool.etcd.target import Target
 from labtool.etcd_client import client, etcd_errors
 from labtool.etcd_client.answers import Alarm, Hash, Member, Status
@@ -73,8 +73,17 @@ def test_nobody_answers() -> None:
     gone = (absent(1), absent(2), absent(3))
     assert "0 of 3 voting members available, 2 required" in quorum.words(sight(*gone))[0]
     outside = quorum.words(sight(*gone, of=None))
-    assert "0 of 3" in outside[0]
-    assert "docs/etcd-recovery.md" in outside[-1]
+    assert outside[0].startswith("quorum is unknown")
+    assert "recovery" not in outside[-1]
+
+
+@pytest.mark.parametrize(
+    ("error", "state"), [("timed out", "unknown"), ("Connection refused", "LOST")]
+)
+def test_an_isolated_member_does_not_speak_for_a_hidden_majority(error, state):
+    others = (replace(absent(i), error=error) for i in (2, 3))
+    said = quorum.words(sight(seen(1, linear=HANGS), *others, of=None))
+    assert said[0].startswith(f"quorum is {state}")
 
 
 @pytest.mark.parametrize(
@@ -115,8 +124,8 @@ def test_one_that_refuses_a_certificate_is_there(error: HTTPError, kind: type[Et
     assert type(etcd_errors.of_failure("https://10.0.0.1:2379", error)) is kind
 
 
-def test_one_that_takes_connections_and_says_nothing_has_no_quorum() -> None:
-    """As etcd does until it has found one; another certificate would change nothing."""
+def test_one_that_takes_connections_and_says_nothing_is_inconclusive() -> None:
+    """It may be an etcd that waits for its quorum, or a tunnel that leads nowhere."""
 
     class Silent(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
@@ -127,7 +136,7 @@ def test_one_that_takes_connections_and_says_nothing_has_no_quorum() -> None:
         url = f"http://127.0.0.1:{server.server_port}"
         alone = observe.look(target.of_endpoints([url], ClientTLS()))
         server.shutdown()
-    assert quorum.words(alone)[0].startswith("quorum is LOST: 0 of 1")
+    assert quorum.words(alone)[0].startswith("quorum is unknown")
 
 
 def test_a_learner_that_runs_hides_no_lost_quorum() -> None:
@@ -201,9 +210,9 @@ def test_an_overview_for_people_and_programs() -> None:
     assert "labtool etcd alarm lab" in overview.remarks(alarmed)[0]
     missing = sight(seen(1), seen(2), absent(3))
     assert not overview.healthy(missing)
-    assert overview.rows(missing)[2].cells() == ("m3", "no answer")
+    assert overview.rows(missing)[2].cells() == ("m3", "no response")
     assert overview.remarks(missing) == ["m3: timed out"]
-    assert "no member responds" in overview.title(sight(absent(1)))
+    assert "no member could be queried" in overview.title(sight(absent(1)))
 
 
 def test_sizes_and_times() -> None:
@@ -248,9 +257,9 @@ def test_commands_name_the_same_etcd() -> None:
 def test_flags_of_a_process() -> None:
     """With an equals sign, a space, or neither."""
     words = ["etcd", "--name=m1", "--data-dir", "/d", "--client-cert-auth", "-debug"]
-    found = flags([words])
+    found = from_arguments(words)
     assert found == {"name": "m1", "data-dir": "/d", "client-cert-auth": "true", "debug": "true"}
-    assert flags([]) == {}
+    assert from_arguments([]) == {}
 
 
 def test_an_endpoint_that_nobody_serves() -> None:

@@ -2,12 +2,22 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from labtool.console import Console
+from labtool.etcd import programs
+from labtool.etcd.backup import database_copy
+from labtool.plan.topology import Topology
 
 if TYPE_CHECKING:
     from labtool.etcd.backup.restore import Restored
+
+
+def examine(console: Console, topology: Topology, file: Path | None) -> None:
+    """Check a copied database, and explain its limits before the user confirms."""
+    if file and database_copy.is_copy(file):
+        console.warn(database_copy.examine(programs.find(topology), file))
 
 
 def ask(console: Console, lab: str, source: str, *, yes: bool) -> None:

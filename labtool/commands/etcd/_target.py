@@ -1,81 +1,99 @@
-"""Which etcd is meant, as it is typed: LAB, or --endpoints with the files for TLS."""
+"""Selects the etcd cluster: a lab, or etcdctl's connection options and ETCDCTL_* variables."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
 
-from labtool.errors import UsageError
-from labtool.etcd.target import Target
+from labtool.commands import _labs
+from labtool.commands._lab_argument import choose
+from labtool.console import Console
+from labtool.errors import ProviderError, UsageError
+from labtool.etcd import settings
+from labtool.etcd.target import Target, of_endpoints, of_lab
+from labtool.etcd_client.credentials import ClientTLS, Session
+from labtool.state import lab
 
+CONNECTION_OPTIONS = {
+    "endpoints": ("URL,...", "Connect to these client URLs instead of a lab; one is enough."),
+    "cacert": ("PEM", "Verify the servers with this CA bundle."),
+    "cert": ("PEM", "Authenticate with this client certificate."),
+    "key": ("PEM", "Use this key for the client certificate."),
+    "user": ("NAME", "Log in as this etcd user; prompts unless ETCDCTL_PASSWORD is set."),
+    "metrics_urls": ("URL,...", "Read metrics here if the client ports do not serve them."),
+}
 _FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
 
 def any_etcd(function: _Command) -> _Command:
-    """The options that name an etcd outside any lab."""
-    for option in (
-        click.option("--key", type=_FILE, metavar="PEM", help="The client certificate's key."),
-        click.option("--cert", type=_FILE, metavar="PEM", help="The client certificate."),
-        click.option("--cacert", type=_FILE, metavar="PEM", help="The CA to trust."),
-        click.option(
-            "--endpoints",
-            metavar="URL,...",
-            help="Client URLs of any etcd instead of a lab's; one member is enough.",
-        ),
-    ):
-        function = option(function)
+    """Add the options that select a cluster other than a lab's."""
+    for name, (metavar, text) in reversed(CONNECTION_OPTIONS.items()):
+        flag, kind = f"--{name.replace('_', '-')}", _FILE if metavar == "PEM" else None
+        function = click.option(flag, type=kind, metavar=metavar, help=text)(function)
     return function
 
 
 def target(name: str | None, options: dict[str, Any]) -> Target:
-    """The etcd that was named.
-
-    Args:
-        name: of a lab.
-        options: those of `any_etcd`.
+    """Return the cluster selected by a lab name or by the options of `any_etcd`.
 
     Raises:
-        UsageError: both were given, there is no such lab, or the files can't be used.
+        UsageError: the options conflict, the lab does not exist, or a file is unusable.
     """
-    from labtool.etcd import target as targets  # noqa: PLC0415 - httpx and the engine, only here
-
-    files = {k: options[k] for k in ("cacert", "cert", "key") if options.get(k)}
-    if not options.get("endpoints"):
-        if files:
-            raise UsageError("--cacert, --cert and --key are of --endpoints, which is missing")
-        from labtool.commands import _labs  # noqa: PLC0415 - as above
-
-        return targets.of_lab(*_labs.find(name))
-    if name:
-        raise UsageError(f"either the lab {name} or --endpoints, not both")
-    if ("cert" in files) != ("key" in files):
-        raise UsageError("--cert and --key belong together")
-    from labtool.etcd_client.credentials import ClientTLS  # noqa: PLC0415 - as above
-
-    proof = ClientTLS(files.get("cacert"), files.get("cert"), files.get("key"))
-    return targets.of_endpoints(options["endpoints"].split(","), proof)
+    if name and options.get("endpoints"):
+        raise UsageError(f"specify either the lab {name} or --endpoints, not both")
+    if not name and _is_external((), options):
+        return _external(options)
+    if given := [f"--{o.replace('_', '-')}" for o in CONNECTION_OPTIONS if options.get(o)]:
+        raise UsageError(f"{', '.join(given)} can only be used with --endpoints")
+    return of_lab(*_labs.find(name))
 
 
 def target_and_words(
     words: Sequence[str], options: dict[str, Any], usage: str
 ) -> tuple[Target, tuple[str, ...]]:
-    """The etcd that was named, where other words may follow the lab's name.
-
-    Args:
-        words: as typed.
-        options: those of `any_etcd`.
-        usage: the command with its lab named.
-
-    Raises:
-        UsageError: as for `target`.
-    """
-    if options.get("endpoints"):
-        return target(None, options), tuple(words)
-    from labtool.commands._lab_argument import choose  # noqa: PLC0415 - the engine, only here
-
+    """Like `target`, for commands with further arguments after the optional lab name."""
+    if _is_external(words, options):
+        return _external(options), tuple(words)
     topology, rest = choose(words, usage)
     return target(topology.name, options), rest
+
+
+def _is_external(words: Sequence[str], options: dict[str, Any]) -> bool:
+    """A leftover ETCDCTL_ENDPOINTS must not redirect a command from a lab to production."""
+    if options.get("endpoints") or not os.environ.get("ETCDCTL_ENDPOINTS"):
+        return bool(options.get("endpoints"))
+    try:
+        labs = _labs.labs()
+    except ProviderError:
+        labs = {t.name: t for t in lab.known()}
+    if words and words[0] in labs:
+        return False
+    if labs and not any(options.get(name) for name in CONNECTION_OPTIONS):
+        Console().warn(
+            "ignoring ETCDCTL_ENDPOINTS because you have a lab; "
+            'to use it, pass --endpoints "$ETCDCTL_ENDPOINTS"'
+        )
+        return False
+    return True
+
+
+def _external(options: dict[str, Any]) -> Target:
+    def value(name: str) -> str:
+        return str(options.get(name) or os.environ.get(f"ETCDCTL_{name.upper()}", ""))
+
+    tls = ClientTLS(*(Path(v) if v else None for v in map(value, ("cacert", "cert", "key"))))
+    if bool(tls.cert) != bool(tls.key):
+        raise UsageError("--cert and --key must be used together")
+    user, _, password = value("user").partition(":")
+    password = password or value("password")
+    if user and not password:
+        if not Console().interactive:
+            raise UsageError(f"no password for etcd user {user}", next_step="set ETCDCTL_PASSWORD")
+        password = click.prompt("Password", hide_input=True, err=True)
+    metrics = settings.split(options.get("metrics_urls") or "")
+    return of_endpoints(value("endpoints").split(","), tls, Session(user, password), metrics)

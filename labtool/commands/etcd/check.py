@@ -1,20 +1,24 @@
-"""labtool etcd check: everything about an etcd that can be checked by looking."""
+"""labtool etcd check: Run read-only health checks, or audit an existing cluster."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, nullcontext
+from pathlib import Path
+from typing import Any
 
 import click
-from rich.console import Group
-from rich.table import Table
+from rich.console import Group, RenderableType
 from rich.text import Text
 
-from labtool.commands.etcd._target import any_etcd, target
+from labtool.commands.etcd._target import CONNECTION_OPTIONS, any_etcd, target
 from labtool.console import Console, table
-
-if TYPE_CHECKING:
-    from labtool.etcd.health.finding import Finding
+from labtool.errors import UsageError
+from labtool.etcd import reporting
+from labtool.etcd.health import checks, inventory_target, quorum
+from labtool.etcd.health.check_report import Report
+from labtool.etcd.health.evidence import gather
+from labtool.etcd.target import Target
 
 _STYLES = {"ok": "green", "warning": "yellow", "failed": "bold red", "skipped": "dim"}
 
@@ -24,90 +28,100 @@ _STYLES = {"ok": "green", "warning": "yellow", "failed": "bold red", "skipped": 
     epilog="""\b
 Examples:
   labtool etcd check
-  labtool etcd check 3-master --all
-  labtool etcd check --window 60 --json
+  labtool etcd check 3-master --only S10,S11 --window 60
   labtool etcd check --endpoints 10.0.0.1:2379 --cacert ca.crt --cert c.crt --key c.key
+  labtool etcd check --inventory hosts.ini --report audit
 
 \b
-Exit code: 0 nothing failed (warnings don't count), 1 something did.""",
+Exit code: 0 passed (warnings are allowed), 1 failed or inconclusive.""",
 )
 @click.argument("name", metavar="[LAB]", required=False)
 @any_etcd
-@click.option("--all", "everything", is_flag=True, help="Show what is well finding by finding too.")
+@click.option(
+    "-i",
+    "--inventory",
+    type=click.Path(exists=True, path_type=Path),
+    metavar="FILE",
+    help="Audit the nodes of this Ansible inventory over SSH.",
+)
+@click.option("--accept-new", is_flag=True, help="Accept unknown SSH host keys for this run.")
+@click.option("--only", multiple=True, metavar="ID,...", help="Run only these checks.")
+@click.option("--skip", multiple=True, metavar="ID,...", help="Do not run these checks.")
+@click.option(
+    "--snapshot",
+    is_flag=True,
+    help="With --endpoints, download the database, including Secrets, to test a restore (S18).",
+)
+@click.option("--all", "everything", is_flag=True, help="Also list passed and skipped findings.")
 @click.option(
     "--window",
-    type=click.FloatRange(min=0),
+    type=click.FloatRange(min=0, max=86400),
     default=0.0,
     metavar="SECONDS",
-    help="Count elections and failed proposals over this time, not since each member began.",
+    help="Measure latency, elections and failed proposals over this period instead of the uptime.",
 )
-@click.option("--json", "as_json", is_flag=True, help="All findings as JSON on stdout.")
+@click.option(
+    "--report",
+    type=click.Path(file_okay=False, path_type=Path),
+    metavar="DIR",
+    help="Write check.html, check.xml (JUnit) and check.json to DIR.",
+)
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
-def command(
-    console: Console,
-    /,
-    name: str | None,
-    *,
-    everything: bool,
-    window: float,
-    as_json: bool,
-    **options: Any,
-) -> int:
-    """Check an etcd, changing nothing: S1 to S18 of docs/etcd.md.
+def command(console: Console, /, name: str | None, **options: Any) -> int:
+    """Run read-only health checks, or audit an existing cluster.
 
-    Each finding has its value, its limit, where that comes from, and a cure.
+    Each finding shows the measured value, its limit and a suggested fix. With --inventory, the
+    nodes are also checked for single points of failure. See docs/etcd.md for the list of checks.
     """
-    from labtool.etcd.health import checks, quorum  # noqa: PLC0415 - httpx and more, only here
-    from labtool.etcd.health.evidence import gather  # noqa: PLC0415 - as above
+    selected = checks.select(options["only"], options["skip"], audit=bool(options["inventory"]))
+    ids = {check.id for check in selected}
+    if options["report"]:
+        reporting.prepare(options["report"])
+    connection = _connection(name, options)
+    with console.step("Check etcd") as step, connection as etcd:
+        step.update(etcd.name)
+        # Naming S18 in --only is a request for the download too.
+        download = "S18" in ids and bool(etcd.topology or options["snapshot"] or options["only"])
+        evidence = gather(etcd, options["window"], hashing="S6" in ids, snapshot=download)
+    report = Report.of(evidence, selected)
+    for path in report.write(options["report"]) if options["report"] else ():
+        console.say(f"   report: {path}")
+    if options["as_json"]:
+        console.data(report.as_dict())
+    else:
+        console.show(Group(*_screen(report, everything=options["everything"])))
+        if not quorum.quorum(evidence.sight).agreed or evidence.sight.behind:
+            console.show(Text("\n".join(quorum.words(evidence.sight)), style="red"))
+    return int(not report.passed)
 
-    wanted = target(name, options)
-    with console.step(f"Look at etcd of {wanted.name}"):
-        evidence = gather(wanted, window)
-        found = checks.run(evidence)
-    failed = any(f.level == "failed" for f in found)
-    if as_json:
-        rows = [f.as_dict() for f in found]
-        console.data({"target": wanted.name, "passed": not failed, "findings": rows})
-        return int(failed)
-    console.show(Group(_summary(found), *_details(found, everything=everything)))
-    if not quorum.quorum(evidence.sight).agreed or evidence.sight.behind:
-        console.show(Text("\n".join(quorum.words(evidence.sight)), style="red"))
-    return int(failed)
+
+def _connection(name: str | None, options: dict[str, Any]) -> AbstractContextManager[Target]:
+    if not options["inventory"]:
+        if options["accept_new"]:
+            raise UsageError("--accept-new requires --inventory")
+        return nullcontext(target(name, options))
+    others = [f"--{o.replace('_', '-')}" for o in (*CONNECTION_OPTIONS, "snapshot") if options[o]]
+    if name or others:
+        raise UsageError(f"--inventory cannot be combined with {', '.join(others) or 'a lab name'}")
+    return inventory_target.connect(options["inventory"], accept_new=options["accept_new"])
 
 
-def _summary(found: Sequence[Finding]) -> Table:
-    """One line a check: its worst finding's level, and what was found."""
-    from labtool.etcd.health.checks import CHECKS  # noqa: PLC0415 - as above
-
+def _screen(report: Report, *, everything: bool) -> Iterator[RenderableType]:
     rows = []
-    for check in CHECKS:
-        of_check = [f for f in found if f.check == check.id]
-        level = worst(of_check)
-        first = next((f for f in of_check if f.level == level), None)
-        more = sum(f.level == level for f in of_check) - 1
-        said = (first.what if first else "nothing to check") + (f" (+{more})" if more > 0 else "")
-        rows.append((check.id, Text(level, style=_STYLES[level]), check.title, said))
-    return table((), rows)
-
-
-def worst(found: Sequence[Finding]) -> str:
-    """The level that counts for a check as a whole."""
-    for level in ("failed", "warning", "ok"):
-        if any(f.level == level for f in found):
-            return level
-    return "skipped"
-
-
-def _details(found: Sequence[Finding], *, everything: bool) -> list[Text]:
-    """What is not well, each with limit, source and cure."""
-    shown = [f for f in found if everything or f.level in {"failed", "warning"}]
-    lines = []
-    for finding in shown:
-        line = Text(f"\n{finding.check} ").append(finding.level, style=_STYLES[finding.level])
-        lines.append(line.append(Text(f" {finding.what}", style="default")))
-        limit = f"should be {finding.limit}, by " if finding.limit else ""
-        if finding.level != "skipped":
-            lines.append(Text(f"   {limit}{finding.source}", style="dim"))
-        if finding.cure:
-            lines.append(Text(f"   next: {finding.cure}"))
-    return lines
+    for result in report.results:
+        first, *more = result.worst
+        level = Text(result.level, style=_STYLES[result.level])
+        summary = f"{first} (+{len(more)})" if more else first
+        rows.append((result.check.id, level, result.check.title, summary))
+    yield table((), rows)
+    for finding in (f for result in report.results for f in result.findings):
+        if everything or finding.level in {"failed", "warning"}:
+            level = Text(finding.level, style=_STYLES[finding.level])
+            yield Text.assemble(f"\n{finding.check} ", level, f" {finding.what}")
+            limit = f"expected: {finding.limit}; " if finding.limit else ""
+            if finding.level != "skipped":
+                yield Text(f"   {limit}source: {finding.source}", style="dim")
+            if finding.cure:
+                yield Text(f"   next: {finding.cure}")
+    yield Text(f"\n{report.verdict}", style="bold")

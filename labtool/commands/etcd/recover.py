@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 
 from labtool.commands import _labs
-from labtool.commands.etcd._confirm import ask, say_what_was_done
+from labtool.commands.etcd._confirm import ask, examine, say_what_was_done
 from labtool.console import Console
 
 
@@ -40,6 +40,7 @@ def command(
     from labtool.etcd.backup import recover  # noqa: PLC0415 - httpx, only here
 
     topology, provider = _labs.find(name)
+    examine(console, topology, file)
     wanted = recover.Wanted(file, keep, lambda source: ask(console, topology.name, source, yes=yes))
     done = recover.recover(topology, provider, console, wanted)
     if done is None:

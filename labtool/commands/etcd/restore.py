@@ -8,7 +8,7 @@ import click
 
 from labtool.commands import _labs
 from labtool.commands._lab_argument import choose
-from labtool.commands.etcd._confirm import ask, say_what_was_done
+from labtool.commands.etcd._confirm import ask, examine, say_what_was_done
 from labtool.console import Console
 from labtool.errors import UsageError
 
@@ -28,6 +28,8 @@ Examples:
 def command(console: Console, /, words: tuple[str, ...], *, keep: bool, yes: bool) -> int:
     """Restore all etcd members of a lab from a snapshot.
 
+    FILE is a snapshot, or a copy of a member's member/snap/db.
+
     Changes made after the snapshot are lost, and the API is unavailable during the restore. The
     old data is kept until the result is verified. If interrupted, rerun the command to resume.
     """
@@ -38,6 +40,7 @@ def command(console: Console, /, words: tuple[str, ...], *, keep: bool, yes: boo
         raise UsageError(f"expected one FILE, got {len(rest)}: {' '.join(rest)}")
     file = Path(rest[0]) if rest else None
     if file and not restore_state.read(topology):
+        examine(console, topology, file)
         ask(console, topology.name, str(file), yes=yes)
     done = restore.restore(topology, _labs.of(topology), console, file, keep=keep)
     say_what_was_done(console, topology.name, done)

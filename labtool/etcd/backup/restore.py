@@ -17,7 +17,6 @@ https://etcd.io/docs/v3.6/op-guide/recovery/
 from __future__ import annotations
 
 import contextlib
-import shutil
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -28,7 +27,7 @@ from labtool.ansible.playbook import Playbook
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import programs, target
-from labtool.etcd.backup import restore_proof, snapshot_check, snapshot_keys
+from labtool.etcd.backup import database_copy, restore_proof, snapshot_check, snapshot_keys
 from labtool.etcd.backup import restore_state as plans
 from labtool.etcd.backup.restore_state import RestoreState
 from labtool.etcd.backup.restore_steps import Hands
@@ -163,8 +162,7 @@ def prepare(  # noqa: PLR0913 - all that a plan is made of
     kept = plans.snapshot(topology)
     found = programs.find(topology)
     if file != kept:
-        shutil.copyfile(file, kept)
-        kept.chmod(0o600)
+        database_copy.to_snapshot(file, kept)
     with console.step("Test the snapshot locally") as step:
         status = snapshot_check.status_of(found, kept)
         newest = max((s.status.revision for s in sight.answering if s.status), default=0)
@@ -193,7 +191,7 @@ def _same(topology: Topology, under_way: RestoreState, file: Path | None) -> Res
     Raises:
         UsageError: it is another.
     """
-    if file is not None and plans.sha256(file) != under_way.sha256:
+    if file is not None and database_copy.snapshot_sha256(file) != under_way.sha256:
         raise UsageError(
             f"the restore of {under_way.source}, started at {under_way.id}, must be finished first",
             next_step=f"labtool etcd restore {topology.name}",

@@ -120,7 +120,7 @@ def try_out(sight: ClusterStatus) -> Trial:
         try:
             save(sight.target, seen, file)
         except LabtoolError as error:
-            return _failed(error, seen)
+            return Trial(f"failed to download a snapshot: {error.what}")
         try:
             done = compare(found, sight.target, seen, file)
         except LabtoolError as error:

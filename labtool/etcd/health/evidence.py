@@ -6,7 +6,6 @@ import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
-from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
@@ -25,6 +24,7 @@ from labtool.etcd_client.tls import Shown, inspect_tls
 
 TRIES = 3
 _TRY_EVERY = 1.0
+_OPT_IN = "downloads the whole database; enable it with --endpoints and --snapshot"
 _T = TypeVar("_T")
 
 
@@ -38,7 +38,7 @@ class Evidence:
         hashes: HashKV at one revision by the member's name, or why there is none.
         behind: how many entries each member lacked, after some tries, of those that were committed
             at the first look.
-        machines: those of a lab.
+        machines: the nodes of a lab or inventory.
         trial: what became of a snapshot.
         before, window: an earlier look, and the seconds since.
     """
@@ -61,13 +61,17 @@ class Evidence:
         return self.sight.target
 
 
-def gather(target: Target, window: float = 0.0) -> Evidence:
+def gather(
+    target: Target, window: float = 0.0, *, hashing: bool = True, snapshot: bool = False
+) -> Evidence:
     """Collect what the checks judge.
 
     Args:
         target: which etcd.
         window: seconds over which leader changes and failed proposals are counted; since each
             member's start if 0.
+        hashing: have the members hash their data, which reads the whole database.
+        snapshot: download a snapshot and test it.
     """
     before = look(target) if window else None
     if before:
@@ -79,20 +83,21 @@ def gather(target: Target, window: float = 0.0) -> Evidence:
             on_machines = pool.submit(machine_facts.look, topology, provider)
         sight = look(target)
         ports = pool.submit(_ports, sight)
-        hash_values = pool.submit(hashes, sight)
-        trial = pool.submit(try_out, sight)
+        hash_values = pool.submit(hashes, sight) if hashing else None
+        trial = pool.submit(try_out, sight) if snapshot and not target.nodes else None
         behind = _behind(sight)
         clients, peers = ports.result()
+        audited = target.nodes.machines if target.nodes else ()
         return Evidence(
             sight,
             clients,
             peers,
-            _certificates(target.proof.ca),
+            _certificates(target.proof.ca) + tuple(ca for m in audited for ca in m.trusted),
             _certificates(target.proof.cert),
-            hash_values.result(),
+            hash_values.result() if hash_values else {},
             behind,
-            on_machines.result() if on_machines else (),
-            trial.result(),
+            on_machines.result() if on_machines else audited,
+            trial.result() if trial else Trial(_OPT_IN),
             before,
             window,
         )
@@ -104,9 +109,10 @@ def _certificates(path: Path | None) -> tuple[x509.Certificate, ...]:
 
 def _ports(sight: ClusterStatus) -> tuple[dict[str, Shown], dict[str, Shown]]:
     """What client and peer ports show, by the member's name."""
-    clients = [(s.name, s.url) for s in sight.answering]
+    clients = [(s.name, s.url) for s in sight.seen if s.status or s.there]
     peers = [(str(m), url) for m in sight.members for url in m.peer_urls[:1]]
-    shown = parallel.each(lambda row: inspect_tls(row[1]), [*clients, *peers])
+    inspect = sight.target.nodes.inspect if sight.target.nodes else inspect_tls
+    shown = parallel.each(lambda row: inspect(row[1]), [*clients, *peers])
     by_name = [(row[0], what) for row, what in zip([*clients, *peers], shown, strict=True)]
     return dict(by_name[: len(clients)]), dict(by_name[len(clients) :])
 
@@ -116,9 +122,12 @@ def hashes(sight: ClusterStatus) -> dict[str, Hash | str]:
     found: dict[str, Hash | str] = {}
     for _ in range(TRIES):
         revision = min((s.status.revision for s in sight.answering if s.status), default=0)
-        found = _each_answering(sight, partial(_hash, sight.target, revision))
+        # One member at a time, so that a quorum is never busy hashing.
+        found = {s.name: _hash(sight.target, revision, s) for s in sight.answering}
         values = [h for h in found.values() if isinstance(h, Hash)]
-        if len(values) == len(found) and len({h.compacted for h in values}) <= 1:
+        overtaken = any(isinstance(h, str) and "required revision" in h for h in found.values())
+        retry = overtaken or (sight.target.routable and len(values) < len(found))
+        if not retry and len({h.compacted for h in values}) <= 1:
             return found
         time.sleep(_TRY_EVERY)
         sight = look(sight.target)

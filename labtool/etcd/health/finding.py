@@ -76,5 +76,5 @@ class Check:
 
     def run(self, evidence: Evidence) -> Iterator[Finding]:
         """All that it finds."""
-        for finding in self.function(evidence):
+        for finding in [*self.function(evidence)] or [skipped("nothing to check was observed")]:
             yield replace(finding, check=self.id, source=self.source)

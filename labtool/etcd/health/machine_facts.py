@@ -1,38 +1,43 @@
-"""What the machines of a lab tell of etcd that its ports don't: flags, files, the API servers."""
+"""Collects the flags and files of the etcd, API server and kubelet running on a node."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
+import yaml
 from cryptography import x509
 
 from labtool import parallel
 from labtool.certs.observe import certificates
 from labtool.errors import LabtoolError
+from labtool.etcd import remote_call, settings
+from labtool.etcd.health import node_probe
+from labtool.etcd.remote_call import Python, call
 from labtool.machines import Provider
-from labtool.pki.cert_specs import PKI
-from labtool.plan.components import Role
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.verify.probing.ask import ask
 
 DATA = "/var/lib/etcd"
-API_CLIENT = f"{PKI}/apiserver-etcd-client.crt"
-API_CA = f"{PKI}/etcd/ca.crt"
+ZONE_LABEL = "topology.kubernetes.io/zone"
 
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """One machine with a member or an API server.
+    """One node. A fact that could not be read is empty.
 
     Attributes:
-        error: why it could not be asked; all else is empty then.
-        has_member, has_api: what should run there.
-        etcd, apiserver: the flags of the process that runs, without dashes; empty where none does.
-        folder: mode and owner of the data folder, from the probe; empty if it is absent.
-        client: the API server's certificate for etcd, and the CA that it trusts.
+        error: why the node could not be inspected.
+        has_member, has_api: what should run on it.
+        etcd, apiserver: flags of the running process.
+        folder: mode and owner of etcd's data directory.
+        client, serving: the API server's etcd client certificate and its serving certificate.
+        trusted: the CAs that etcd accepts clients from.
+        credentials: paths on the node of a CA, certificate and key for etcd.
+        endpoint: the kubelet's API server (node_probe.api_endpoint).
+        signs, verifies: digests of the API server's service account keys.
+        encryption: its redacted EncryptionConfiguration.
     """
 
     name: str
@@ -43,47 +48,128 @@ class Machine:
     apiserver: Mapping[str, str] = field(default_factory=dict)
     folder: Mapping[str, Any] = field(default_factory=dict)
     client: Sequence[x509.Certificate] = ()
+    serving: Sequence[x509.Certificate] = ()
     trusted: Sequence[x509.Certificate] = ()
+    credentials: Sequence[str] = ()
+    endpoint: Mapping[str, Any] = field(default_factory=dict)
+    signs: Sequence[str] = ()
+    verifies: Sequence[str] = ()
+    encryption: Mapping[str, Any] = field(default_factory=dict)
+    zone: str = ""
+
+    @property
+    def client_urls(self) -> list[str]:
+        """The URLs that its etcd member advertises."""
+        default = "http://localhost:2379" if self.etcd else ""
+        return settings.split(self.etcd.get("advertise-client-urls", default))
+
+    @property
+    def etcd_servers(self) -> list[str]:
+        """The etcd URLs that its API server uses."""
+        return settings.split(self.apiserver.get("etcd-servers", ""))
+
+
+class _Process:
+    def __init__(self, found: Mapping[str, Any]) -> None:
+        self.proc: str = found.get("proc", "")
+        self.arguments: list[str] = found.get("arguments", [])
+        self.environment: dict[str, str] = found.get("environment", {})
+        self.flags = settings.from_arguments(self.arguments)
+
+    def resolve(self, path: str) -> str:
+        """Locate a path as the process sees it, which may be inside a container."""
+        return path and f"{self.proc}/{'root' if path.startswith('/') else 'cwd/'}{path}"
+
+    def path(self, flag: str) -> str:
+        return self.resolve(self.flags.get(flag, ""))
+
+    def paths(self, flag: str) -> list[str]:
+        """Locate the values of a repeatable flag."""
+        words = self.arguments
+        starts = [i for i, word in enumerate(words) if word.partition("=")[0] == f"--{flag}"]
+        return [self.resolve(words[i].partition("=")[2] or words[i + 1]) for i in starts]
 
 
 def look(topology: Topology, provider: Provider) -> tuple[Machine, ...]:
-    """Look at all of them at the same time."""
-    concerned = dict.fromkeys([*topology.etcd_members, *topology.masters])
-    return tuple(parallel.each(lambda n: _look(topology, provider, n), concerned))
+    """Inspect a lab's etcd and control-plane nodes."""
+
+    def inspect(node: Node) -> Machine:
+        roles = Machine(node.name, "", node in topology.etcd_members, node in topology.masters)
+        try:
+            return collect(remote_call.on_lab(topology, provider, node), roles)
+        except LabtoolError as error:
+            return replace(roles, error=error.what)
+
+    return tuple(parallel.each(inspect, dict.fromkeys([*topology.etcd_members, *topology.masters])))
 
 
-def _look(topology: Topology, provider: Provider, node: Node) -> Machine:
-    wanted = {
-        "processes": {"kind": "processes", "names": ["etcd", "kube-apiserver"]},
-        "files": {"kind": "files", "paths": [DATA]},
-        "text": {"kind": "read", "paths": [API_CLIENT, API_CA]},
+def collect(python: Python, known: Machine, *, audit: bool = False) -> Machine:
+    """Complete what is known of a node; with `audit`, include its Kubernetes facts.
+
+    Raises:
+        ProviderError: the node could not be inspected.
+    """
+    found = call(python, node_probe.processes)
+    present = {*found["running"], *found["manifests"]}
+    etcd, api, kubelet = (
+        _Process(found["running"].get(name, {})) for name in ("etcd", "kube-apiserver", "kubelet")
+    )
+    if etcd.proc:
+        etcd.flags = {"name": "default"} | settings.from_environment(etcd.environment) | etcd.flags
+    if config := etcd.path("config-file"):  # etcd then ignores flags and environment
+        content = _mapping(call(python, node_probe.text, config))
+        etcd.flags = {"name": "default"} | settings.from_config(content)
+    jobs = {
+        "folder": ["directory", etcd.path("data-dir")],
+        "trusted": ["certificates", etcd.path("trusted-ca-file")],
+        "client": ["certificates", api.path("etcd-certfile")],
+        **(_audit_jobs(api, kubelet) if audit else {}),
     }
-    has_member, has_api = node in topology.etcd_members, node.role is Role.MASTER
-    try:
-        answers = ask(provider, topology, node, wanted)
-    except LabtoolError as error:
-        return Machine(node.name, error.what, has_member, has_api)
-    running = answers["processes"]
-    return Machine(
-        name=node.name,
-        has_member=has_member,
-        has_api=has_api,
-        etcd=flags(running["etcd"]),
-        apiserver=flags(running["kube-apiserver"]),
-        folder=answers["files"].get(DATA, {}),
-        client=certificates(answers["text"].get(API_CLIENT, "")),
-        trusted=certificates(answers["text"].get(API_CA, "")),
+    if audit and "etcd" in present and not known.zone:
+        node = kubelet.flags.get("hostname-override", found["hostname"])
+        jobs["labels"] = ["labels", kubelet.path("kubeconfig"), node]
+    facts = call(python, node_probe.batch, {key: job for key, job in jobs.items() if all(job)})
+    return replace(
+        known,
+        has_member=known.has_member or "etcd" in present,
+        has_api=known.has_api or "kube-apiserver" in present,
+        etcd=etcd.flags,
+        apiserver=api.flags,
+        folder=facts.get("folder", {}),
+        client=certificates(facts.get("client", "")),
+        serving=certificates(facts.get("serving", "")),
+        trusted=certificates(facts.get("trusted", "")),
+        credentials=_credentials(etcd, api),
+        endpoint=facts.get("endpoint", {}),
+        signs=facts.get("signs", ()),
+        verifies=facts.get("verifies", ()),
+        encryption=_mapping(facts.get("encryption", "")),
+        zone=known.zone or facts.get("labels", {}).get(ZONE_LABEL, ""),
     )
 
 
-def flags(processes: Sequence[Sequence[str]]) -> dict[str, str]:
-    """The flags of the first of these command lines; `true` for one without a value."""
-    found: dict[str, str] = {}
-    words = list(processes[0][1:]) if processes else []
-    for at, word in enumerate(words):
-        if not word.startswith("-"):
-            continue
-        name, equals, value = word.lstrip("-").partition("=")
-        following = words[at + 1] if at + 1 < len(words) else "-"
-        found[name] = value if equals else "true" if following.startswith("-") else following
-    return found
+def _audit_jobs(api: _Process, kubelet: _Process) -> dict[str, list[str]]:
+    return {
+        "serving": ["certificates", api.path("tls-cert-file")],
+        "signs": ["public_keys", api.path("service-account-signing-key-file")],
+        "verifies": ["public_keys", *api.paths("service-account-key-file")],
+        "encryption": ["encryption", api.path("encryption-provider-config")],
+        "endpoint": ["api_endpoint", kubelet.path("kubeconfig")],
+    }
+
+
+def _credentials(etcd: _Process, api: _Process) -> list[str]:
+    """Prefer Kubespray's admin certificate, then the API server's, then the member's own."""
+    ca = etcd.path("trusted-ca-file")
+    admin = [etcd.resolve(etcd.environment.get(f"ETCDCTL_{name}", "")) for name in ("CERT", "KEY")]
+    own = [ca, etcd.path("cert-file"), etcd.path("key-file")]
+    of_api = [api.path(f"etcd-{name}file") for name in ("ca", "cert", "key")]
+    return next((files for files in ([ca, *admin], of_api) if all(files)), own)
+
+
+def _mapping(text: str) -> dict[str, Any]:
+    try:
+        found = yaml.safe_load(text)
+    except yaml.YAMLError:
+        return {}
+    return found if isinstance(found, dict) else {}

@@ -11,9 +11,10 @@ from dataclasses import dataclass, field, replace
 from labtool import parallel
 from labtool.errors import LabtoolError
 from labtool.etcd.target import Target
+from labtool.etcd_client import refusals
 from labtool.etcd_client.answers import Member, Status, revision_of
 from labtool.etcd_client.client import Client
-from labtool.etcd_client.etcd_errors import GatewayError, NotReachedError, SilentError
+from labtool.etcd_client.etcd_errors import NotReachedError, SilentError
 from labtool.etcd_client.metrics import Metrics
 from labtool.plan.node import client_url
 
@@ -148,6 +149,22 @@ class ClusterStatus:
         leads = [s for s in self.inside if s.status and s.status.leads]
         return max(leads, key=_progress, default=None)
 
+    @property
+    def unobserved(self) -> tuple[MemberStatus, ...]:
+        """The endpoints that could not be queried, with no evidence that they are down."""
+        if self.target.routable:
+            return ()
+        witnesses = any(s.metrics or s.alone for s in self.inside)
+        return tuple(
+            s for s in self.seen if s.error and (s.there or not witnesses or self.connected(s.name))
+        )
+
+    def connected(self, name: str) -> bool:
+        """Whether another member reports an active peer connection to this one."""
+        ids = [m.id for m in self.members if str(m) == name]
+        metrics = [s.metrics for s in self.inside if s.metrics]
+        return any(m.value("etcd_network_active_peers", Remote=i) for m in metrics for i in ids)
+
     def name_of(self, member: str) -> str:
         """A member's name by its id; the id where the list doesn't have it."""
         return next((str(m) for m in self.members if m.id == member), member)
@@ -182,7 +199,6 @@ def look(target: Target) -> ClusterStatus:
 
     Raises:
         UsageError: the files for TLS can't be used.
-        GatewayError: a member can't be asked, though it may serve.
     """
     seen = parallel.each(lambda url: ask(target, url), target.urls)
     known = {s.status.member for s in seen if s.status}
@@ -206,9 +222,7 @@ def ask(target: Target, url: str) -> MemberStatus:
             # A learner knows the list and doesn't tell it (etcd, v3rpc/interceptor.go).
             members = () if status.learner else client.members()
             # Each answers by itself; what a quorum must agree to comes last, since it may hang.
-            metrics, serial = client.metrics(), read(client, serializable=True)
-        except GatewayError:
-            raise  # all may be well with it, which can't be told
+            metrics, serial = _metrics(target, client, status), read(client, serializable=True)
         except LabtoolError as error:
             # One that began without a quorum takes connections, and answers nobody.
             there = not isinstance(error, (NotReachedError, SilentError))
@@ -217,14 +231,29 @@ def ask(target: Target, url: str) -> MemberStatus:
         return MemberStatus(url, "", status, members, metrics, linear, serial, client.ahead())
 
 
+def _metrics(target: Target, client: Client, status: Status) -> Metrics | None:
+    """Read a member's metrics from its client port, or from a separate metrics URL."""
+    with suppress(LabtoolError):
+        return client.metrics()
+    for url in target.metrics_urls:
+        with suppress(LabtoolError), target.client(url) as other:
+            found = other.metrics()
+            if found.value("etcd_server_id", server_id=status.member):
+                return found
+    return None
+
+
 def read(client: Client, *, serializable: bool) -> Read:
     """Try a linearizable read."""
     began = time.monotonic()
     try:
         client.get(READ_KEY, serializable=serializable)
     except LabtoolError as error:
-        return Read(time.monotonic() - began, error.what)
-    return Read(time.monotonic() - began, "")
+        # etcd checks permissions after it has confirmed the quorum, so `etcdctl endpoint health`
+        # also counts a denial as success.
+        if refusals.DENIED not in error.what:
+            return Read(time.monotonic() - began, error.what)
+    return Read(time.monotonic() - began - client.overhead, "")
 
 
 def _behind(sight: ClusterStatus) -> tuple[str, ...]:

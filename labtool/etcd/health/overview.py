@@ -9,6 +9,7 @@ from labtool.etcd.health.checks.figures import LIMITS, P99, ROUND_TRIP
 from labtool.etcd.health.observe import ClusterStatus, MemberStatus
 from labtool.etcd.health.quorum import quorum, words
 from labtool.etcd.quantities import seconds_text, size_text
+from labtool.etcd_client.metrics import Metrics
 
 STRANGER = "another cluster"
 
@@ -46,7 +47,7 @@ class MemberRow:
     def cells(self) -> tuple[str, ...]:
         """For a table; one that didn't answer has its reason below the table."""
         if self.error:
-            return (self.member, self.role)
+            return (self.member, "no response")
         trips = " ".join(f"{name} {seconds_text(s)}" for name, s in self.round_trips.items())
         return (
             self.member,
@@ -69,8 +70,8 @@ def rows(sight: ClusterStatus) -> list[MemberRow]:
 
 
 def _row(sight: ClusterStatus, seen: MemberStatus) -> MemberRow:
-    status, metrics = seen.status, seen.metrics
-    if status is None or metrics is None:
+    status, metrics = seen.status, seen.metrics or Metrics({})
+    if status is None:
         return MemberRow(seen.name, seen.url, error=seen.error)
     role = "learner" if status.learner else "leader" if status.leads else "follower"
     if seen in sight.outside:
@@ -103,7 +104,7 @@ def title(sight: ClusterStatus) -> str:
     """The cluster in one line; what should be one and isn't is shown as it is."""
     said = [s.status for s in sight.answering if s.status]
     if not said:
-        return f"etcd of {sight.target.name}: no member responds"
+        return f"etcd of {sight.target.name}: no member could be queried"
     versions, clusters = ({getattr(s, name) for s in said} for name in ("version", "cluster"))
     terms = {str(s.term) for s in said}
     return (
@@ -126,14 +127,18 @@ def remarks(sight: ClusterStatus) -> list[str]:
     """What else a person must know."""
     found = [f"alarm {name}: {sight.target.command('alarm')}" for name in alarms(sight)]
     if quorum(sight).agreed:
-        found += [f"{s.name}: {s.error}" for s in sight.seen if s.error]
+        for seen in (s for s in sight.seen if s.error):
+            note = " (cannot be observed from here)" if seen in sight.unobserved else ""
+            found.append(f"{seen.name}{note}: {seen.error}")
     return found
 
 
 def healthy(sight: ClusterStatus) -> bool:
     """Whether every member answers as a part of one quorum, and there is no alarm."""
     found = quorum(sight)
-    broken = any(s.error for s in sight.seen) or sight.outside or sight.behind
+    # A member known only from the member list may be behind a firewall or outside a tunnel.
+    hidden = [s for s in sight.unobserved if s.url not in sight.target.urls]
+    broken = any(s.error for s in sight.seen if s not in hidden) or sight.outside or sight.behind
     return found.agreed and not (found.missing or alarms(sight) or broken)
 
 
@@ -146,6 +151,7 @@ def as_dict(sight: ClusterStatus) -> dict[str, Any]:
         "leader": sight.leader.name if sight.leader else None,
         "quorum": {
             "lost": found.lost,
+            "unknown": found.unknown,
             "needed": found.needed,
             "voters": found.voters,
             "answering": found.answering,

@@ -63,16 +63,28 @@ def quorum(sight: ClusterStatus) -> Quorum:
     # A member that is cut off from the others still tells its own status.
     there = [s for s in sight.inside if s.linear.done or not agreed]
     known = {s.status.member for s in there if s.status} | {s.name for s in there if not s.learner}
+    hidden = {s.name for s in sight.unobserved}
+    if agreed:
+        known |= {at for at, name in voters.items() if name in hidden and sight.connected(name)}
     return Quorum(
         voters=tuple(voters.values()),
         answering=tuple(name for member, name in voters.items() if member in known),
         missing=tuple(name for member, name in voters.items() if member not in known),
         agreed=agreed,
         behind=tuple(name for name in voters.values() if name in sight.behind),
-        unknown=not (serves or any(s.alone for s in sight.inside))
-        # In a lab every voter was asked; a learner that answers where none does knows nothing.
-        and any(s.there or (s.status and not (of_lab and s.learner)) for s in sight.seen),
+        unknown=not serves and _inconclusive(sight, len(voters)),
     )
+
+
+def _inconclusive(sight: ClusterStatus, voters: int) -> bool:
+    """Whether a quorum may exist although no linearizable read succeeded."""
+    isolated = sum(s.alone for s in sight.inside)
+    if sight.target.routable:
+        # Every voter was queried; a learner that responds when none of them does knows nothing.
+        return not isolated and any(s.there or (s.status and not s.learner) for s in sight.seen)
+    # This host may be on the minority side of a partition. Only a closed port shows a member down.
+    silent = sum(bool(s.error) and "Connection refused" not in s.error for s in sight.seen)
+    return not isolated or silent > voters // 2
 
 
 def words(sight: ClusterStatus) -> list[str]:
@@ -88,6 +100,8 @@ def words(sight: ClusterStatus) -> list[str]:
         wrong = dict.fromkeys([*found.missing, *(s.name for s in sight.outside)])
         strange = [f"{name}: {sight.word_for(name)}" for name in wrong if name not in silent]
         said = [f"quorum: {count} available, {found.needed} required; {spare}", *strange]
+        if any(s.name in found.missing for s in sight.unobserved):
+            said[0] = f"quorum: available; only {count} can be observed from here"
         return _histories(sight, found, said) if found.behind else said
     lines = [f"quorum is LOST: {count} available, {found.needed} required"]
     lines += [f"  {name}: {sight.word_for(name)}" for name in found.missing]
@@ -110,14 +124,18 @@ def _unknown(sight: ClusterStatus) -> list[str]:
     lines = ["quorum is unknown: the cluster cannot be observed from here"]
     for seen in sight.seen:
         why = "a learner cannot report on quorum" if seen.learner else seen.linear.error
+        why = "responds but cannot reach a quorum" if seen.alone else why
         lines.append(f"  {seen.name}: {seen.error or why}")
-    if topology := sight.target.topology:
-        return [*lines, f"next: labtool certs show {topology.name}"]
-    return [
-        *lines,
-        "next: name a voting member with --endpoints, and a certificate that it accepts with",
-        "      --cert and --key; where etcd wants a user's name, only etcdctl can ask it",
-    ]
+    target = sight.target
+    if target.topology and target.routable:
+        step = f"labtool certs show {target.topology.name}"
+    elif target.topology or target.nodes:
+        step = "run etcdctl endpoint status --cluster on an etcd node"
+    elif any(s.alone for s in sight.inside):
+        step = "check the other members; if they are lost, see docs/etcd-recovery.md"
+    else:
+        step = "check --endpoints (a running, voting member), --cacert, --cert, --key and --user"
+    return [*lines, f"next: {step}"]
 
 
 def _histories(sight: ClusterStatus, found: Quorum, said: list[str]) -> list[str]:
@@ -179,10 +197,11 @@ def require(sight: ClusterStatus, *, everybody: bool = False) -> None:
             cause="\n".join(said[1:after]),
             next_step="\n".join(said[after:]).removeprefix("next: "),
         )
-    if everybody and found.missing:
-        name = found.missing[0]
+    missing = [*dict.fromkeys([*found.missing, *(s.name for s in sight.unobserved)])]
+    if everybody and missing:
+        name = missing[0]
         raise LabtoolError(
-            f"etcd of {sight.target.name}: {', '.join(found.missing)} unavailable; taking "
+            f"etcd of {sight.target.name}: {', '.join(missing)} unavailable; taking "
             "another member offline could lose quorum",
             cause=sight.word_for(name),
             next_step=sight.target.command("status"),

@@ -1,21 +1,26 @@
-"""The table of checks, S1 to S18; docs/etcd.md lists them for people.
+"""The table of checks; docs/etcd.md and docs/etcd-audit.md list them for people.
 
 certificates.py  what ports show: certificates, and whom they let in
 members.py       one cluster: lists, leader, term, data, alarms
 figures.py       sizes, times, counters, clocks
-machines.py      what only the machines of a lab tell; and the trial of a snapshot
+machines.py      flags and files on the nodes; the test restore of a snapshot
+audit.py         single points of failure in an existing cluster
 """
 
 from __future__ import annotations
 
-from labtool.etcd.health.checks import certificates, figures, machines, members
-from labtool.etcd.health.evidence import Evidence
-from labtool.etcd.health.finding import Check, Finding
+from collections.abc import Sequence
+
+from labtool.errors import UsageError
+from labtool.etcd.health.checks import audit, certificates, figures, machines, members
+from labtool.etcd.health.finding import Check
 
 _ETCD = "https://etcd.io/docs/v3.6"
 _MIXIN = "https://github.com/etcd-io/etcd/blob/main/contrib/mixin/mixin.libsonnet"
 _DIAGNOSIS = "https://github.com/ahrtr/etcd-diagnosis"
 _KUBEADM = "https://kubernetes.io/docs/setup/best-practices/certificates/"
+_HA = "https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/high-availability/"
+_ENCRYPTION = "https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/"
 _CIS = "CIS Kubernetes Benchmark, sections 1.1 and 2"
 
 CHECKS = (
@@ -40,6 +45,32 @@ CHECKS = (
 )  # fmt: skip
 
 
-def run(evidence: Evidence) -> list[Finding]:
-    """All findings, in the order of the table."""
-    return [finding for check in CHECKS for finding in check.run(evidence)]
+AUDIT = (
+    Check("A1", "nodes and components", _HA, audit.components),
+    Check("A2", "kubelet API endpoints", _HA, audit.kubelets),
+    Check("A3", "service account keys", _HA, audit.service_account_keys),
+    Check("A4", "encryption keys", _ENCRYPTION, audit.encryption_keys),
+    Check("A5", "API server certificates", _KUBEADM, audit.serving_certificates),
+    Check("A6", "stale members", f"{_ETCD}/op-guide/runtime-configuration/", audit.stale_members),
+    Check("A7", "API server flags match", _HA, audit.api_server_flags),
+    Check("A8", "zones", f"{_ETCD}/faq/", audit.zones),
+)
+
+
+def select(only: Sequence[str], skip: Sequence[str], *, audit: bool) -> list[Check]:
+    """Apply --only and --skip, each a list of comma-separated IDs.
+
+    Raises:
+        UsageError: an ID is unknown, or no check remains.
+    """
+    known = {check.id: check for check in (*CHECKS, *(AUDIT if audit else ()))}
+    wanted, unwanted = ({*" ".join(ids).upper().replace(",", " ").split()} for ids in (only, skip))
+    if unknown := sorted((wanted | unwanted) - {*known}):
+        raise UsageError(
+            f"unknown check {', '.join(unknown)}",
+            next_step=f"use S1 to {CHECKS[-1].id}, or A1 to {AUDIT[-1].id} with --inventory",
+        )
+    chosen = (wanted if only else {*known}) - unwanted
+    if not chosen:
+        raise UsageError("--only and --skip leave no check to run")
+    return [check for check in known.values() if check.id in chosen]

@@ -10,6 +10,7 @@ from cryptography import x509
 
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level, judged
+from labtool.etcd_client.refusals import NO_USER
 from labtool.etcd_client.tls import Shown
 from labtool.pki.certificates import RENEW_BEFORE
 from labtool.pki.x509_info import days_left, missing, signed_by, usages
@@ -23,7 +24,10 @@ _NAMES = {"client": "server", "peer": "peer"}
 def served(evidence: Evidence) -> Iterator[Finding]:
     """S1: every endpoint answers by TLS, with certificates that its clients and peers accept."""
     for seen in evidence.sight.seen:
-        if seen.error:
+        if seen in evidence.sight.unobserved:
+            what = f"{seen.name} cannot be observed from here: {seen.error}"
+            yield Finding(Level.WARNING, what, seen.name)
+        elif seen.error:
             yield Finding(
                 Level.FAILED,
                 f"{seen.name} does not respond: {seen.error}",
@@ -41,8 +45,8 @@ def _port(evidence: Evidence, name: str, port: str, shown: Shown) -> Finding:
     where = shown.url.partition("://")[2]
     if shown.error:
         what = f"the {port} port of {name}, {where}, is unreachable: {shown.error}"
-        if port == "peer" and _peers_reach(evidence, name):
-            return Finding(Level.WARNING, f"{what}; from here, since its peers reach it", name)
+        if not evidence.target.routable and not _is_down(evidence, name):
+            return Finding(Level.WARNING, f"{what}; it cannot be observed from here", name)
         return Finding(Level.FAILED, what, name, cure=_why(evidence, name))
     if shown.certificate is None:
         return Finding(Level.WARNING, f"{name} does not use TLS on its {port} port {where}", name)
@@ -66,19 +70,17 @@ def _port(evidence: Evidence, name: str, port: str, shown: Shown) -> Finding:
     )
 
 
-def _peers_reach(evidence: Evidence, name: str) -> bool:
-    """Whether another member is connected to it, outside a lab: there a firewall may be meant."""
-    if evidence.target.topology:
-        return False
-    ids = [m.id for m in evidence.sight.members if str(m) == name]
-    metrics = [s.metrics for s in evidence.sight.answering if s.metrics]
-    return any(m.value("etcd_network_active_peers", Remote=i) for m in metrics for i in ids)
+def _is_down(evidence: Evidence, name: str) -> bool:
+    """Whether the other members confirm it. A firewall may close a port to this host only."""
+    sight = evidence.sight
+    witnesses = any(s.metrics for s in sight.inside if s.name != name)
+    return witnesses and not sight.connected(name)
 
 
 def complaints(evidence: Evidence, port: str, url: str, certificate: x509.Certificate) -> list[str]:
     """What those who come to this URL don't find in the certificate, in words."""
     of_lab = evidence.target.topology is not None
-    if port == "client" and not of_lab:
+    if port == "client" and not (of_lab or evidence.target.nodes):
         return []  # we came by it just now, and OpenSSL knows chains of several CAs
     found = []
     host = urlsplit(url).hostname or ""
@@ -90,7 +92,11 @@ def complaints(evidence: Evidence, port: str, url: str, certificate: x509.Certif
         issuer = certificate.issuer.rfc4514_string()
         found.append(f"is signed by the untrusted CA {issuer}")
     uses = usages(certificate)
-    if uses and (lacking := _USES[port] - uses):
+    # Outside a lab, --peer-client-cert-file may provide a second certificate.
+    single = of_lab or any(
+        m.etcd and "peer-client-cert-file" not in m.etcd for m in evidence.machines
+    )
+    if uses and (lacking := _USES[port if single else "client"] - uses):
         found.append(f"is not valid for {' and '.join(sorted(lacking))}")
     return found
 
@@ -117,10 +123,11 @@ def strangers(evidence: Evidence) -> Iterator[Finding]:
     for machine in evidence.machines:
         if machine.etcd:
             urls = machine.etcd.get("listen-metrics-urls", "")
-            open_ones = [u for u in urls.split(",") if u.startswith("http:") and not _local(u)]
+            open_ones = [u for u in urls.split(",") if u.startswith("http:") and not is_loopback(u)]
             yield judged(
                 not open_ones,
-                Level.FAILED,
+                # Production clusters often expose metrics to Prometheus on purpose.
+                Level.FAILED if evidence.target.topology else Level.WARNING,
                 f"{machine.name} serves metrics at {urls or 'its client port only'}",
                 member=machine.name,
                 limit="plain HTTP on loopback only",
@@ -133,12 +140,12 @@ def _stranger(evidence: Evidence, name: str, port: str, shown: Shown) -> Finding
     where = shown.url.partition("://")[2]
     if shown.plain:
         what = f"{name} accepts unencrypted requests on its {port} port {where}"
-        level = Level.WARNING if _local(shown.url) else Level.FAILED
+        level = Level.WARNING if is_loopback(shown.url) else Level.FAILED
         cure = f"configure certificates, https URLs and {flag}"
         return Finding(level, what, name, cure=_or_create(evidence, cure))
     return judged(
         not shown.stranger,
-        Level.FAILED,
+        Level.WARNING if port == "client" and _has_users(evidence) else Level.FAILED,
         f"{name} {'accepts' if shown.stranger else 'rejects'} a client without a certificate "
         f"on its {port} port",
         member=name,
@@ -146,7 +153,8 @@ def _stranger(evidence: Evidence, name: str, port: str, shown: Shown) -> Finding
     )
 
 
-def _local(url: str) -> bool:
+def is_loopback(url: str) -> bool:
+    """Whether a URL refers to the host that uses it."""
     host = urlsplit(url).hostname or ""
     try:
         return ipaddress.ip_address(host).is_loopback
@@ -179,3 +187,10 @@ def _or_create(evidence: Evidence, otherwise: str) -> str:
     return (
         f"rerun labtool create {topology.name} with its original options" if topology else otherwise
     )
+
+
+def _has_users(evidence: Evidence) -> bool:
+    """Whether etcd authenticates clients by password, so that certificates are optional."""
+    session = evidence.target.session
+    demanded = any(NO_USER in s.error + s.serial.error for s in evidence.sight.seen)
+    return demanded or bool(session and any(session.tokens.values()))

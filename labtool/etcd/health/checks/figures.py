@@ -9,8 +9,10 @@ from itertools import combinations
 
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level, judged, skipped
-from labtool.etcd.health.observe import ClusterStatus, MemberStatus
+from labtool.etcd.health.observe import MemberStatus
 from labtool.etcd.quantities import seconds_text, size_text
+from labtool.etcd_client.metrics import START_TIME, Metrics
+from labtool.etcd_client.refusals import NO_USER
 
 # etcd-diagnosis warns from the first share of the quota on, etcd's mixin alerts at the second.
 FULL_WARNING, FULL_FAILED = 0.80, 0.95
@@ -44,6 +46,9 @@ def space(evidence: Evidence) -> Iterator[Finding]:
         if status is None:
             continue
         quota = seen.quota
+        if not quota and seen.metrics is None:
+            yield _no_metrics(seen)
+            continue
         share = status.size / quota if quota else 0.0
         yield judged(
             share < FULL_WARNING,
@@ -77,6 +82,9 @@ def reads(evidence: Evidence) -> Iterator[Finding]:
             if kind == "linearizable" and seen.status and seen.status.learner:
                 continue
             took = seconds_text(read.seconds)
+            if NO_USER in read.error:
+                yield skipped(f"{seen.name} requires --user for a {kind} read")
+                continue
             if not read.done:
                 yield Finding(
                     Level.FAILED,
@@ -97,94 +105,103 @@ def reads(evidence: Evidence) -> Iterator[Finding]:
             )
 
 
+def _no_metrics(seen: MemberStatus) -> Finding:
+    return skipped(f"no metrics from {seen.name}; pass its metrics listener to --metrics-urls")
+
+
+def _period(evidence: Evidence, seen: MemberStatus, now: Metrics) -> tuple[Metrics, float, str]:
+    """Return a member's metrics over --window or its uptime, with the seconds and a description."""
+    earlier = evidence.before.answering if evidence.before else ()
+    if before := next((s.metrics for s in earlier if s.name == seen.name), None):
+        return now.since(before), evidence.window, f"in the last {evidence.window:g} s"
+    return now, _up(seen), f"since it started {seconds_text(_up(seen))} ago"
+
+
 def latency(evidence: Evidence) -> Iterator[Finding]:
-    """S10: the slowest hundredth of fsyncs, commits and round trips since each member's start."""
+    """S10: p99 of fsyncs, commits and peer round trips."""
     for seen in evidence.sight.answering:
         if seen.metrics is None:
+            yield _no_metrics(seen)
             continue
+        metrics, _, period = _period(evidence, seen, seen.metrics)
         for label, (metric, good, alert) in LIMITS.items():
-            count = seen.metrics.count(metric)
-            took = seen.metrics.quantile(P99, metric)
-            if took is None or count < ENOUGH:
+            count, took = metrics.count(metric), metrics.quantile(P99, metric)
+            # A slow disk completes few operations; that must not hide it.
+            mostly_slow = (metrics.quantile(0.5, metric) or 0) > alert
+            if took is None or (count < ENOUGH and not mostly_slow):
                 yield skipped(f"{seen.name} has done {count:.0f} {label}s: too few for a p99")
             else:
-                yield _slow(seen, f"{label} p99", took, good, alert)
-        for peer in seen.metrics.series(ROUND_TRIP, "To"):
-            took = seen.metrics.quantile(P99, ROUND_TRIP, To=peer)
+                yield _slow(seen, f"{label} p99", took, (good, alert), period)
+        for peer in metrics.series(ROUND_TRIP, "To"):
+            took = metrics.quantile(P99, ROUND_TRIP, To=peer)
             # They are measured every 30 s, so a few must do.
             if took is not None:
                 label = f"round trip to {evidence.sight.name_of(peer)} p99"
-                yield _slow(seen, label, took, ROUND_TRIP_LIMIT, math.inf)
+                yield _slow(seen, label, took, (ROUND_TRIP_LIMIT, math.inf), period)
 
 
-def _slow(seen: MemberStatus, label: str, took: float, good: float, alert: float) -> Finding:
+def _slow(
+    seen: MemberStatus, label: str, took: float, limits: tuple[float, float], period: str
+) -> Finding:
     """A time that is good below one limit, and bad above the other when it has been so for long."""
+    good, alert = limits
     return judged(
         took <= good,
         Level.FAILED if took > alert and _up(seen) >= SUSTAINED else Level.WARNING,
-        f"{seen.name}: {label} {seconds_text(took)}",
+        f"{seen.name}: {label} {seconds_text(took)} {period}",
         member=seen.name,
         value=seconds_text(took),
         limit=f"<= {seconds_text(good)}",
         cure="the network is slow or busy" if "trip" in label
-        else "the disk is slow or busy: a faster one, of its own, or fewer writers",
+        else "the disk is slow or busy: give etcd a faster or dedicated disk",
     )  # fmt: skip
 
 
 def counters(evidence: Evidence) -> Iterator[Finding]:
-    """S11: few elections in a quarter of an hour, and few proposals that fail in a second of it."""
-    cure = "members lose each other, or the disk stalls: see S10"
+    """S11: few leader changes and failed proposals. Counts are never extrapolated."""
+    cure = "the peer network is unreliable, or a disk stalls; see S10"
     for seen in evidence.sight.answering:
         if seen.metrics is None:
+            yield _no_metrics(seen)
             continue
-        elections, over = _rate(evidence, seen, "etcd_server_leader_changes_seen_total")
+        metrics, seconds, period = _period(evidence, seen, seen.metrics)
+        elections = metrics.value("etcd_server_leader_changes_seen_total") or 0
+        failed = metrics.value("etcd_server_proposals_failed_total") or 0
+        lifetime = not evidence.before
+        rate = failed / (max(seconds, WINDOW) if lifetime else seconds)
+        # A total over a long uptime does not show when the events happened: all may be recent.
+        undated = lifetime and seconds > WINDOW
+        advice = "rerun with --window 300 to see whether this is ongoing" if undated else cure
         yield judged(
             elections < MANY_ELECTIONS,
             Level.WARNING,
-            f"{seen.name} saw {elections:.1f} leader changes in 15 minutes, {over}",
+            f"{seen.name} saw {elections:.0f} leader changes {period}",
             member=seen.name,
             value=f"{elections:.1f}",
             limit=f"< {MANY_ELECTIONS}",
-            cure=cure,
+            cure=advice,
         )
-        failed, over = _rate(evidence, seen, "etcd_server_proposals_failed_total")
-        a_second = failed / WINDOW
         yield judged(
-            a_second <= MANY_FAILURES,
+            (failed / WINDOW if undated else rate) <= MANY_FAILURES,
             Level.WARNING,
-            f"{seen.name} saw {a_second:.2g} failed proposals a second, {over}",
+            f"{seen.name} saw {failed:.0f} failed proposals {period}",
             member=seen.name,
-            value=f"{a_second:.2g}/s",
+            value=f"{rate:.2g}/s",
             limit=f"<= {MANY_FAILURES:.0f}/s",
-            cure=cure,
+            cure=advice,
         )
-
-
-def _rate(evidence: Evidence, seen: MemberStatus, metric: str) -> tuple[float, str]:
-    """How often something happened in 15 minutes, and over which time that was counted."""
-    count = (seen.metrics.value(metric) if seen.metrics else 0) or 0
-    if evidence.before:
-        count -= _before(evidence.before, seen.name, metric)
-        return count * WINDOW / evidence.window, f"counted over {evidence.window:.0f} s"
-    up = _up(seen)
-    # A member that has just begun has seen the election that it began with.
-    return count * WINDOW / max(up, WINDOW), f"counted since it began {seconds_text(up)} ago"
 
 
 def _up(seen: MemberStatus) -> float:
     """For how many seconds a member has run."""
-    start = (seen.metrics.value("process_start_time_seconds") if seen.metrics else 0) or 0
+    start = (seen.metrics.value(START_TIME) if seen.metrics else 0) or 0
     return max(time.time() - start, 1.0)
-
-
-def _before(sight: ClusterStatus, name: str, metric: str) -> float:
-    metrics = next((s.metrics for s in sight.answering if s.name == name), None)
-    return (metrics.value(metric) if metrics else 0) or 0
 
 
 def clocks(evidence: Evidence) -> Iterator[Finding]:
     """S12: the members' clocks agree, as far as the seconds in their answers tell."""
-    seen = evidence.sight.answering
+    # Only HTTP responses carry the time.
+    seen = [s for s in evidence.sight.answering if math.isfinite(s.ahead[0])]
     if len(seen) < 2:  # noqa: PLR2004 - a pair
         yield skipped("requires the time from at least two members")
         return

@@ -4,99 +4,128 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from shlex import quote
+from urllib.parse import urlsplit
 
+from labtool.etcd import settings
+from labtool.etcd.health.checks.certificates import is_loopback
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level, judged, skipped
 from labtool.etcd.health.machine_facts import DATA, Machine
 from labtool.etcd.quantities import seconds_text, size_text
-from labtool.pki.x509_info import days_left, signed_by
+from labtool.pki.x509_info import days_left, missing, signed_by
+from labtool.plan.topology import Topology
 
 _FEATURE = "etcd_server_feature_enabled"
-_NO_MACHINES = "needs to see the machines, which is so in a lab alone"
-# What is each member's own; all other flags must agree.
-_OWN_FLAGS = {
-    "name",
-    "listen-client-urls",
-    "advertise-client-urls",
-    "listen-peer-urls",
-    "initial-advertise-peer-urls",
-    "listen-metrics-urls",
+_NO_MACHINES = "requires access to the nodes: a lab, or --inventory"
+# Before etcd 3.6, the corruption checks were flags.
+_CORRUPTION_FLAGS = {
+    "InitialCorruptCheck": "experimental-initial-corrupt-check",
+    "CompactHashCheck": "experimental-compact-hash-check-enabled",
 }
-# What is read once, when a member begins for the first time.
-_FIRST_TIME = {"initial-cluster", "initial-cluster-state", "initial-cluster-token"}
 
 
 def api_servers(evidence: Evidence) -> Iterator[Finding]:
-    """S13: each API server asks the members that it should, with a certificate that they take."""
-    masters = [m for m in evidence.machines if m.has_api]
-    if not masters:
+    """S13: each API server uses suitable etcd members, with a certificate that they accept."""
+    if not evidence.machines:
         yield skipped(_NO_MACHINES)
     topology = evidence.target.topology
-    wanted = set(topology.etcd_servers) if topology else set()
-    every = set(topology.all_etcd_servers) if topology else set()
-    for machine in masters:
-        if machine.error or not machine.apiserver:
-            said = machine.error or "kube-apiserver doesn't run there"
-            yield Finding(
-                Level.FAILED,
-                f"{machine.name}: {said}",
-                machine.name,
-                cure=_command(evidence, "logs", f"{machine.name} kube-apiserver"),
-            )
+    for machine in (m for m in evidence.machines if m.has_api):
+        if not machine.apiserver:
+            if topology:  # in an audit, A1 reports it
+                what = f"{machine.name}: {machine.error or 'kube-apiserver is not running'}"
+                cure = f"labtool logs {topology.name} {machine.name} kube-apiserver"
+                yield Finding(Level.FAILED, what, machine.name, cure=cure)
             continue
-        listed = {*machine.apiserver.get("etcd-servers", "").split(",")}
-        yield judged(
-            listed == wanted or not wanted,
-            # It serves, and stalls when any of them hangs (docs/failover.md).
-            Level.WARNING if listed == every else Level.FAILED,
-            f"the API server of {machine.name} asks {', '.join(sorted(listed))}",
-            member=machine.name,
-            value=f"{len(listed)} endpoints",
-            limit=", ".join(sorted(wanted)),
-            cure="the `labtool create` that made the lab: it sets --etcd-servers",
-        )
-        yield _api_certificate(evidence, machine)
+        yield from [_as_planned(topology, machine)] if topology else _redundant(evidence, machine)
+        if topology or (machine.client and evidence.trusted):
+            yield _api_certificate(evidence, machine)
+
+
+def _as_planned(topology: Topology, machine: Machine) -> Finding:
+    listed = set(machine.etcd_servers)
+    return judged(
+        listed == set(topology.etcd_servers),
+        # It serves, and stalls when any of them hangs (docs/failover.md).
+        Level.WARNING if listed == set(topology.all_etcd_servers) else Level.FAILED,
+        f"the API server on {machine.name} uses {', '.join(sorted(listed))}",
+        member=machine.name,
+        value=f"{len(listed)} endpoints",
+        limit=", ".join(sorted(topology.etcd_servers)),
+        cure="rerun the lab's `labtool create` command to reset --etcd-servers",
+    )
+
+
+def _redundant(evidence: Evidence, machine: Machine) -> Iterator[Finding]:
+    """Accept any layout in which the API server does not depend on one other node."""
+    members = {url: str(m) for m in evidence.sight.members for url in m.client_urls}
+    local = next((members[url] for url in machine.client_urls if url in members), None)
+    used = {
+        url: members.get(url, local if is_loopback(url) else None) for url in machine.etcd_servers
+    }
+    subject = f"the API server on {machine.name} uses"
+    for url, name in used.items() if members else ():
+        served = evidence.clients[name].certificate if name in evidence.clients else None
+        if name is None:
+            cure = "remove it from --etcd-servers, unless it is an alias or a load balancer"
+            what = f"{subject} {url}, which no member advertises"
+            yield Finding(Level.WARNING, what, machine.name, cure=cure)
+        elif (
+            served and url.startswith("https:") and missing(served, [urlsplit(url).hostname or ""])
+        ):
+            what = f"{subject} {url}, but the certificate of {name} lacks that SAN"
+            yield Finding(Level.FAILED, what, machine.name, cure="reissue the server certificate")
+    names = set(used.values())
+    pinned = len(names) == 1 and not names & {local, None} and len(evidence.sight.members) > 1
+    yield judged(
+        not pinned,
+        Level.FAILED,
+        f"{subject} {'only the remote member ' if pinned else ''}{', '.join(used)}",
+        member=machine.name,
+        cure="list all members, or the node's own member, in --etcd-servers",
+    )
 
 
 def _api_certificate(evidence: Evidence, machine: Machine) -> Finding:
-    certificate = next(iter(machine.client), None)
-    left = days_left(certificate) if certificate else -1
-    signed = certificate and any(signed_by(certificate, ca) for ca in evidence.trusted)
+    left = days_left(machine.client[0]) if machine.client else -1
+    state = f"expires in {left:.0f} days" if left > 0 else "has expired"
+    # The file may continue with intermediate CAs.
+    signed = any(signed_by(link, ca) for link in machine.client for ca in evidence.trusted)
+    cure = "reissue the API server's --etcd-certfile from etcd's CA"
+    if topology := evidence.target.topology:
+        cure = f"labtool certs renew {topology.name} apiserver-etcd-client --node {machine.name}"
     return judged(
         signed and left > 0,
         Level.FAILED,
-        f"the API server of {machine.name} has "
-        + (
-            f"a certificate for etcd that ends in {left:.0f} days"
-            if signed
-            else "no certificate for etcd of its CA"
-        ),
+        f"the etcd client certificate of the API server on {machine.name} "
+        + (state if signed else "is missing or not signed by etcd's CA"),
         member=machine.name,
         value=f"{left:.0f} days",
         limit="> 0",
-        cure=_certs(evidence, machine),
+        cure=cure,
     )
 
 
 def folders(evidence: Evidence) -> Iterator[Finding]:
-    """S15: the data folder is root's alone, and it is known where the log lies."""
-    members = [m for m in evidence.machines if m.has_member]
-    if not members:
+    """S15: only its owner can access the data directory. In a lab, the owner is root."""
+    if not evidence.machines:
         yield skipped(_NO_MACHINES)
-    for machine in members:
-        if machine.error:
-            yield Finding(Level.FAILED, f"{machine.name}: {machine.error}", machine.name)
+    of_lab = evidence.target.topology is not None
+    for machine in (m for m in evidence.machines if m.has_member):
+        if not machine.folder:
+            yield skipped(f"cannot inspect the data directory on {machine.name}")
             continue
-        mode, owner = machine.folder.get("mode", "absent"), machine.folder.get("uid", "-")
-        log = machine.etcd.get("wal-dir") or "inside"
+        path = machine.etcd.get("data-dir", DATA)
+        mode, owner = machine.folder["mode"], machine.folder["uid"]
+        wal = machine.etcd.get("wal-dir") or "the same directory"
         yield judged(
-            mode == "0700" and owner == 0,
+            mode == "0700" and (owner == 0 or not of_lab),
             Level.FAILED,
-            f"{DATA} on {machine.name} has mode {mode} and owner {owner}; the log lies {log}",
+            f"{path} on {machine.name} has mode {mode} and owner {owner}; the WAL is in {wal}",
             member=machine.name,
-            value=str(mode),
-            limit="0700, root",
-            cure=f"chmod 700 {DATA}; chown root {DATA}",
+            value=mode,
+            limit="0700, root" if of_lab else "0700",
+            cure=f"chmod 700 {quote(path)}" + (f"; chown root {quote(path)}" if of_lab else ""),
         )
 
 
@@ -104,16 +133,21 @@ def same_flags(evidence: Evidence) -> Iterator[Finding]:
     """S16: all members run with the same flags, but for names and addresses."""
     running = {m.name: shared_flags(m.etcd) for m in evidence.machines if m.etcd}
     if not running:
-        quotas = {s.name: s.quota for s in evidence.sight.answering}
+        quotas = {s.name: s.quota for s in evidence.sight.answering if s.metrics or s.quota}
         if len({*quotas.values()}) > 1:
             each = ", ".join(f"{name}: {size_text(quota)}" for name, quota in quotas.items())
-            yield Finding(Level.WARNING, f"quotas differ: {each}", cure="give all the same flags")
-        yield skipped(f"all but the quota {_NO_MACHINES}")
+            yield Finding(Level.WARNING, f"quotas differ: {each}", cure="use the same quota")
+        yield skipped(f"comparing flags other than the quota {_NO_MACHINES}")
         return
+    yield from drift(running, "members")
+
+
+def drift(running: Mapping[str, Mapping[str, str]], components: str) -> Iterator[Finding]:
+    """Report each flag in which a node differs from the majority."""
     names = sorted({flag for flags in running.values() for flag in flags})
     differing = 0
     for flag in names:
-        values = {name: flags.get(flag, "not set") for name, flags in running.items()}
+        values = {name: flags.get(flag, "(unset)") for name, flags in running.items()}
         if len({*values.values()}) == 1:
             continue
         differing += 1
@@ -126,25 +160,32 @@ def same_flags(evidence: Evidence) -> Iterator[Finding]:
                     name,
                     value,
                     usual,
-                    "give all members the same flags",
+                    f"use the same flags on all {components}",
                 )
     if not differing:
-        yield Finding(Level.OK, f"{len(running)} members run with the same {len(names)} flags")
+        yield Finding(Level.OK, f"{len(running)} {components} have the same {len(names)} flags")
 
 
 def shared_flags(flags: Mapping[str, str]) -> dict[str, str]:
     """The flags that all members should have alike."""
-    return {k: v for k, v in flags.items() if k not in _OWN_FLAGS | _FIRST_TIME}
+    return {k: v for k, v in flags.items() if not settings.is_per_member(k)}
 
 
 def corruption(evidence: Evidence) -> Iterator[Finding]:
     """S17: members compare their data with their peers' before they serve, or now and then."""
     for seen in evidence.sight.answering:
         features = seen.metrics.by(_FEATURE, "name") if seen.metrics else {}
-        if not features:  # before 3.6 only flags said so
-            yield skipped(f"{seen.name} doesn't report its features")
+        flags = next((m.etcd for m in evidence.machines if seen.url in m.client_urls), None)
+        cure = "--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true"
+        if features:
+            checks = {name: features.get(name, 0) > 0 for name in _CORRUPTION_FLAGS}
+        elif flags and seen.metrics:
+            on = {flag for flag, value in flags.items() if value.lower() in {"true", "t", "1"}}
+            checks = {name: flag in on for name, flag in _CORRUPTION_FLAGS.items()}
+            cure = "--experimental-initial-corrupt-check=true"
+        else:
+            yield skipped(f"{seen.name} does not report its feature gates")
             continue
-        checks = {n: features.get(n, 0) > 0 for n in ("InitialCorruptCheck", "CompactHashCheck")}
         said = ", ".join(f"{name} {'on' if on else 'off'}" for name, on in checks.items())
         yield judged(
             any(checks.values()),
@@ -152,8 +193,8 @@ def corruption(evidence: Evidence) -> Iterator[Finding]:
             f"{seen.name}: {said}",
             member=seen.name,
             value=said,
-            limit="one of them on",
-            cure="--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true",
+            limit="at least one enabled",
+            cure=cure,
         )
 
 
@@ -163,7 +204,7 @@ def trial(evidence: Evidence) -> Iterator[Finding]:
     if found.skipped:
         yield skipped(found.skipped)
     elif found.compared is None:
-        yield Finding(Level.FAILED, f"no snapshot can be restored: {found.error}", found.member)
+        yield Finding(Level.FAILED, f"the test restore failed: {found.error}", found.member)
     else:
         done = found.compared
         size, took = size_text(done.status.size), seconds_text(done.seconds)
@@ -171,20 +212,9 @@ def trial(evidence: Evidence) -> Iterator[Finding]:
             done.same,
             Level.FAILED,
             f"a snapshot of {found.member} ({size}, {done.status.keys} keys, revision "
-            f"{done.revision}) was restored and served in {took}"
-            + ("" if done.same else ", with other data than its source"),
+            f"{done.revision}) was restored in {took}"
+            + ("" if done.same else ", but differs from its source"),
             member=found.member,
             value=done.hashes,
             limit="the source's hash",
         )
-
-
-def _command(evidence: Evidence, verb: str, rest: str) -> str:
-    topology = evidence.target.topology
-    return f"labtool {verb} {topology.name} {rest}" if topology else ""
-
-
-def _certs(evidence: Evidence, machine: Machine) -> str:
-    topology = evidence.target.topology
-    lab = topology.name if topology else ""
-    return f"labtool certs renew {lab} apiserver-etcd-client --node {machine.name}"

@@ -193,7 +193,7 @@ def data(evidence: Evidence) -> Iterator[Finding]:
 def alarms(evidence: Evidence) -> Iterator[Finding]:
     """S7: no member has raised an alarm."""
     raised = [(s, name) for s in evidence.sight.answering for name in _alarms_of(s)]
-    if not raised:
+    if evidence.sight.answering and not raised:
         yield Finding(Level.OK, "no alarms")
     for name in dict.fromkeys(name for _, name in raised):
         tellers = ", ".join(s.name for s, kind in raised if kind == name)

@@ -1,0 +1,97 @@
+"""A copy of a member's member/snap/db file, which is a snapshot without the trailing SHA-256.
+
+https://etcd.io/docs/v3.6/op-guide/recovery/#integrity-checks
+"""
+
+from __future__ import annotations
+
+import hashlib
+import shutil
+import struct
+import tempfile
+from pathlib import Path
+
+from labtool.errors import UsageError
+from labtool.etcd.backup import snapshot_check
+from labtool.etcd.backup.snapshot_check import WrongSnapshotError
+from labtool.etcd.programs import Programs
+
+# Magic number, page size and page count in a meta page (bbolt, internal/common/meta.go).
+_META = struct.Struct("<16xI4xI28xQ")
+_MAGIC = 0xED0CDAED
+_CHECKSUM_BYTES = 32
+
+
+def is_copy(file: Path) -> bool:
+    """Whether a file is a database without a checksum.
+
+    Raises:
+        UsageError: it cannot be read.
+        WrongSnapshotError: it is a truncated database.
+    """
+    try:
+        with file.open("rb") as stream:
+            head = stream.read(256 * 1024)
+    except OSError as error:
+        raise UsageError(
+            f"cannot read {file}: {error.strerror}",
+            next_step="pass a snapshot file, or a copy of a member's member/snap/db",
+        ) from error
+    magic, page, pages = _META.unpack_from(head.ljust(_META.size))
+    if magic != _MAGIC or not page:
+        return False
+    # Transactions alternate between two meta pages.
+    magic, _, other = _META.unpack_from(head[page:].ljust(_META.size))
+    present, rest = divmod(file.stat().st_size, page)
+    if present < max(pages, other if magic == _MAGIC else 0) or rest not in {0, _CHECKSUM_BYTES}:
+        raise WrongSnapshotError(f"{file} is truncated", next_step="copy it again from its source")
+    return not rest
+
+
+def to_snapshot(file: Path, snapshot: Path) -> None:
+    """Copy a snapshot or database to a private file, adding the checksum if it has none."""
+    checksum = _checksum(file)
+    snapshot.touch(mode=0o600)
+    shutil.copyfile(file, snapshot)
+    with snapshot.open("ab") as stream:
+        stream.write(checksum)
+
+
+def snapshot_sha256(file: Path) -> str:
+    """Return the digest of the file that `to_snapshot` would write."""
+    checksum = _checksum(file)
+    with file.open("rb") as stream:
+        digest = hashlib.file_digest(stream, "sha256")
+    digest.update(checksum)
+    return digest.hexdigest()
+
+
+def _checksum(file: Path) -> bytes:
+    if not is_copy(file):
+        return b""
+    with file.open("rb") as stream:
+        return hashlib.file_digest(stream, "sha256").digest()
+
+
+def examine(found: Programs, file: Path) -> str:
+    """Check a copy's structure, and return the warning to show before it is restored.
+
+    Raises:
+        WrongSnapshotError: it is corrupt.
+    """
+    # etcdutl would wait for the lock of an etcd that still has the original open.
+    with tempfile.TemporaryDirectory(prefix="labtool-") as directory:
+        private = shutil.copyfile(file, Path(directory) / "db")
+        try:
+            status = snapshot_check.status_of(found, private)
+        except WrongSnapshotError as error:
+            raise WrongSnapshotError(
+                f"{file} is a corrupt etcd database",
+                cause=error.cause,
+                next_step="use a snapshot, or member/snap/db from another member",
+            ) from error
+    return (
+        f"{file} is a copy of a member's database, not a snapshot. Its structure is valid "
+        f"({status.keys} keys, revision {status.revision}), but it has no checksum, and it lacks "
+        "any writes that were only in the member's write-ahead log."
+    )

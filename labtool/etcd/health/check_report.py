@@ -1,0 +1,97 @@
+"""The outcome of `labtool etcd check`, and its JSON, JUnit and HTML forms."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from labtool.etcd import reporting
+from labtool.etcd.health.evidence import Evidence
+from labtool.etcd.health.finding import Check, Finding, Level
+from labtool.etcd.health.quorum import quorum
+from labtool.etcd.reporting import Case
+
+_WORST_FIRST = (Level.FAILED, Level.WARNING, Level.OK, Level.SKIPPED)
+_CLASS = "labtool.etcd.check"
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    """One check and its findings."""
+
+    check: Check
+    findings: tuple[Finding, ...]
+
+    @property
+    def level(self) -> Level:
+        """The level of the worst finding."""
+        return min((f.level for f in self.findings), key=_WORST_FIRST.index)
+
+    @property
+    def worst(self) -> list[str]:
+        """The findings at that level."""
+        return [f.what for f in self.findings if f.level is self.level]
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """All results. If etcd was not `observed`, an absence of failures is not a pass."""
+
+    target: str
+    results: tuple[Result, ...]
+    observed: bool
+
+    @classmethod
+    def of(cls, evidence: Evidence, checks: Sequence[Check]) -> Report:
+        """Run the checks."""
+        results = tuple(Result(check, tuple(check.run(evidence))) for check in checks)
+        observed = bool(evidence.sight.answering) and not quorum(evidence.sight).unknown
+        return cls(evidence.target.name, results, observed)
+
+    @property
+    def passed(self) -> bool:
+        """Whether etcd was observed and no check failed."""
+        return self.observed and all(r.level is not Level.FAILED for r in self.results)
+
+    @property
+    def verdict(self) -> str:
+        """A one-line summary."""
+        counts = Counter(r.level for r in self.results)
+        word = "Passed" if self.passed else "Failed" if counts[Level.FAILED] else "Inconclusive"
+        return f"{word}: " + ", ".join(f"{counts[at]} {at}" for at in _WORST_FIRST if counts[at])
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return plain data for JSON."""
+        return {
+            "target": self.target,
+            "passed": self.passed,
+            "observed": self.observed,
+            "findings": [f.as_dict() for r in self.results for f in r.findings],
+        }
+
+    def write(self, directory: Path) -> tuple[Path, ...]:
+        """Write the report files and return their paths."""
+        unobserved = "" if self.observed else "etcd could not be observed; its state is unknown"
+        cases = [Case(_CLASS, "connection", unobserved), *map(_case, self.results)]
+        files = {
+            "check.json": json.dumps(self.as_dict(), indent=2) + "\n",
+            "check.xml": reporting.junit(f"labtool etcd check {self.target}", cases),
+            "check.html": reporting.html("health/check.html.j2", report=self, levels=_WORST_FIRST),
+        }
+        return reporting.write(directory, files)
+
+
+def _case(result: Result) -> Case:
+    summary = "; ".join(result.worst)
+    lines = (f"{f.level}: {f.what}{f.cure and f'; next: {f.cure}'}" for f in result.findings)
+    return Case(
+        _CLASS,
+        f"{result.check.id}: {result.check.title}",
+        failure=summary if result.level is Level.FAILED else "",
+        skipped=summary if result.level is Level.SKIPPED else "",
+        detail="\n".join(lines),
+    )

@@ -1,0 +1,243 @@
+"""A1 to A8: single points of failure in an existing cluster."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any
+
+from labtool.etcd import settings
+from labtool.etcd.health.checks.machines import drift
+from labtool.etcd.health.evidence import Evidence
+from labtool.etcd.health.finding import Finding, Level, judged, skipped
+from labtool.etcd.health.machine_facts import ZONE_LABEL, Machine
+from labtool.etcd_client.answers import Member
+from labtool.pki.certificates import RENEW_BEFORE
+from labtool.pki.x509_info import days_left, missing
+
+_PER_SERVER = {"advertise-address", "bind-address", "etcd-servers", "external-hostname"}
+_PLAINTEXT = ("identity", "", "")
+_NEEDS_TWO = "requires at least two running API servers"
+
+
+def components(evidence: Evidence) -> Iterator[Finding]:
+    """A1: every node was inspected, and etcd and the API server run on more than one."""
+    for node in evidence.machines:
+        if node.error:
+            yield Finding(Level.WARNING, f"{node.name} was not inspected: {node.error}", node.name)
+    for name, expected in (
+        ("etcd", [(m, m.etcd) for m in evidence.machines if m.has_member]),
+        ("kube-apiserver", [(m, m.apiserver) for m in evidence.machines if m.has_api]),
+    ):
+        for node, flags in expected:
+            if not node.error:
+                what = f"{name} is {'running' if flags else 'not running'} on {node.name}"
+                cure = f"check its log on {node.name}, or correct the inventory's groups"
+                yield judged(flags, Level.FAILED, what, member=node.name, cure=cure)
+        if len(expected) == 1:
+            what = f"{expected[0][0].name} is the only {name} node in the inventory"
+            yield Finding(Level.WARNING, what, cure="use three nodes, and list all of them")
+
+
+def kubelets(evidence: Evidence) -> Iterator[Finding]:
+    """A2: no kubelet depends on one other node for the API."""
+    nodes = [m for m in evidence.machines if m.endpoint]
+    if not nodes or not _servers(evidence):
+        yield skipped("requires a running kubelet and API server")
+        return
+    for node in nodes:
+        pinned = _pinned_to(evidence, node)
+        what = f"the kubelet on {node.name} uses {node.endpoint['url']}"
+        if pinned is None or pinned is node:
+            yield Finding(Level.OK, what, node.name)
+            continue
+        yield Finding(
+            Level.FAILED if sum(m.has_api for m in evidence.machines) > 1 else Level.WARNING,
+            f"{what}, so it is pinned to {pinned.name}",
+            node.name,
+            cure="set `server` in its kubeconfig to the load balancer, and restart the kubelet",
+        )
+
+
+def _servers(evidence: Evidence) -> list[Machine]:
+    return [m for m in evidence.machines if m.apiserver]
+
+
+def _pinned_to(evidence: Evidence, node: Machine) -> Machine | None:
+    """Return the only API server behind a kubelet's endpoint; None for a load balancer or VIP."""
+    addresses = {ipaddress.ip_address(a) for a in node.endpoint["addresses"]}
+    if node.has_api and all(a.is_loopback for a in addresses):
+        return node
+    owners = [
+        server
+        for server in _servers(evidence)
+        if server.apiserver.get("advertise-address") in map(str, addresses)
+    ]
+    # A dual-stack node has one address per family; more than that is DNS round robin.
+    single = len(addresses) == len({a.version for a in addresses})
+    return owners[0] if len(owners) == 1 and single else None
+
+
+def service_account_keys(evidence: Evidence) -> Iterator[Finding]:
+    """A3: every API server accepts the tokens that the others sign."""
+    servers = _servers(evidence)
+    if not servers[1:]:
+        yield skipped(_NEEDS_TWO)
+        return
+    for signer in servers:
+        if not (signer.signs and signer.verifies):
+            yield skipped(f"cannot read the service account keys on {signer.name} with openssl")
+            continue
+        others = [m.name for m in servers if m.verifies and signer.signs[0] not in m.verifies]
+        outcome = f"rejected by {', '.join(others)}" if others else "accepted by the API servers"
+        yield judged(
+            not others,
+            Level.FAILED,
+            f"tokens signed on {signer.name} are {outcome}",
+            member=signer.name,
+            cure="use the same sa.key and sa.pub on all control-plane nodes",
+        )
+
+
+def encryption_keys(evidence: Evidence) -> Iterator[Finding]:
+    """A4: every API server can decrypt what the others write, also during a key rotation."""
+    keys = {}
+    for server in _servers(evidence):
+        try:
+            keys[server.name] = _keys_by_resource(server)
+        except (AttributeError, KeyError, TypeError):
+            yield skipped(f"cannot read the encryption configuration on {server.name}")
+    if len(keys) <= 1:
+        yield skipped(_NEEDS_TWO)
+        return
+    resources = {resource for config in keys.values() for resource in config}
+    if not resources:
+        yield Finding(Level.OK, "no API server uses encryption at rest")
+        return
+    for writer, own in keys.items():
+        others = [
+            reader
+            for reader, config in keys.items()
+            if any(_keys_for(own, r)[0] not in _keys_for(config, r) for r in resources)
+        ]
+        outcome = f"cannot be read by {', '.join(others)}" if others else "is readable everywhere"
+        yield judged(
+            not others,
+            Level.FAILED,
+            f"data written through {writer} {outcome}",
+            member=writer,
+            cure="list every key in use in each node's --encryption-provider-config",
+        )
+
+
+def _keys_by_resource(server: Machine) -> dict[str, list[Any]]:
+    """Return (provider, key name, key digest) lists. The first entry of each is used to write."""
+    found: dict[str, list[Any]] = {}
+    encrypts = server.apiserver.get("encryption-provider-config")
+    for rule in server.encryption["resources"] if encrypts else ():
+        keys = [
+            (kind, key.get("name", ""), key.get("secret", "").strip())
+            for provider in rule["providers"]
+            for kind, options in provider.items()
+            for key in (options or {}).get("keys", [options or {}])
+        ]
+        for resource in rule["resources"]:
+            found.setdefault(resource, []).extend(keys)
+    return found
+
+
+def _keys_for(config: dict[str, list[Any]], resource: str) -> list[Any]:
+    patterns = (resource, f"*.{resource.partition('.')[2]}", "*.*")
+    return next((config[p] for p in patterns if config.get(p)), [_PLAINTEXT])
+
+
+def serving_certificates(evidence: Evidence) -> Iterator[Finding]:
+    """A5: each API server's certificate is valid for every name that can be routed to it."""
+    routes = [(_pinned_to(evidence, m), m.endpoint) for m in evidence.machines if m.endpoint]
+    for server in _servers(evidence):
+        if not server.serving:
+            yield skipped(f"cannot read the API server certificate on {server.name}")
+            continue
+        wanted = {"kubernetes.default.svc"}
+        if "tls-sni-cert-key" not in server.apiserver:  # other certificates may cover these
+            wanted |= {e["tls_name"] for to, e in routes if to is None or to is server}
+        for cidr in settings.split(server.apiserver.get("service-cluster-ip-range", ""))[:1]:
+            wanted.add(str(ipaddress.ip_network(cidr, strict=False)[1]))
+        absent, left = missing(server.serving[0], sorted(wanted)), days_left(server.serving[0])
+        subject = f"the API server certificate on {server.name}"
+        yield judged(
+            not absent,
+            Level.FAILED,
+            f"{subject} {'lacks' if absent else 'has'} the SANs "
+            + ", ".join(absent or sorted(wanted)),
+            member=server.name,
+            cure="reissue it with these names (kubeadm: apiServer.certSANs)",
+        )
+        yield judged(
+            left > RENEW_BEFORE.days,
+            Level.WARNING if left > 0 else Level.FAILED,
+            f"{subject} " + (f"expires in {left:.0f} days" if left > 0 else "has expired"),
+            member=server.name,
+            cure="renew it (kubeadm certs renew apiserver)",
+        )
+
+
+def stale_members(evidence: Evidence) -> Iterator[Finding]:
+    """A6: every etcd member runs on a node of the inventory."""
+    sight = evidence.sight
+    alive = {s.name for s in (*sight.answering, *sight.unobserved)}
+    candidates = ", ".join(m.name for m in evidence.machines if m.error or _is_down(m))
+    for member in sight.members:
+        name, where = str(member), f"member {member} at {', '.join(member.peer_urls)}"
+        if node := _node_of(evidence, member):
+            yield Finding(Level.OK, f"{where} runs on {node.name}", name)
+        elif name in alive:
+            yield skipped(f"{where} runs on a node that was not inspected")
+        elif candidates:
+            yield Finding(Level.WARNING, f"{where} is down or stale; check {candidates}", name)
+        else:
+            what = f"{where} is stale: it does not respond, and no node in the inventory runs it"
+            cure = f"if its node is permanently gone: {member.removal}"
+            yield Finding(Level.FAILED, what, name, cure=cure)
+
+
+def _is_down(node: Machine) -> bool:
+    return node.has_member and not node.etcd
+
+
+def _node_of(evidence: Evidence, member: Member) -> Machine | None:
+    return next((m for m in evidence.machines if {*m.client_urls} & {*member.client_urls}), None)
+
+
+def api_server_flags(evidence: Evidence) -> Iterator[Finding]:
+    """A7: the API servers have the same flags, apart from addresses and key paths."""
+    flags = {
+        server.name: {
+            flag: "PATH" if flag.endswith("file") else value
+            for flag, value in server.apiserver.items()
+            if flag not in _PER_SERVER
+        }
+        for server in _servers(evidence)
+    }
+    yield from drift(flags, "API servers") if len(flags) > 1 else [skipped(_NEEDS_TWO)]
+
+
+def zones(evidence: Evidence) -> Iterator[Finding]:
+    """A8: etcd keeps its quorum when any one zone fails."""
+    nodes = {str(m): _node_of(evidence, m) for m in evidence.sight.members if not m.learner}
+    counts = Counter(node.zone for node in nodes.values() if node and node.zone)
+    unknown = [name for name, node in nodes.items() if not (node and node.zone)]
+    for zone, count in sorted(counts.items()):
+        survives = len(nodes) - count > len(nodes) // 2
+        if not (survives and unknown):
+            yield judged(
+                survives,
+                Level.FAILED,
+                f"losing zone {zone} ({count} of {len(nodes)} voting members) "
+                f"{'keeps' if survives else 'loses'} quorum",
+                cure="spread the members over three zones",
+            )
+    if unknown:
+        how = f"set the inventory variable `zone` or the node label {ZONE_LABEL}"
+        yield skipped(f"no zone is known for {', '.join(unknown)}; {how}")

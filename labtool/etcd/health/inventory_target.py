@@ -1,0 +1,141 @@
+"""An existing cluster, reached over SSH through the hosts of an Ansible inventory."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import tempfile
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+
+import httpx2
+
+from labtool import parallel, process
+from labtool.errors import LabtoolError, UsageError
+from labtool.etcd.health import machine_facts, node_probe
+from labtool.etcd.health.machine_facts import ZONE_LABEL, Machine
+from labtool.etcd.remote_call import PYTHON, Python, call
+from labtool.etcd.target import Target
+from labtool.etcd_client import port_probe
+from labtool.etcd_client.credentials import ClientTLS
+from labtool.etcd_client.tls import Shown
+from labtool.machines.remote import ansible_inventory, connection, ssh_config
+from labtool.machines.remote.ansible_inventory import Host
+
+_CONTROL_PLANE = ("kube_control_plane", "kube-master", "control_plane", "masters")
+_GROUPS = ("etcd", *_CONTROL_PLANE, "kube_node", "kube-node", "workers")
+
+
+class Nodes(httpx2.BaseTransport):
+    """Sends each request from a node, so that its client key never leaves it."""
+
+    def __init__(self, machines: tuple[Machine, ...], pythons: Mapping[str, Python]) -> None:
+        self.machines = machines
+        self._pythons = pythons
+        members = {m.client_urls[0]: m for m in machines if m.client_urls}
+        self.origins = members or {url: m for m in machines for url in m.etcd_servers}
+
+    def handle_request(self, request: httpx2.Request) -> httpx2.Response:
+        """Relay one request."""
+        url, body = str(request.url), request.read().decode()
+        node, seconds = self._origin(url), request.extensions["timeout"]["read"]
+        python = self._pythons[node.name]
+        reply = call(python, node_probe.request, url, body, node.credentials, seconds)
+        if "error" in reply:
+            raise httpx2.ReadError(f"{reply['error']} (from {node.name})")
+        return httpx2.Response(
+            reply["status"],
+            headers=reply["headers"],
+            text=reply["text"],
+            extensions={"seconds": reply["seconds"]},
+        )
+
+    def inspect(self, url: str) -> Shown:
+        """Probe a port from inside the cluster."""
+        return Shown.read(call(self._pythons[self._origin(url).name], port_probe.inspect, url))
+
+    def _origin(self, url: str) -> Machine:
+        own = (m for base, m in self.origins.items() if f"{url}/".startswith(f"{base}/"))
+        return next(own, next(iter(self.origins.values())))
+
+
+@contextmanager
+def connect(inventory: Path, *, accept_new: bool = False) -> Iterator[Target]:
+    """Inspect the inventory's nodes, and keep their SSH connections open for the block.
+
+    Raises:
+        UsageError: the inventory is invalid.
+        ProviderError: none of the nodes could be inspected.
+    """
+    hosts = _hosts(inventory)
+    with tempfile.TemporaryDirectory(prefix="labtool-") as directory:
+        config = Path(directory) / "ssh_config"
+        _write_config(config, inventory, [host for host, _ in hosts], accept_new=accept_new)
+        pythons = {host.name: _python(host.name, config) for host, _ in hosts}
+        try:
+            nodes = Nodes(_collect([known for _, known in hosts], pythons, config), pythons)
+            yield Target(str(inventory), tuple(nodes.origins), ClientTLS(), nodes=nodes)
+        finally:
+            close = connection.client(config, "-O", "exit", lasting=True)
+            parallel.each(lambda name: process.run([*close, name], check=False), pythons)
+
+
+def _hosts(inventory: Path) -> list[tuple[Host, Machine]]:
+    groups = ansible_inventory.read(inventory, (*_GROUPS, "ungrouped"), ("zone", "node_labels"))
+    # Other groups may be hosts that have nothing to do with the cluster.
+    hosts = {host.name: host for group in _GROUPS for host in groups.get(group, ())}
+    hosts = hosts or {host.name: host for host in groups.get("ungrouped", ())}
+    if not hosts:
+        raise UsageError(
+            f"{inventory} has no hosts in the groups {', '.join(_GROUPS)}",
+            next_step="add the cluster's nodes to these groups; see docs/etcd-audit.md",
+        )
+    members = {host.name for host in groups.get("etcd", ())}
+    servers = {host.name for group in _CONTROL_PLANE for host in groups.get(group, ())}
+    return [
+        (host, Machine(name, "", name in members, name in servers, zone=_zone(host)))
+        for name, host in hosts.items()
+    ]
+
+
+def _zone(host: Host) -> str:
+    label = re.search(rf"{ZONE_LABEL}\W+([\w.-]+)", host.variables.get("node_labels", ""))
+    return str(host.variables.get("zone", label[1] if label else ""))
+
+
+def _write_config(config: Path, inventory: Path, hosts: list[Host], *, accept_new: bool) -> None:
+    try:
+        options = [(host.name, ssh_config.ways(host, inventory)) for host in hosts]
+    except ValueError as error:
+        raise ansible_inventory.mistaken(inventory, [f"invalid SSH options: {error}"]) from error
+    included = dict.fromkeys(path for host in hosts for path in ssh_config.configs(host))
+    known_hosts = config.with_name("known_hosts")
+    text = ssh_config.text(options, known_hosts, included, accept_new=accept_new)
+    config.write_text(text, encoding="utf-8")
+
+
+def _python(name: str, config: Path) -> Python:
+    ssh = connection.Connection(name, config)
+    return lambda source: ssh.run([*PYTHON, "-"], source.encode())
+
+
+def _collect(
+    expected: list[Machine], pythons: Mapping[str, Python], config: Path
+) -> tuple[Machine, ...]:
+    errors = []
+
+    def inspect(known: Machine) -> Machine:
+        try:
+            return machine_facts.collect(pythons[known.name], known, audit=True)
+        except LabtoolError as error:
+            if str(config) in error.next_step:  # deleted before the user could try it
+                error.next_step = f"ansible -i INVENTORY {shlex.quote(known.name)} -m ping"
+            errors.append(error)
+            return replace(known, error="; ".join(map(str.strip, str(error).splitlines())))
+
+    machines = tuple(parallel.each(inspect, expected))
+    if len(errors) == len(machines):
+        raise errors[0]
+    return machines

@@ -1,0 +1,160 @@
+"""Runs on a node, from memory, to read what etcd's API does not show.
+
+It writes nothing and returns no secret: private keys become digests of their public keys, and
+encryption keys become digests. It uses only the standard library of Python 3.8.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import http.client
+import json
+import re
+import socket
+import ssl
+import subprocess
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+_COMPONENTS = ("etcd", "kube-apiserver", "kubelet")
+_PEM = re.compile(r"-----BEGIN ([A-Z ]+)-----.*?-----END \1-----", re.DOTALL)
+# The words of an EncryptionConfiguration that may leave the node.
+_PUBLIC_WORD = re.compile(
+    r"resources|providers|keys|name|secrets?|configmaps|identity|aescbc|aesgcm|secretbox|kms"
+)
+_READ_ONLY = re.compile(r"/metrics|/v3/(kv/range|cluster/member/list|maintenance/(status|hashkv))")
+
+
+def processes() -> dict[str, Any]:
+    """Find the running components, and those that have a static pod manifest."""
+    running = {}
+    network = Path("/proc/self/ns/net").stat().st_ino
+    for proc in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):
+            name = text(f"{proc}/comm").strip()
+            # An etcd in another network namespace is somebody's workload.
+            if name in _COMPONENTS and (proc / "ns/net").stat().st_ino == network:
+                variables = (v.partition("=") for v in text(f"{proc}/environ").split("\0"))
+                running[name] = {
+                    "proc": str(proc),
+                    "arguments": text(f"{proc}/cmdline").rstrip("\0").split("\0")[1:],
+                    "environment": {
+                        key: value
+                        for key, _, value in variables
+                        if re.fullmatch(r"ETCD_(?!.*PASSWORD).*|ETCDCTL_(CERT|KEY)", key)
+                    },
+                }
+    manifests = [n for n in _COMPONENTS if Path(f"/etc/kubernetes/manifests/{n}.yaml").exists()]
+    return {"running": running, "manifests": manifests, "hostname": socket.gethostname().lower()}
+
+
+def batch(jobs: dict[str, list[str]]) -> dict[str, Any]:
+    """Call several functions of this module. Those that fail are omitted from the result."""
+    results = {}
+    for key, (function, *arguments) in jobs.items():
+        with suppress(OSError, ValueError, subprocess.SubprocessError):
+            results[key] = globals()[function](*arguments)
+    return results
+
+
+def text(path: str) -> str:
+    """Read a file."""
+    return Path(path).read_text(encoding="utf-8", errors="replace")
+
+
+def directory(path: str) -> dict[str, Any]:
+    """Return a directory's mode and owner."""
+    found = Path(path).stat()
+    return {"mode": f"{found.st_mode & 0o777:04o}", "uid": found.st_uid}
+
+
+def certificates(path: str) -> str:
+    """Return only the certificates of a PEM file, which may also contain a private key."""
+    return "\n".join(m[0] for m in _PEM.finditer(text(path)) if m[1] == "CERTIFICATE")
+
+
+def public_keys(*paths: str) -> list[str]:
+    """Return the public key digest of each key or certificate in some PEM files."""
+    found = []
+    for block in _PEM.finditer("\n".join(map(text, paths))):
+        if block[1] == "CERTIFICATE":
+            command = ["x509", "-noout", "-pubkey"]
+        elif block[1].endswith("KEY"):
+            command = ["pkey", "-pubout", *(["-pubin"] if "PUBLIC" in block[1] else [])]
+        else:
+            continue
+        found.append(_digest(_run(["openssl", *command], block[0] + "\n")))
+    return found
+
+
+def encryption(path: str) -> str:
+    """Return an EncryptionConfiguration with all but its structural words replaced by digests."""
+    return re.sub(
+        r"[\w+/=\\]+", lambda m: m[0] if _PUBLIC_WORD.fullmatch(m[0]) else _digest(m[0]), text(path)
+    )
+
+
+def api_endpoint(kubeconfig: str) -> dict[str, Any]:
+    """Return a kubeconfig's only server, its TLS name, and its addresses as resolved here."""
+    content = re.sub(r"(?m)^\s*#.*", "", text(kubeconfig))
+    value = r"""["']?:\s*["']?([^\s"',}]+)"""
+    (url,) = set(re.findall(r"(?<![\w-])server" + value, content))
+    host = urlsplit(url).hostname or ""
+    return {
+        "url": url,
+        "tls_name": next(iter(re.findall("tls-server-name" + value, content)), host),
+        "addresses": sorted({str(row[4][0]) for row in socket.getaddrinfo(host, None)}),
+    }
+
+
+def labels(kubeconfig: str, node: str) -> Any:
+    """Return a Node's labels. With --raw, kubectl writes no discovery cache."""
+    get = ["get", "--request-timeout=5s", "--raw", f"/api/v1/nodes/{node}"]
+    found = json.loads(_run(["kubectl", f"--kubeconfig={kubeconfig}", *get]))
+    return found["metadata"].get("labels", {})
+
+
+def request(url: str, body: str, tls: list[str], seconds: float) -> dict[str, Any]:
+    """Send a read-only request to etcd with this node's CA, certificate and key."""
+    parts = urlsplit(url)
+    if not _READ_ONLY.fullmatch(parts.path):
+        raise ValueError(f"{parts.path} is not a read-only request")
+    try:
+        connection = http.client.HTTPConnection(parts.netloc, timeout=3)
+        if parts.scheme == "https":
+            context = ssl.create_default_context(cafile=tls[0] or None)
+            # A missing SAN is reported by a check, and must not hide the member from the others.
+            context.check_hostname = False
+            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+            if tls[1]:
+                context.load_cert_chain(tls[1], tls[2])
+            connection = http.client.HTTPSConnection(parts.netloc, timeout=3, context=context)
+        connection.connect()
+        connection.sock.settimeout(seconds)
+        started = time.monotonic()
+        connection.request("POST" if body else "GET", parts.path, body or None)
+        response = connection.getresponse()
+        content = response.read().decode(errors="replace")
+    except (ConnectionResetError, http.client.HTTPException):
+        return {"status": 404, "text": "the port does not serve HTTP", "headers": {}, "seconds": 0}
+    except OSError as error:
+        return {"error": str(error)}
+    return {
+        "status": response.status,
+        "text": content,
+        "headers": {k: v for k, v in response.getheaders() if k == "Date"},
+        "seconds": time.monotonic() - started,
+    }
+
+
+def _run(argv: list[str], stdin: str = "") -> str:
+    return subprocess.run(
+        argv, input=stdin, capture_output=True, text=True, check=True, timeout=20
+    ).stdout
+
+
+def _digest(content: str) -> str:
+    return "sha256-" + hashlib.sha256(content.encode()).hexdigest()[:16]

@@ -1,0 +1,49 @@
+"""Calls a function of a self-contained module on a node, without copying a file there."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import sys
+from collections.abc import Callable
+from typing import Any
+
+from labtool.errors import ProviderError
+from labtool.machines import Provider
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.process import Executed
+
+# Isolated from the node's environment, and writing no bytecode.
+PYTHON = ("python3", "-ISB")
+# Runs Python source as root on one node.
+Python = Callable[[str], Executed]
+
+
+def on_lab(topology: Topology, provider: Provider, node: Node) -> Python:
+    """Return the interpreter of a lab's node."""
+    return lambda source: provider.execute(topology, node, [*PYTHON, "-c", source])
+
+
+def program(function: Callable[..., Any], *arguments: Any) -> str:
+    """Return a script that prints the function's result. Arguments and result are JSON data."""
+    source = inspect.getsource(sys.modules[function.__module__])
+    result = f"{function.__name__}(*json.loads({json.dumps(arguments)!r}))"
+    return f"{source}\nimport json\nprint(json.dumps({result}))\n"
+
+
+def call(python: Python, function: Callable[..., Any], *arguments: Any) -> Any:
+    """Return the function's result on the node.
+
+    Raises:
+        ProviderError: the node is unreachable, or the script failed.
+    """
+    done = python(program(function, *arguments))
+    try:
+        return json.loads(done.output)
+    except ValueError as error:
+        reason = (done.error or done.output).strip().rpartition("\n")[2]
+        raise ProviderError(
+            f"failed to run Python as root: {reason}",
+            next_step="nodes need Python 3.8 or later, and root login or passwordless sudo",
+        ) from error

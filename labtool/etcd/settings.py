@@ -1,0 +1,62 @@
+"""etcd's three configuration sources, each converted to flag names without dashes.
+
+https://etcd.io/docs/v3.6/op-guide/configuration/
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+_SECTIONS = {"client-transport-security": "", "peer-transport-security": "peer-"}
+
+
+def from_arguments(words: Sequence[str]) -> dict[str, str]:
+    """Parse a command line. A flag without a value is `true`."""
+    found = {}
+    for word, following in zip(words, [*words[1:], "-"], strict=False):
+        if word.startswith("-"):
+            name, equals, value = word.lstrip("-").partition("=")
+            found[name] = value if equals else "true" if following.startswith("-") else following
+    return found
+
+
+def from_environment(variables: Mapping[str, str]) -> dict[str, str]:
+    """Convert ETCD_* variables. etcd ignores empty ones."""
+    return {
+        name.removeprefix("ETCD_").lower().replace("_", "-"): value
+        for name, value in variables.items()
+        if name.startswith("ETCD_") and value
+    }
+
+
+def from_config(config: Mapping[Any, Any], prefix: str = "") -> dict[str, str]:
+    """Convert the contents of a --config-file."""
+    found = {}
+    for name, value in config.items():
+        if isinstance(value, dict):
+            if name in _SECTIONS and config is not value:
+                found.update(from_config(value, _SECTIONS[name]))
+        elif text := ",".join(map(_scalar, value)) if isinstance(value, list) else _scalar(value):
+            found[f"{prefix}{name}"] = text
+    return found
+
+
+def _scalar(value: Any) -> str:
+    if isinstance(value, bool):
+        return str(value).lower()
+    return str(value) if isinstance(value, (str, int, float)) else ""
+
+
+def is_per_member(flag: str) -> bool:
+    """Whether a flag is a name, address, path or bootstrap setting, which members may differ in."""
+    return (
+        flag in {"name", "log-outputs"}
+        or flag.endswith(("-urls", "file", "-dir"))
+        or flag.startswith(("initial-cluster", "discovery"))
+    )
+
+
+def split(value: str) -> list[str]:
+    """Split a comma-separated flag value."""
+    return [item.strip().rstrip("/") for item in value.split(",") if item.strip()]

@@ -1,0 +1,58 @@
+"""etcd binaries of each supported minor version: unpacked from Debian, or labtool's own."""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+from pathlib import Path
+
+import pytest
+from harness import execute
+
+from labtool import artifacts, paths
+from labtool.artifacts import builder
+from labtool.artifacts.parts import parts
+from labtool.console import Console
+from labtool.spec import versions
+
+VERSIONS = ("3.4", "3.5", "3.6", "3.7")
+_DEBIAN = {"3.4": "bookworm", "3.5": "trixie"}
+_KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
+
+
+def binary(version):
+    """Return the path of etcd, fetching it on first use."""
+    if version in _DEBIAN:
+        return _from_debian(_DEBIAN[version])
+    release = next(r for r in versions.RELEASES.values() if r.etcd.startswith(f"v{version}."))
+    if not artifacts.tool_path(release, "etcd", "etcd").exists():
+        part = next(part for part in parts(release) if part.name == "etcd")
+        builder.build(part, Console(quiet=True), f"etcd {version}", 60)
+    return artifacts.tool_path(release, "etcd", "etcd")
+
+
+def _from_debian(suite):
+    """Unpack the packages with a private apt configuration; nothing is installed or started."""
+    root = paths.cache_dir() / "tests" / f"etcd-{suite}"
+    if not root.exists():
+        if not (shutil.which("apt-get") and _KEYRING.exists()):
+            pytest.skip("requires apt-get and debian-archive-keyring")
+        root.parent.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=root.parent) as name:
+            work = Path(name)
+            (work / "partial").mkdir()
+            (work / "etc").mkdir()
+            source = f"deb [signed-by={_KEYRING} target=Packages] http://deb.debian.org/debian"
+            (work / "etc/sources.list").write_text(f"{source} {suite} main\n")
+            apt = ["apt-get", f"-oDir::Etc::sourcelist={work}/etc/sources.list"]
+            apt += [
+                "-oDir::Etc::sourceparts=-",
+                f"-oDir::State::lists={work}",
+                f"-oDir::Cache={work}",
+            ]
+            execute(*apt, "update")
+            execute(*apt, "download", "etcd-server", "etcd-client", cwd=work)
+            for package in work.glob("*.deb"):
+                execute("dpkg-deb", "-x", str(package), str(work / "root"))
+            (work / "root").rename(root)
+    return root / "usr/bin/etcd"

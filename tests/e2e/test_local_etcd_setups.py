@@ -1,0 +1,198 @@
+"""Clusters configured differently from a lab's, on every supported etcd version."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from xml.etree import ElementTree as ET
+
+import etcd_releases
+import pytest
+from click.testing import CliRunner
+from harness import until
+
+from labtool.commands import _labs
+from labtool.commands.etcd import command
+from labtool.console import Console
+from labtool.errors import LabtoolError, UsageError
+from labtool.etcd.backup import database_copy, restore_state, snapshot_check
+from labtool.etcd.drill import local
+from labtool.etcd.target import of_endpoints
+from labtool.etcd_client.credentials import Session
+from labtool.host.host_facts import free_port
+
+pytestmark = [pytest.mark.e2e, pytest.mark.etcd]
+
+
+@pytest.fixture(scope="module", params=etcd_releases.VERSIONS)
+def version(request):
+    return request.param
+
+
+@pytest.fixture
+def cluster(version, tmp_path):
+    with local.cluster(
+        etcd_releases.binary(version), tmp_path / "etcd", 1, ["--bcrypt-cost=4"]
+    ) as made:
+        yield made
+
+
+def etcd(*words, env=None):
+    """Run `labtool etcd`; return its exit code and output."""
+    options = {"obj": Console(quiet=True), "standalone_mode": False, "catch_exceptions": False}
+    done = CliRunner().invoke(command, [str(w) for w in words], env=env, **options)
+    return done.return_value, done.stdout
+
+
+def access(cluster):
+    tls, url = cluster.proof, cluster.members[0].client_url
+    return ["--endpoints", url, "--cacert", tls.ca, "--cert", tls.cert, "--key", tls.key]
+
+
+def levels(*words, code=0, env=None):
+    """Run the checks; return each one's levels. Timing depends on the host, so it is skipped."""
+    status, out = etcd("check", "--json", "--skip", "S10", *words, env=env)
+    assert status == code, out
+    found = {}
+    for finding in json.loads(out)["findings"]:
+        found.setdefault(finding["check"], set()).add(finding["level"])
+    return found
+
+
+def restart(cluster, *flags):
+    (member,) = cluster.members
+    member.kill()
+    member.flags += flags
+    member.start()
+    until(lambda: etcd("status", *access(cluster))[0] == 0, 30, "etcd is ready")
+
+
+def test_a_healthy_cluster_passes_and_a_dead_member_fails(version, tmp_path):
+    with local.cluster(etcd_releases.binary(version), tmp_path) as cluster:
+        found = levels(*access(cluster))
+        assert all(found[check] == {"ok"} for check in ("S1", "S2", "S3", "S6", "S8", "S14")), found
+        cluster.members[2].kill()
+        until(lambda: "2 of 3" in etcd("status", *access(cluster))[1], 30, "the peers notice")
+        assert "failed" in levels(*access(cluster), code=1)["S1"]
+
+
+def test_forgotten_certificates_are_not_quorum_loss(cluster, tmp_path):
+    address = cluster.members[0].client_url.removeprefix("https://")
+    code, out = etcd("status", "--endpoints", address)
+    assert code == 1
+    assert "requires TLS" in out
+    assert "quorum is unknown" in out
+    assert "recovery" not in out
+    for words in ([address], [f"https://{address}"], [address, "--cacert", cluster.proof.ca]):
+        found = levels("--endpoints", *words, "--report", tmp_path, code=1)
+        assert not [check for check, seen in found.items() if "failed" in seen]
+        assert found["S7"] == {"skipped"}
+    assert "Inconclusive" in (tmp_path / "check.html").read_text()
+    assert ET.parse(tmp_path / "check.xml").getroot().get("failures") == "1"  # noqa: S314
+
+
+def test_the_database_is_downloaded_only_on_request(cluster, found):
+    def calls(method):
+        with cluster.target.client(cluster.members[0].client_url) as client:
+            return client.metrics().value("grpc_server_started_total", grpc_method=method) or 0
+
+    assert levels(*access(cluster), "--skip", "s6")["S18"] == {"skipped"}
+    assert calls("Snapshot") == calls("HashKV") == 0
+    assert [*levels(*access(cluster), "--only", "S18,S3")] == ["S3", "S18"]
+    assert calls("Snapshot") == 1
+    with pytest.raises(UsageError, match="unknown check A1, S99"):
+        levels(*access(cluster), "--only", "S99,A1")
+
+
+def test_etcdctl_variables_are_used_but_never_replace_a_lab(cluster, monkeypatch):
+    words = access(cluster)
+    env = {f"ETCDCTL_{k[2:].upper()}": str(v) for k, v in zip(words[::2], words[1::2], strict=True)}
+    monkeypatch.setattr(_labs, "labs", dict)
+    assert etcd("status", env=env)[0] == etcd("alarm", env=env)[0] == 0
+    monkeypatch.setattr(_labs, "labs", lambda: {"mine": None})
+    assert etcd("status", *words[:2], env=env)[0] == 0
+    monkeypatch.setattr(_labs, "find", lambda _: pytest.fail("the lab was selected"))
+    with pytest.raises(pytest.fail.Exception, match="the lab was selected"):
+        etcd("defrag", env=env)
+
+
+def test_a_grpc_only_client_port(cluster, version, found, tmp_path):
+    metrics = f"http://127.0.0.1:{free_port()}"
+    # As k3s and RKE2 do. Debian's 3.4 predates that flag.
+    split = f"--listen-client-http-urls=https://127.0.0.1:{free_port()}"
+    with cluster.target.client(cluster.members[0].client_url) as client:
+        for number in range(6):
+            client.put(f"large-{number}", "x" * 1024**2)
+    restart(
+        cluster,
+        f"--listen-metrics-urls={metrics}",
+        "--enable-grpc-gateway=false" if version == "3.4" else split,
+    )
+    seen = levels(*access(cluster))
+    assert seen["S1"] == seen["S6"] == seen["S14"] == {"ok"}
+    assert seen["S11"] == {"ok" if version == "3.4" else "skipped"}
+    assert levels(*access(cluster), "--metrics-urls", metrics)["S11"] == {"ok"}
+    assert etcd("snapshot", tmp_path / "s.db", *access(cluster))[0] == 0
+    assert snapshot_check.status_of(found, tmp_path / "s.db").keys == 6
+    target = of_endpoints(cluster.target.urls, cluster.proof, Session())
+    with target.client(target.urls[0]) as client:
+        member = str(int(client.status().member, 16))
+        client.call(
+            "maintenance/alarm", {"action": "ACTIVATE", "memberID": member, "alarm": "NOSPACE"}
+        )
+    assert "n1: NOSPACE" in etcd("alarm", *access(cluster))[1]
+    for words in (["defrag", "--compact"], ["alarm", "disarm"], ["alarm"]):
+        assert etcd(*words, *access(cluster))[0] == 0
+    restart(cluster, "--client-cert-auth=false", "--trusted-ca-file=")
+    assert "failed" in levels(*access(cluster), code=1)["S14"]
+
+
+@pytest.mark.parametrize(
+    "certificates", [True, False], ids=["client certificates", "password only"]
+)
+def test_etcd_users(cluster, certificates, tmp_path):
+    words = access(cluster) if certificates else access(cluster)[:4]
+    if not certificates:
+        restart(cluster, "--client-cert-auth=false", "--trusted-ca-file=")
+    root = {"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": "s3:cret"}
+    assert etcd("status", *words, env=root)[0] == 0  # authentication is still disabled
+    with cluster.target.client(cluster.members[0].client_url) as client:
+        client.call("auth/user/add", {"name": "root", "password": "s3:cret"}, seconds=30)
+        client.call("auth/user/grant", {"user": "root", "role": "root"})
+        client.call("auth/enable")
+    assert levels(*words, env=root)["S6"] == {"ok"}
+    assert etcd("snapshot", tmp_path / "s.db", *words, "--user", "root:s3:cret")[0] == 0
+    code, out = etcd("status", *words, "--user", "root:mistyped")
+    assert code == 1
+    assert "quorum is unknown" in out
+    assert "invalid user ID or password" in out
+    assert "mistyped" not in out
+    assert '"failed"' not in etcd("check", *words, "--json")[1]
+    with pytest.raises(UsageError, match="no password for etcd user root"):
+        etcd("status", *words, "--user", "root")
+    expired = Session("root", "s3:cret", {cluster.target.urls[0]: "expired.1"})
+    with of_endpoints(cluster.target.urls, cluster.proof, expired).client(words[1]) as client:
+        assert client.get("absent") is None
+
+
+def test_a_copied_database_is_restored_and_a_damaged_one_is_rejected(cluster, found, tmp_path):
+    (member,) = cluster.members
+    with cluster.target.client(member.client_url) as client:
+        client.put("kept", "x" * 50_000)
+    member.stop()
+    copy, snapshot = shutil.copy(member.data / "member/snap/db", tmp_path / "db"), tmp_path / "s.db"
+    content = copy.read_bytes()
+    assert "1 keys, revision 2" in database_copy.examine(found, copy)
+    database_copy.to_snapshot(copy, snapshot)
+    assert copy.read_bytes() == content
+    assert not database_copy.is_copy(snapshot)
+    assert database_copy.snapshot_sha256(copy) == restore_state.sha256(snapshot)
+    with snapshot_check.restored(found, snapshot) as client:
+        assert client.get("kept") == b"x" * 50_000
+    for size in (100, 16384, len(content) - 1):
+        copy.write_bytes(content[:size])
+        with pytest.raises(LabtoolError, match="truncated"):
+            database_copy.is_copy(copy)
+    copy.write_bytes(content[:8192].ljust(len(content), b"\xff"))
+    with pytest.raises(LabtoolError, match="corrupt etcd database"):
+        database_copy.examine(found, copy)
