@@ -35,7 +35,7 @@ def from_config(config: Mapping[Any, Any], prefix: str = "") -> dict[str, str]:
     found = {}
     for name, value in config.items():
         if isinstance(value, dict):
-            if name in _SECTIONS and config is not value:
+            if name in _SECTIONS:
                 found.update(from_config(value, _SECTIONS[name]))
         elif text := ",".join(map(_scalar, value)) if isinstance(value, list) else _scalar(value):
             found[f"{prefix}{name}"] = text

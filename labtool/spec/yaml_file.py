@@ -45,11 +45,20 @@ def read(path: Path) -> tuple[yaml.Node | None, Any]:
     Raises:
         ValueError: it can't be read, or is no text or no YAML; says why.
     """
+    return parse(read_text(path))
+
+
+def read_text(path: Path) -> str:
+    """Decode a configuration file of limited size. Raises ValueError, like `read`."""
     try:
         with path.open("rb") as file:
-            text = _text(file)
+            return _text(file)
     except OSError as error:
         raise ValueError(f"cannot read the file: {error.strerror}") from error
+
+
+def parse(text: str) -> tuple[yaml.Node | None, Any]:
+    """Like `read`, for text."""
     with _explaining(text):
         root = yaml.compose(text, Loader=_Loader)
         _count(root)

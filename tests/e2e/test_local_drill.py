@@ -38,8 +38,8 @@ def test_a_drill_of_a_right_etcd(cli: CommandLine, found: Programs, tmp_path: Pa
     assert [w["fault"] for w in done["faults"]] == ["X2", "X4", "X9"]
     assert done["faults"][0]["seen"]["etcd"]["without_writes"] > 0
     assert cli.run("etcd", "judge", str(history), "--json").data["operations"] > 100
-    assert "there are X1" in cli.run("etcd", "drill", "X99", "--local", code=2).err
-    assert "no machines of their own" in cli.run("etcd", "drill", "X14", "--local", code=2).err
+    assert "unknown fault X99" in cli.run("etcd", "drill", "X99", "--local", code=2).err
+    assert "X14 requires a lab" in cli.run("etcd", "drill", "X14", "--local", code=2).err
 
 
 # -- wrong systems -------------------------------------------------------------------------------
@@ -92,7 +92,9 @@ def drilled(
     """Some faults, with clients of this kind."""
     faults = [f for f in FAULTS if f.id in names]
     with local.cluster(found.etcd, folder) as made:
-        return runner.run(Wrong(made, kind), faults, Console(quiet=True), seconds=seconds)
+        return runner.run(
+            Wrong(made, kind), faults, Console(quiet=True), runner.Options(seconds=seconds)
+        )
 
 
 def test_reads_by_one_members_word_are_found_out(found: Programs, tmp_path: Path) -> None:
@@ -137,7 +139,9 @@ def test_one_member_restored_by_itself_is_found_out(found: Programs, tmp_path: P
     """Each of two clusters acknowledges what the other never hears of."""
     with local.cluster(found.etcd, tmp_path / "c") as made:
         faults = [restored_by_itself(found, tmp_path)]
-        done = runner.run(LocalInjector(made), faults, Console(quiet=True), seconds=3)
+        done = runner.run(
+            LocalInjector(made), faults, Console(quiet=True), runner.Options(seconds=3)
+        )
     assert done.verdict is Verdict.NO
     assert not done.same_data
     wrong = [what for what, _ in report.complaints(done)]
@@ -230,7 +234,9 @@ def test_a_power_failure_shows_who_does_not_sync(
         disks = stack.enter_context(Disks(folder, ("n1", "n2", "n3")))
         made = stack.enter_context(local.cluster(found.etcd, folder, flags=flags))
         faults = [f for f in FAULTS if f.id == "X7"]
-        done = runner.run(Powered(made, disks), faults, Console(quiet=True), seconds=1)
+        done = runner.run(
+            Powered(made, disks), faults, Console(quiet=True), runner.Options(seconds=1)
+        )
         wrong = report.complaints(done)
     assert done.verdict is verdict, wrong
     if verdict is Verdict.NO:

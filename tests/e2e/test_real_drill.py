@@ -17,9 +17,11 @@ TABLE = "nft list tables | grep -c labtool_drill || true"
 def drilled(lab: Lab, folder: Path, *words: str) -> dict[str, Any]:
     """A drill that must find nothing wrong."""
     options = ("--report", str(folder), "--json")
-    said: dict[str, Any] = lab.cli.run("etcd", "drill", lab.name, *words, *options).data
+    said: dict[str, Any] = lab.cli.run(
+        "etcd", "drill", lab.name, *words, *options, timeout=900
+    ).data
     assert (said["verdict"], said["same_data"]) == ("linearizable", True), said
-    assert "linearizable: one order explains" in (folder / "drill.html").read_text()
+    assert said["summary"] in (folder / "drill.html").read_text()
     return said
 
 
@@ -75,7 +77,7 @@ def test_api_servers_that_all_ask_one_member_are_found_out(ha_lab: Lab) -> None:
         lead_elsewhere(ha_lab, "m1")
         done = ha_lab.cli.run("etcd", "drill", ha_lab.name, "X1", "--for", "15", "--json", code=1)
         assert done.data["verdict"] == "failed"
-        assert "no write by API for" in done.data["faults"][0]["error"]
+        assert "API writes stalled for" in done.data["faults"][0]["error"]
         assert done.data["faults"][0]["seen"]["etcd"]["without_writes"] < 10
 
 
@@ -124,3 +126,30 @@ def test_a_drill_that_ends_in_the_middle_heals(ha_lab: Lab, log: Path) -> None:
 def cut(lab: Lab, node: str) -> bool:
     """Whether a node's packets are dropped."""
     return lab.script(node, TABLE).strip() != "0"
+
+
+def rehearse(lab, directory, members, file, *faults):
+    """Drill three sites with Kubespray's timeouts; the lab must get its own settings back."""
+    (directory / "sites").write_text("sites: {A: 1, B: 1, C: 1}\ndefault: {rtt: 60ms, jitter: 4ms}")
+    (directory / "like").write_text("ETCD_ELECTION_TIMEOUT=5000\nETCD_HEARTBEAT_INTERVAL=250\n")
+    state = f"cat {file}; iptables -t mangle -S | grep LABTOOL || pgrep -f 'drill-shape[r]' || true"
+    before = [lab.script(node, state) for node in members]
+    files = [f"--{name}={directory / name}" for name in ("sites", "like")]
+    done = drilled(lab, directory, *faults, *files, "--no-rerun", "--baseline=5")
+    assert [trip["measured_ms"] for trip in done["round_trips"]] == pytest.approx([60] * 3, rel=0.1)
+    for fault in (f for f in done["faults"] if f["fault"] != "X16"):
+        assert fault["elections"]
+        assert fault["seen"]["etcd"]["without_writes"] > 4.5
+    assert [lab.script(node, state) for node in members] == before
+    assert_nothing_left(lab, members)
+    return done
+
+
+def test_settings_and_sites_on_static_pods(ha_lab, tmp_path):
+    rehearse(ha_lab, tmp_path, MASTERS, "/etc/kubernetes/manifests/etcd.yaml", "X3", "X4")
+
+
+def test_settings_and_sites_on_units(etcd_lab, tmp_path):
+    unit = "/etc/systemd/system/etcd.service"
+    done = rehearse(etcd_lab, tmp_path, ("e1", "e2", "e3"), unit, "X15", "X16", "X17")
+    assert done["summary"] == "Survives the loss of A or B or C; passes X16, X17"

@@ -242,3 +242,18 @@ def test_five_masters(labs: Labs, tmp_path: Path) -> None:
     assert has(lab, "before")
     is_whole(lab)
     lab.delete()
+
+
+def test_a_copied_database_is_restored_after_confirmation(etcd_lab, tmp_path):
+    put(etcd_lab, "before-the-copy")
+    file = str(tmp_path / "db")
+    with etcd_lab.at_risk():
+        etcd_lab.script("e1", "sleep 1; systemctl stop etcd")
+        engine("cp", f"{etcd_lab.machine('e1')}:/var/lib/etcd/member/snap/db", file)
+        etcd_lab.script("e1", "systemctl start etcd")
+        put(etcd_lab, "after-the-copy")
+        assert "is a copy of a member's database" in etcd(etcd_lab, "restore", file, code=2).err
+        assert has(etcd_lab, "after-the-copy")
+        etcd(etcd_lab, "restore", file, "--yes")
+        assert has(etcd_lab, "before-the-copy")
+        assert not has(etcd_lab, "after-the-copy")

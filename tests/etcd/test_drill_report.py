@@ -14,11 +14,14 @@ from labtool.commands.etcd.drill import duration
 from labtool.etcd.drill import history, report
 from labtool.etcd.drill import runner as drills
 from labtool.etcd.drill.drill_result import Drill, Figures, Window, summary
-from labtool.etcd.drill.faults import FAULTS
+from labtool.etcd.drill.faults import FAULTS, select
 from labtool.etcd.drill.history import Operation
 from labtool.etcd.drill.judge import judge
-from labtool.etcd.drill.leadership import LeaderTerm
+from labtool.etcd.drill.leadership import LeaderTerm, Said, elections
 from labtool.etcd.drill.linearizability import Verdict
+from labtool.etcd.drill.rehearsal import Rehearsal, assess, recommend
+from labtool.etcd.drill.sites import Network, Sites
+from labtool.etcd.drill.timing import Timing
 
 OPERATIONS = (
     Operation(client="etcd-1", op="write", key="k", value=1, start=10.1, end=10.2, revision=5),
@@ -46,9 +49,13 @@ def drilled(*operations: Operation) -> Drill:
     )
 
 
+def html(*runs):
+    return report.html(Rehearsal(runs))
+
+
 def test_a_good_one(tmp_path: Path) -> None:
     """All files, each complete in itself; the history can be judged again."""
-    paths = report.write(drilled(), tmp_path / "new")
+    paths = report.write(Rehearsal((drilled(),)), tmp_path / "new")
     assert [p.name for p in paths] == ["drill.json", "drill.xml", "drill.html", "history.jsonl"]
     said = json.loads(paths[0].read_text())
     assert said["verdict"] == "linearizable"
@@ -57,11 +64,11 @@ def test_a_good_one(tmp_path: Path) -> None:
     assert (cases.get("tests"), cases.get("failures")) == ("5", "0")
     page = paths[2].read_text()
     assert "lab &lt;a&gt;" in page
-    for word in ("linearizable: one order explains", "no leader: 0.90 s", ">m2<", "1 unknown"):
+    for word in ("Passes X2", "no leader: 0.90 s", ">m2<", "1 unknown"):
         assert word in page
     assert "http" not in page.replace("http-equiv", "")
     assert history.read(paths[3]) == [*OPERATIONS]
-    assert "0.9 s without a leader; by etcd 0.8 s without a write" in summary(WINDOW)
+    assert "0.9 s without a leader; etcd outage 0.8 s" in summary(WINDOW)
 
 
 CASES = """
@@ -88,7 +95,7 @@ labtool.etcd.drill.data all members have the same data
 
 def test_ci_tools_find_the_cases_of_earlier_releases() -> None:
     """They follow a case by its class and name: those of 1b655f1."""
-    windows = tuple(replace(WINDOW, fault=fault.id, title=fault.title) for fault in FAULTS)
+    windows = tuple(replace(WINDOW, fault=fault.id, title=fault.title) for fault in FAULTS[:14])
     cases = ET.fromstring(report.junit(replace(drilled(), windows=windows)))  # noqa: S314 - our own
     found = [f"{case.get('classname')} {case.get('name')}" for case in cases]
     assert found == CASES.strip().splitlines()
@@ -98,8 +105,8 @@ def test_a_bad_one_shows_the_operations() -> None:
     """In the page, and in the case of the key."""
     bad = drilled(*OPERATIONS, STALE)
     assert bad.verdict is Verdict.NO
-    page = report.html(bad)
-    assert "no order explains what clients saw of k" in page
+    page = html(bad)
+    assert "the history of k is not linearizable" in page
     assert "client etcd-3 read k" in page
     cases = ET.fromstring(report.junit(bad))  # noqa: S314 - our own
     failed = {c.get("name") for c in cases if c.find("failure") is not None}
@@ -112,10 +119,10 @@ def test_members_with_different_data_are_bad_by_themselves() -> None:
     split = replace(drilled(), same_data=False)
     assert split.verdict is Verdict.NO
     assert ("the members have different data", []) in report.complaints(split)
-    assert "different data" in report.html(split)
+    assert "different data" in html(split)
     deaf = replace(drilled(), watched=("a watch did not report revision 5 of k",))
     assert deaf.verdict is Verdict.NO
-    assert "did not report revision 5" in report.html(deaf)
+    assert "did not report revision 5" in html(deaf)
     assert 'failures="1"' in report.junit(deaf)
 
 
@@ -126,21 +133,22 @@ def test_a_fault_that_went_wrong_is_bad_by_itself() -> None:
     assert bad.verdict is Verdict.NO
     assert bad.word == "failed"
     assert bad.as_dict()["faults"][0]["error"] == "m2 did not become ready within 120 s"
-    assert "X2: m2 did not become ready" in report.html(bad)
+    assert "X2 the leader killed: m2 did not become ready" in html(bad)
     cases = ET.fromstring(report.junit(bad))  # noqa: S314 - our own
     failed = [c.get("name") for c in cases if c.find("failure") is not None]
-    assert failed == ["X2: the leader killed"]
-    assert summary(wrong).startswith("WRONG: m2 did not become ready")
+    assert failed == ["X2: the leader killed, and started again"]
+    assert summary(wrong).startswith("FAILED: m2 did not become ready")
 
 
 def test_clients_get_on_while_a_quorum_is_there() -> None:
     """Where none is they can't, however long."""
     faults = {f.id: f for f in FAULTS}
     seen = {"etcd": Figures(1, 1, 0), "API": Figures(34, 5, 3)}
-    said = drills._too_long(faults["X1"], seen, 1)
-    assert said == "no write by API for 34.0 s, and a quorum was there: 10 s at most"
-    assert not drills._too_long(faults["X1"], seen, 4)
-    assert not drills._too_long(faults["X6"], seen, 1)
+    assert drills._too_long(seen, 10) == "API writes stalled for 34.0 s (limit: 10 s)"
+    assert not drills._too_long(seen, 40)
+    assert not drills._too_long(seen, None)
+    assert faults["X1"].rounds
+    assert not faults["X6"].rounds
 
 
 @pytest.mark.parametrize(("word", "seconds"), [("90", 90), ("1.5s", 1.5), ("2m", 120)])
@@ -152,5 +160,34 @@ def test_how_long_a_fault_lasts_may_have_a_unit(word: str, seconds: float) -> No
 @pytest.mark.parametrize("word", ["0", "2h", "-1", "m", ""])
 def test_what_is_no_time_is_refused(word: str) -> None:
     """With what would be one."""
-    with pytest.raises(click.BadParameter, match="as 10, 10s or 2m"):
+    with pytest.raises(click.BadParameter, match="examples: 10, 10s, 2m"):
         duration(word)
+
+
+SITES = Sites({"A": ("a", "b"), "B": ("c",)}, {("A", "B"): Network(rtt="140ms", jitter="20ms")})
+
+
+def test_recommended_timeouts_follow_the_network_and_unforced_elections():
+    assert recommend(drilled(), SITES) == Timing(200, 2000)
+    unstable = replace(drilled(), timing=Timing(200, 2000), unforced_elections=1)
+    assert recommend(unstable, SITES) == Timing(400, 4000)
+
+
+@pytest.mark.parametrize(
+    ("change", "confirmed"),
+    [
+        ({"windows": (replace(WINDOW, site="A", error="no quorum"),)}, True),
+        ({"windows": (replace(WINDOW, site="A", error="no quorum", recovered=False),)}, False),
+        ({"windows": (replace(WINDOW, site="B", error="too slow"),)}, False),
+        ({"unforced_elections": 1}, False),
+        ({"same_data": False}, False),
+    ],
+)
+def test_only_a_clean_run_confirms_timeouts(change, confirmed):
+    faults = select(["X15"], [], 3, SITES, local=True)
+    assert assess(replace(drilled(), **change), faults).confirmed is confirmed
+
+
+def test_elections_exclude_the_first_leader_and_terms_without_one():
+    said = [Said(1, "a", 2, "a"), Said(2, "b", 3, "0"), Said(3, "a", 4, "a"), Said(9, "b", 4, "a")]
+    assert [elections(said, *span) for span in ((0, 3), (0, 10), (4, 10))] == [0, 1, 0]

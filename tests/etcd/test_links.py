@@ -1,46 +1,95 @@
-"""Proxies between members: what is left of them."""
+"""The proxies between local members, measured from outside with real sockets."""
 
 from __future__ import annotations
 
-import gc
+import os
 import socket
-import socketserver
+import statistics
 import threading
+import time
 from contextlib import suppress
 
+import pytest
+
 from labtool.etcd.drill.links import Links
-from labtool.host import host_facts
+from labtool.etcd.drill.shaper import Shape
+from labtool.host.host_facts import free_port
+
+THERE, BACK = ("a", "b"), ("b", "a")
 
 
-class Echo(socketserver.StreamRequestHandler):
-    """Says back what it hears."""
+@pytest.fixture
+def connection(tmp_path):
+    """The proxies, and both ends of a connection from member a (this process) to member b."""
+    (tmp_path / "a").write_text(str(os.getpid()))
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        port, backend = free_port(), server.getsockname()[1]
+        members = {"a": (0, backend, tmp_path / "a"), "b": (port, backend, tmp_path / "b")}
+        with (
+            Links(members) as links,
+            socket.create_connection(("127.0.0.1", port), 20) as a,
+            server.accept()[0] as b,
+        ):
+            b.settimeout(20)
+            yield links, a, b
 
-    def handle(self) -> None:
-        """One connection."""
-        self.wfile.write(self.rfile.read(1))
+
+def transit(sender, receiver):
+    started = time.monotonic()
+    sender.sendall(b"x")
+    assert receiver.recv(1) == b"x"
+    return time.monotonic() - started
 
 
-def test_links_that_end_while_peers_connect_leave_no_socket_open() -> None:
-    """A warning of one that is left would fail whatever test runs when it is collected."""
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Echo) as member:
-        threading.Thread(target=member.serve_forever, daemon=True).start()
-        listens = member.server_address[1]
-        for _ in range(3):
-            port, over = host_facts.free_port(), threading.Event()
+def test_the_round_trip_is_within_a_tenth_of_the_request(connection):
+    links, a, b = connection
+    links.shape(dict.fromkeys([THERE, BACK], Shape(0.1)))
+    assert min(transit(a, b) + transit(b, a) for _ in range(5)) == pytest.approx(0.2, rel=0.1)
+    assert min(links.round_trips([THERE], 0.5)[0]) == pytest.approx(0.2, rel=0.1)
 
-            def peer(port: int = port, over: threading.Event = over) -> None:
-                while not over.is_set():
-                    with suppress(OSError), socket.create_connection(("127.0.0.1", port), 1) as one:
-                        one.sendall(b"x")
-                        one.recv(1)
 
-            peers = [threading.Thread(target=peer) for _ in range(4)]
-            with Links({"e1": (port, listens)}, lambda _: 0):
-                for each in peers:
-                    each.start()
-                over.wait(0.1)
-            over.set()
-            for each in peers:
-                each.join()
-        member.shutdown()
-    gc.collect()
+def test_delay_does_not_limit_bandwidth(connection):
+    links, a, b = connection
+    links.shape({THERE: Shape(0.25, 0.1)})
+    data, started = os.urandom(8 * 1024**2), time.monotonic()
+    threading.Thread(target=a.sendall, args=[data]).start()
+    with b.makefile("rb") as stream:
+        assert stream.read(len(data)) == data
+    assert time.monotonic() - started < 8  # one delay per 64 KiB would take 32 s
+
+
+def test_a_blocked_link_works_in_the_other_direction(connection):
+    links, a, b = connection
+    links.block([THERE])
+    a.sendall(b"held")
+    transit(b, a)
+    b.settimeout(0.3)
+    with pytest.raises(TimeoutError):
+        b.recv(4)
+    links.block([])
+    b.settimeout(20)
+    assert b.recv(4) == b"held"
+
+
+def test_a_cut_closes_both_ends(connection):
+    links, *ends = connection
+    links.cut([THERE])
+    for end in ends:
+        with suppress(ConnectionResetError):
+            assert end.recv(1) == b""
+
+
+def test_loss_costs_a_retransmission(connection):
+    links, a, b = connection
+    links.shape({THERE: Shape(loss=1)})
+    assert transit(a, b) >= 0.2
+
+
+def test_jitter_keeps_the_order_and_the_average():
+    times = [n / 200 for n in range(2000)]
+    delays = [Shape(0.02, 0.01).delay_at(now, "link") for now in times]
+    arrivals = [now + delay for now, delay in zip(times, delays, strict=True)]
+    assert arrivals == sorted(arrivals)
+    assert statistics.mean(delays) == pytest.approx(0.02, rel=0.05)
+    assert 0.01 <= min(delays) < 0.012
+    assert 0.028 < max(delays) <= 0.03

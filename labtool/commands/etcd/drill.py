@@ -1,32 +1,28 @@
-"""labtool etcd drill: faults under load, and a verdict."""
+"""labtool etcd drill: Inject faults under load, and check availability and consistency."""
 
 from __future__ import annotations
 
-import json
 import re
-import sys
-import tempfile
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Any
 
 import click
-from rich.table import Table
 from rich.text import Text
 
 from labtool.commands import _labs
 from labtool.console import Console, table
 from labtool.errors import UsageError
-from labtool.state import operations
+from labtool.etcd import programs, reporting
+from labtool.etcd.drill import deployment, faults, report, runner, sites
+from labtool.etcd.drill.deployment import Deployment
+from labtool.etcd.drill.linearizability import Verdict
+from labtool.etcd.drill.rehearsal import Plan, Rehearsal
+from labtool.etcd.drill.stages import LabStage, LocalStage
 
-if TYPE_CHECKING:
-    from labtool.etcd.drill.drill_result import Drill
-    from labtool.etcd.drill.faults import Fault
-    from labtool.etcd.drill.injector import FaultInjector
-
-EXIT_UNKNOWN = 4
-_UNITS = {None: 1, "s": 1, "m": 60}
+_EXIT_CODES = {Verdict.YES: 0, Verdict.NO: 1, Verdict.UNKNOWN: 4}
+_UNITS = {None: 1, "ms": 0.001, "s": 1, "m": 60}
+_BASELINE_SECONDS = 15.0
+_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 
 
 def duration(text: str) -> float:
@@ -35,9 +31,9 @@ def duration(text: str) -> float:
     Raises:
         click.BadParameter: it is no time.
     """
-    found = re.fullmatch(r"(\d+(?:\.\d+)?)([sm])?", text)
+    found = re.fullmatch(r"(\d{1,6}(?:\.\d+)?)(ms|s|m)?", text)
     if not found or not float(found[1]):
-        raise click.BadParameter(f"{text!r} is no time, as 10, 10s or 2m")
+        raise click.BadParameter(f"invalid duration {text!r} (examples: 10, 10s, 2m)")
     return float(found[1]) * _UNITS[found[2]]
 
 
@@ -45,146 +41,146 @@ def duration(text: str) -> float:
     "drill",
     epilog="""\b
 Examples:
-  labtool etcd drill
-  labtool etcd drill 3-master X2 X4 --for 2m --report drill
-  labtool etcd drill X2 X3 --local --size 5 --history history.jsonl
+  labtool etcd drill 3-master X2 X4 --max-outage 5s --report drill
+  labtool etcd drill --local --like etcd.yaml --sites sites.yaml
+  labtool etcd drill --local --like etcd.env --compare tuned.env --report drill
 
 \b
-Exit code: 0 linearizable and the same data everywhere, 1 not, 4 not decided in time.""",
+Exit code: 0 passed, 1 failed, 4 the linearizability check timed out.""",
 )
 @click.argument("words", metavar="[LAB] [FAULT...]", nargs=-1)
-@click.option("--local", is_flag=True, help="On bare processes on loopback; no lab is needed.")
-@click.option("--size", type=int, help="How many members, with --local.  [default: 3]")
-@click.option("--clients", default=8, show_default=True, help="How many clients.")
+@click.option("--local", is_flag=True, help="Use temporary etcd processes instead of a lab.")
+@click.option(
+    "--size", type=click.IntRange(min=1), help="Start this many members with --local.  [default: 3]"
+)
+@click.option(
+    "--etcd",
+    type=click.Path(exists=True, dir_okay=False, executable=True, path_type=Path),
+    help="Run this etcd binary with --local.",
+)
+@click.option(
+    "--like",
+    type=_FILE,
+    help="Use the settings of a kubeadm manifest, a Kubespray etcd.env or an etcd config file.",
+)
+@click.option("--compare", type=_FILE, help="Repeat the drill with the settings of another file.")
+@click.option("--sites", type=_FILE, help="Simulate the sites and network described in this file.")
+@click.option("--no-rerun", is_flag=True, help="Skip the run that tests the recommended timeouts.")
+@click.option("--clients", default=8, show_default=True, help="Run this many concurrent clients.")
 @click.option(
     "--for",
     "seconds",
     type=duration,
-    default="5s",
-    show_default=True,
-    help="How long each fault lasts, as 10, 10s or 2m.",
+    help="Keep each fault for at least this long.  [default: 5s, more for long election timeouts]",
+)
+@click.option(
+    "--max-outage",
+    type=duration,
+    help="Fail if writes stall for longer.  [default: derived from the election timeout]",
+)
+@click.option(
+    "--baseline",
+    type=duration,
+    help="Measure for this long before the first fault.  [default: 15s with a file, else 1s]",
 )
 @click.option(
     "--history",
     type=click.Path(dir_okay=False, path_type=Path),
-    metavar="FILE",
-    help="Write what clients saw there, for `labtool etcd judge`.",
+    help="Write the client history for `labtool etcd judge`.",
 )
 @click.option(
     "--report",
     type=click.Path(file_okay=False, path_type=Path),
     metavar="DIR",
-    help="Write drill.html with a timeline, drill.xml (JUnit), drill.json and history.jsonl there.",
+    help="Write drill.html, drill.xml (JUnit), drill.json and history.jsonl to DIR.",
 )
-@click.option("--json", "as_json", is_flag=True, help="JSON on stdout.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
-def command(  # noqa: PLR0913 - one an option
-    console: Console,
-    /,
-    words: tuple[str, ...],
-    *,
-    local: bool,
-    size: int | None,
-    clients: int,
-    seconds: float,
-    history: Path | None,
-    report: Path | None,
-    as_json: bool,
-) -> int:
-    """Kill, freeze, partition and defragment members while clients read and write, then judge.
+def command(console: Console, /, words: tuple[str, ...], **options: Any) -> int:
+    """Inject faults under load, and check availability and consistency.
 
-    Every request is noted; one order must explain all answers, no acknowledged write may be
-    lost, and all members must have the same data in the end. Each fault is undone when its time
-    is over, when you interrupt it, and by itself if labtool is killed.
+    The drill passes if outages stay within their limit, the client history is linearizable, and
+    all members end up with the same data. Faults on a lab are reverted even if labtool is
+    interrupted or killed. See docs/etcd-drill.md for the faults and file formats.
     """
-    from labtool.etcd.drill import report as drill_report  # noqa: PLC0415 - as below
-    from labtool.etcd.drill import runner  # noqa: PLC0415 - httpx, only here
-    from labtool.etcd.drill.linearizability import Verdict  # noqa: PLC0415 - as above
-
-    name, faults = _asked(words, local=local)
-    with ExitStack() as stack:
-        if local:
-            injector = stack.enter_context(_processes(console, size or 3))
-        elif size is not None:
-            raise UsageError("a lab has the members that it has", next_step="--local --size 5")
-        else:
-            injector = stack.enter_context(_lab(console, name, seconds))
-        done = runner.run(injector, faults, console, clients=clients, seconds=seconds)
+    plan, deployments = (_local if options["local"] else _lab)(console, words, options)
+    history = options["history"]
+    for directory in filter(None, (options["report"], history and history.parent)):
+        reporting.prepare(directory)
+    rehearsal = plan.rehearse(deployments, confirm=not options["no_rerun"])
     if history:
-        history.write_text(drill_report.history(done), encoding="utf-8")
-    for path in drill_report.write(done, report) if report else ():
+        history.write_text(report.history(rehearsal.runs[0]), encoding="utf-8")
+    for path in report.write(rehearsal, options["report"]) if options["report"] else ():
         console.say(f"   report: {path}")
-    if as_json:
-        sys.stdout.write(json.dumps(done.as_dict(), indent=2) + "\n")
+    if options["as_json"]:
+        console.data(rehearsal.as_dict())
     else:
-        console.show(_table(done))
-        for what, operations in drill_report.complaints(done):
-            console.show(Text("\n  ".join([what, *operations]), style="red"))
-        console.show(f"{done.word}: {done.judgement.operations} operations")
-    return {Verdict.YES: 0, Verdict.NO: 1, Verdict.UNKNOWN: EXIT_UNKNOWN}[done.verdict]
+        _show(console, rehearsal)
+    return _EXIT_CODES[rehearsal.runs[0].verdict]
 
 
-def _asked(words: tuple[str, ...], *, local: bool) -> tuple[str | None, list[Fault]]:
-    """The lab, if one is named, and the faults: all of them where none is named.
-
-    Raises:
-        UsageError: there is no such fault.
-    """
-    from labtool.etcd.drill.faults import FAULTS  # noqa: PLC0415 - httpx, only here
-
-    known = {f.id: f for f in FAULTS}
-    of_lab = bool(words) and not local and words[0] not in known
-    names = words[of_lab:]
-    if unknown := [word for word in names if word not in known]:
-        raise UsageError(f"no fault {', '.join(unknown)}; there are {', '.join(known)}")
-    elsewhere = [f.id for f in known.values() if local and f.on_machines]
-    if refused := [name for name in names if name in elsewhere]:
-        raise UsageError(
-            f"{', '.join(refused)}: members on loopback have no machines of their own",
-            next_step=f"labtool etcd drill LAB {' '.join(refused)}",
-        )
-    every = [name for name in known if name not in elsewhere]
-    return words[0] if of_lab else None, [known[n] for n in names or every]
+def _local(
+    console: Console, words: tuple[str, ...], options: dict[str, Any]
+) -> tuple[Plan, list[Deployment]]:
+    layout = sites.load(options["sites"]) if options["sites"] else None
+    if layout and options["size"] not in {None, len(layout.names)}:
+        raise UsageError(f"--size conflicts with the {len(layout.names)} members in --sites")
+    etcd = options["etcd"].absolute() if options["etcd"] else programs.find().etcd
+    deployments = _deployments(options, etcd)
+    # A kubeadm manifest lists only the members that existed when its node joined.
+    listed = min(deployments[0].members, sites.MAX_MEMBERS)
+    size = options["size"] or max(listed, faults.FAULT_TOLERANT_SIZE)
+    names = layout.names if layout else [f"n{i + 1}" for i in range(size)]
+    chosen, how = _choose(words, len(names), layout, options)
+    return Plan(LocalStage(etcd, names, how, console), chosen, how, console), deployments
 
 
-@contextmanager
-def _processes(console: Console, size: int) -> Iterator[FaultInjector]:
-    from labtool.etcd import programs  # noqa: PLC0415 - httpx, only here
-    from labtool.etcd.drill import local  # noqa: PLC0415 - httpx, only here
-    from labtool.etcd.drill.local_injector import LocalInjector  # noqa: PLC0415 - as above
-
-    found = programs.find()
-    with tempfile.TemporaryDirectory(prefix="labtool-") as folder, ExitStack() as stack:
-        with console.step(f"{size} members on loopback"):
-            made = stack.enter_context(local.cluster(found.etcd, Path(folder), size))
-        yield LocalInjector(made)
-
-
-@contextmanager
-def _lab(console: Console, name: str | None, seconds: float) -> Iterator[FaultInjector]:
-    """A lab's members, whole before the first fault."""
-    from labtool.etcd.drill import injector, timed_faults  # noqa: PLC0415 - httpx, only here
-    from labtool.etcd.drill.lab_injector import LabInjector  # noqa: PLC0415 - as above
-    from labtool.etcd.drill.runner import SETTLE_SECONDS  # noqa: PLC0415 - as above
-
-    topology, provider = _labs.find(name)
-    with operations.lock(topology.name):
-        members = LabInjector(topology, provider, seconds)
-        with console.step(f"{len(members.names)} members of lab {topology.name}"):
-            injector.settled(members.target, SETTLE_SECONDS)
-        with timed_faults.drilling(topology):
-            yield members
+def _lab(
+    console: Console, words: tuple[str, ...], options: dict[str, Any]
+) -> tuple[Plan, list[Deployment]]:
+    if options["size"] or options["etcd"]:
+        raise UsageError("--size and --etcd require --local")
+    named = bool(words) and not re.fullmatch(r"X\d+", words[0])
+    topology, provider = _labs.find(words[0] if named else None)
+    names = [node.name for node in topology.etcd_members]
+    layout = sites.load(options["sites"], names) if options["sites"] else None
+    deployments = [Deployment()]
+    if options["like"] or options["compare"]:
+        deployments = _deployments(options, programs.find(topology).etcd)
+    chosen, how = _choose(words[named:], len(names), layout, options)
+    stage = LabStage(topology, provider, len(chosen), how, console)
+    return Plan(stage, chosen, how, console), deployments
 
 
-def _table(done: Drill) -> Table:
-    rows: list[tuple[str, ...]] = []
-    for w in done.windows:
-        first = (w.fault, w.title, f"{w.seconds:.1f} s", f"{w.without_leader:.1f} s")
-        if not w.seen:
-            rows.append(first)
-        for way, f in w.seen.items():
-            seen = (way, f"{f.without_writes:.1f} s", f"{f.slowest:.1f} s", str(f.unknown))
-            rows.append((*first, *seen))
-            first = ("", "", "", "")
-    titles = ("fault", "what", "took", "no leader", "by", "without writes", "slowest", "unknown")
-    return table(titles, rows)
+def _deployments(options: dict[str, Any], etcd: Path) -> list[Deployment]:
+    first = deployment.load(options["like"], etcd) if options["like"] else Deployment()
+    return [first, deployment.load(options["compare"], etcd)] if options["compare"] else [first]
+
+
+def _choose(
+    words: tuple[str, ...], size: int, layout: sites.Sites | None, options: dict[str, Any]
+) -> tuple[list[faults.Fault], runner.Options]:
+    rehearsing = layout or options["like"] or options["compare"]
+    default = faults.REHEARSAL if rehearsing else faults.STANDARD
+    baseline = options["baseline"] or (_BASELINE_SECONDS if rehearsing else runner.CALM_SECONDS)
+    return (
+        faults.select([w.upper() for w in words], default, size, layout, local=options["local"]),
+        runner.Options(
+            options["clients"], options["seconds"], options["max_outage"], baseline, layout
+        ),
+    )
+
+
+def _show(console: Console, rehearsal: Rehearsal) -> None:
+    done = rehearsal.runs[0]
+    color = "green" if done.verdict is Verdict.YES else "red"
+    console.show(Text(done.headline, style=f"bold {color}"))
+    for what, operations in report.complaints(done):
+        console.show(Text("\n  ".join([what, *operations]), style="red"))
+    tables = [table(report.COLUMNS, report.rows(done)), table((), report.facts(rehearsal))]
+    if rehearsal.runs[1:]:
+        header, *rows = report.comparison(rehearsal)
+        tables.append(table(header, rows))
+    for one in tables:
+        console.show("")
+        console.show(one)

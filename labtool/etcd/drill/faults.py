@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field, replace
+from functools import partial
 
 from labtool.console import Console
-from labtool.errors import LabtoolError
+from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import maintenance
-from labtool.etcd.drill.injector import Block, FaultInjector
+from labtool.etcd.drill.injector import Block, FaultInjector, settled
 from labtool.etcd.drill.repairs import damaged, out_of_space, renewed, replaced, restored
+from labtool.etcd.drill.sites import Sites
 from labtool.etcd.health.observe import look
+from labtool.wait import poll
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,25 +23,33 @@ class Fault:
     """One fault: what is done to the members, and when it may be.
 
     Attributes:
-        id, title: as docs/etcd.md lists it.
+        id, title: as docs/etcd-drill.md lists it.
         block: given the members and the seconds that it lasts.
         alone: no client may write meanwhile, since what it is told is taken back.
         on_machines: members must have machines of their own.
-        limit: how many seconds clients may be without an acknowledged write, where a quorum is
-            there all the time.
+        rounds: the election rounds that its outage limit allows for; 0 if it has no limit.
+        site: the site that it takes down.
     """
 
     id: str
     title: str
     block: Callable[[FaultInjector, float], Block] = field(repr=False)
     alone: bool = False
-    limit: float | None = None
+    rounds: int = 0
     on_machines: bool = False
+    site: str = ""
 
 
-# An election takes two seconds at most, by the times that labs and etcd have by default; clients of
-# the API are told so by an error, and ask again. Etcd's own robustness tests allow a minute.
-WITH_A_QUORUM = 10.0
+class OutageError(LabtoolError):
+    """The remaining members did not take over during a fault."""
+
+
+# One election, and another after a split vote.
+_FAILOVER = 2
+# How long to wait for a majority to take over before giving up.
+MAX_ROUNDS = 10
+FAULT_TOLERANT_SIZE = 3
+_SETTLE_SECONDS = 60
 
 
 def leader_of(injector: FaultInjector) -> str:
@@ -47,10 +58,10 @@ def leader_of(injector: FaultInjector) -> str:
     Raises:
         LabtoolError: none does.
     """
-    leader = look(injector.target).leader
-    if leader is None:
-        raise LabtoolError("no member of etcd leads", next_step=injector.target.command("status"))
-    return leader.name
+    for _ in poll(injector.timing.outage_limit(_FAILOVER), every=0.2):
+        if leader := look(injector.target).leader:
+            return leader.name
+    raise LabtoolError("etcd has no leader", next_step=injector.target.command("status"))
 
 
 def followers_of(injector: FaultInjector) -> list[str]:
@@ -70,18 +81,97 @@ def _follower_killed(injector: FaultInjector, seconds: float) -> Block:
     return _lasting(injector.kill(followers_of(injector)[:1]), seconds)
 
 
+@contextmanager
+def _failover(
+    injector: FaultInjector, lost: Sequence[str], block: Block, seconds: float
+) -> Iterator[None]:
+    """Keep a fault for at least `seconds`, and until another member leads and commits a write.
+
+    Raises:
+        OutageError: none does.
+    """
+    target, size = injector.target, len(injector.names)
+    urls = [url for name, url in zip(injector.names, target.urls, strict=True) if name not in lost]
+    majority = len(urls) > size // 2
+    wait = injector.timing.outage_limit(MAX_ROUNDS if majority else _FAILOVER, target.patience)
+    with block:
+        end = time.monotonic() + seconds
+        for _ in poll(wait, every=0.3):
+            if any(_commits(injector, url) for url in urls):
+                break
+        else:
+            raise OutageError(
+                f"no new leader committed a write within {wait:.0f} s: {len(urls)} of {size} "
+                f"members remain, and a quorum is {size // 2 + 1}"
+            )
+        time.sleep(max(end - time.monotonic(), 0))
+        yield
+
+
+def _commits(injector: FaultInjector, url: str) -> bool:
+    with suppress(LabtoolError), injector.target.client(url) as client:
+        if client.status().leads:
+            client.delete("labtool-drill-absent")  # goes through raft and changes nothing
+            return True
+    return False
+
+
+def _on_leader(injector: FaultInjector, harm: Callable[[str], Block], seconds: float) -> Block:
+    leader = leader_of(injector)
+    if len(injector.names) < FAULT_TOLERANT_SIZE:  # no election is possible; test the recovery
+        return _lasting(harm(leader), seconds)
+    return _failover(injector, [leader], harm(leader), seconds)
+
+
 def _leader_killed(injector: FaultInjector, seconds: float) -> Block:
-    return _lasting(injector.kill([leader_of(injector)]), seconds)
+    return _on_leader(injector, lambda name: injector.kill([name]), seconds)
 
 
 def _leader_frozen(injector: FaultInjector, seconds: float) -> Block:
     """It wakes up as a leader in its own eyes, and must not answer as one."""
-    return _lasting(injector.pause([leader_of(injector)]), seconds)
+    return _on_leader(injector, lambda name: injector.pause([name]), seconds)
 
 
 def _leader_cut_off(injector: FaultInjector, seconds: float) -> Block:
     """It still takes requests, and must acknowledge none of them; the others elect."""
-    return _lasting(injector.partition(leader_of(injector)), seconds)
+    return _on_leader(injector, injector.partition, seconds)
+
+
+def _one_way(injector: FaultInjector, seconds: float) -> Block:
+    """The leader's heartbeats still arrive, so it must first step down, which takes a round."""
+
+    def deafen(leader: str) -> Block:
+        return injector.block([(name, leader) for name in injector.names if name != leader])
+
+    return _on_leader(injector, deafen, seconds)
+
+
+def _link_broken(injector: FaultInjector, seconds: float) -> Block:
+    leader = leader_of(injector)
+    other = next(name for name in reversed(injector.names) if name != leader)
+    return _lasting(injector.block([(leader, other), (other, leader)]), seconds)
+
+
+def _site_lost(injector: FaultInjector, seconds: float, members: Sequence[str] = ()) -> Block:
+    return _failover(injector, members, injector.kill(members), seconds)
+
+
+def move_leader(injector: FaultInjector, members: Sequence[str]) -> None:
+    """Make one of these members the leader.
+
+    Raises:
+        LabtoolError: the leadership does not move.
+    """
+    target = injector.target
+    for _ in poll(_SETTLE_SECONDS * target.patience, every=0.3):
+        sight = settled(target, _SETTLE_SECONDS * target.patience)
+        if sight.leader and sight.leader.name in members:
+            return
+        ids = [s.status.member for s in sight.seen if s.status and s.name in members]
+        if sight.leader:
+            with suppress(LabtoolError), target.client(sight.leader.url) as client:
+                client.call("maintenance/transfer-leadership", {"targetID": str(int(ids[0], 16))})
+    raise LabtoolError(f"failed to move the leadership to {', '.join(members)}")
 
 
 def _disturbed(injector: FaultInjector, seconds: float) -> Block:
@@ -115,24 +205,63 @@ def _defragmented(injector: FaultInjector, seconds: float) -> Iterator[None]:
 
 
 FAULTS = (
-    Fault("X1", "a follower killed, and started again", _follower_killed, limit=WITH_A_QUORUM),
-    Fault("X2", "the leader killed, and started again", _leader_killed, limit=WITH_A_QUORUM),
-    Fault("X3", "the leader frozen, and woken up", _leader_frozen, limit=WITH_A_QUORUM),
-    Fault("X4", "the leader cut off from all others", _leader_cut_off, limit=WITH_A_QUORUM),
-    Fault("X5", "what members say to each other comes late", _disturbed, limit=WITH_A_QUORUM),
-    Fault("X6", "the leader and others killed: no quorum", _quorum_killed),
-    Fault("X7", "all killed, all started again", _all_killed),
-    Fault("X8", "no space left: the alarm raised, space made, the alarm taken back", out_of_space),
-    Fault("X9", "compacted, and defragmented member after member", _defragmented),
-    Fault("X10", "a member replaced: struck out, emptied, learner, voter", replaced),
-    Fault("X11", "a follower's database damaged while it is stopped", damaged),
-    Fault("X12", "a snapshot restored on all members, without clients", restored, alone=True),
-    Fault("X13", "server and peer certificates issued anew", renewed),
-    Fault(
-        "X14",
-        "a follower's disk slow, then the leader's",
-        _disk_slow,
-        limit=WITH_A_QUORUM,
-        on_machines=True,
-    ),
+    Fault("X1", "kill a follower", _follower_killed, rounds=_FAILOVER),
+    Fault("X2", "kill the leader", _leader_killed, rounds=_FAILOVER),
+    Fault("X3", "freeze the leader", _leader_frozen, rounds=_FAILOVER),
+    Fault("X4", "isolate the leader", _leader_cut_off, rounds=_FAILOVER),
+    Fault("X5", "degrade the peer network", _disturbed, rounds=_FAILOVER),
+    Fault("X6", "kill a majority", _quorum_killed),
+    Fault("X7", "kill all members", _all_killed),
+    Fault("X8", "exceed the space quota", out_of_space),
+    Fault("X9", "compact and defragment", _defragmented),
+    Fault("X10", "replace a member", replaced),
+    Fault("X11", "corrupt a follower's database", damaged),
+    Fault("X12", "restore a snapshot", restored, alone=True),
+    Fault("X13", "renew the certificates", renewed),
+    Fault("X14", "throttle the disks", _disk_slow, rounds=_FAILOVER, on_machines=True),
+    Fault("X15", "lose site", _site_lost),
+    Fault("X16", "break one link", _link_broken, rounds=_FAILOVER),
+    Fault("X17", "partition the leader one way", _one_way, rounds=_FAILOVER + 1),
 )
+BY_ID = {fault.id: fault for fault in FAULTS}
+STANDARD = tuple(f"X{number}" for number in range(1, 15))
+# The faults whose outcome depends on the timeouts and the network.
+REHEARSAL = ("X2", "X3", "X4", "X15", "X16", "X17")
+
+
+def select(
+    named: Sequence[str], default: Sequence[str], size: int, sites: Sites | None, *, local: bool
+) -> list[Fault]:
+    """Return the named faults, or the default ones that apply, with X15 once for each site.
+
+    Raises:
+        UsageError: a named fault is unknown or does not apply.
+    """
+    needs = {f.id: "a lab" for f in FAULTS if local and f.on_machines}
+    if size < FAULT_TOLERANT_SIZE:
+        needs |= dict.fromkeys(("X16", "X17"), "at least three members")
+    if size == 1:
+        needs |= dict.fromkeys(("X10", "X11", "X14"), "a follower")
+    if sites is None:
+        needs["X15"] = "--sites"
+    found = []
+    for name in named or [name for name in default if name not in needs]:
+        if name not in BY_ID:
+            raise UsageError(f"unknown fault {name} (faults: X1 to {FAULTS[-1].id})")
+        if name in needs:
+            raise UsageError(f"{name} requires {needs[name]}")
+        found += _per_site(BY_ID[name], sites) if sites and name == "X15" else [BY_ID[name]]
+    return found
+
+
+def _per_site(fault: Fault, sites: Sites) -> list[Fault]:
+    return [
+        replace(
+            fault,
+            title=f"{fault.title} {site}",
+            block=partial(_site_lost, members=members),
+            rounds=_FAILOVER if 2 * len(members) < len(sites.names) else 0,
+            site=site,
+        )
+        for site, members in sites.members.items()
+    ]

@@ -11,6 +11,7 @@ from typing import Literal, TypeAlias
 from pydantic import BaseModel, ConfigDict, Field, ValidationError, model_validator
 
 from labtool.errors import UsageError
+from labtool.spec.text_file import TextFile
 
 # What a key holds: a scalar, or a list by which an append is told. null: the key is absent.
 Value: TypeAlias = str | int | float | bool | list[str | int] | None
@@ -82,8 +83,8 @@ def read(path: Path) -> list[Operation]:
         UsageError: it can't be read, or a line is no operation; names the line.
     """
     try:
-        return list(parse(path.read_text(encoding="utf-8").splitlines()))
-    except (OSError, UnicodeDecodeError) as error:
+        return list(parse(TextFile.decode(path.read_bytes()).text.splitlines()))
+    except OSError as error:
         raise UsageError(f"cannot read {path}: {error}") from error
     except ValueError as error:
         raise UsageError(

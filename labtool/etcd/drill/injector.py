@@ -9,6 +9,8 @@ from typing import Protocol
 
 from labtool.errors import WaitTimeoutError
 from labtool.etcd.drill.registers import Way
+from labtool.etcd.drill.sites import Link
+from labtool.etcd.drill.timing import Timing
 from labtool.etcd.health.observe import ClusterStatus, look
 from labtool.etcd.target import Target
 from labtool.wait import poll
@@ -31,6 +33,16 @@ class FaultInjector(Protocol):
     @property
     def ways(self) -> Mapping[str, Sequence[Way]]:
         """How clients come to what they read and write, by the way's name: `etcd`, `API`."""
+
+    @property
+    def timing(self) -> Timing:
+        """The timeouts that they run with."""
+
+    def round_trips(self, links: Sequence[Link], seconds: float) -> list[list[float]]:
+        """Measure links for some time; return each one's samples in seconds."""
+
+    def block(self, links: Sequence[Link]) -> Block:
+        """Silently withhold the data sent over these directed links."""
 
     def kill(self, names: Sequence[str]) -> Block:
         """Their processes ended by SIGKILL, and started again."""

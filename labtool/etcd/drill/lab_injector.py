@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from pathlib import Path
 
+from labtool import parallel
 from labtool.console import Console
 from labtool.errors import WaitTimeoutError
-from labtool.etcd import target
+from labtool.etcd import remote_call, target
+from labtool.etcd.drill import lab_network, shaper
+from labtool.etcd.drill.faults import MAX_ROUNDS
 from labtool.etcd.drill.injector import settled
 from labtool.etcd.drill.registers import Way, ways_to_api, ways_to_etcd
-from labtool.etcd.drill.timed_faults import MARGIN_SECONDS, Fault, held
+from labtool.etcd.drill.shaper import Shape
+from labtool.etcd.drill.sites import Link
+from labtool.etcd.drill.timed_faults import MARGIN_SECONDS, SETTINGS_UNIT, Fault, held
+from labtool.etcd.drill.timing import Timing
+from labtool.etcd.health import machine_facts
 from labtool.etcd.health.machine_facts import DATA
 from labtool.etcd.target import Target
 from labtool.machines import Provider
@@ -102,26 +109,28 @@ def _damaged(killed: Fault) -> Fault:
     return Fault(harm, heal, ends=True)
 
 
-_TABLE = "inet labtool_drill"
-
-
-def _packets(rule: str) -> Fault:
-    """Something done to what peers say to each other, on its way in and out."""
-    chains = "\n".join(
-        f"chain {hook} {{ type filter hook {hook} priority -10; "
-        f"tcp dport {PEER_PORT} {rule}; tcp sport {PEER_PORT} {rule}; }}"
-        for hook in ("input", "output")
-    )
+def _pod_with(flags: Sequence[str]) -> Fault:
+    """Append marked flags, which override earlier ones. Reverting keeps any other change."""
+    mark = "# labtool-drill"
+    copies = "".join(f"p;s|- --.*|- {flag} {mark}|;" for flag in flags)
+    last = f"$(sed -n '/^ *- --/=' {_MANIFEST} | tail -n 1)"
     return Fault(
-        harm=f"nft -f - <<'END_OF_TABLE'\ntable {_TABLE} {{\n{chains}\n}}\nEND_OF_TABLE",
-        heal=f"nft delete table {_TABLE} 2>/dev/null || true",
+        harm=f'umask 077; sed "{last}{{{copies}}}" {_MANIFEST} >{_HIDDEN}\n{_LAY}',
+        heal=f"if grep -q '{mark}$' {_MANIFEST}; then\n"
+        f"umask 077; sed '/{mark}$/d' {_MANIFEST} >{_HIDDEN}\n{_LAY}fi",
+        unit=SETTINGS_UNIT,
     )
 
 
-_CUT_OFF = _packets("drop")
-# Of what goes one way a fifth is lost where it leaves, and a fifth of the rest where it arrives:
-# TCP sends it again, after 0.2 s and more.
-_LOSSY = _packets("numgen random mod 100 < 20 drop")
+def _unit_with(flags: Sequence[str]) -> Fault:
+    """Append flags to the last line of ExecStart, behind a tab that marks them."""
+    restart = "systemctl daemon-reload; systemctl stop etcd; systemctl start --no-block etcd"
+    return Fault(
+        harm=f"sed -i '/^ *--.*[^\\\\]$/s|$|\t{' '.join(flags)}|' {_UNIT}; {restart}",
+        heal=f"if grep -q '[^ \t]\t--' {_UNIT}; then "
+        f"sed -i '/^ *--/s|\t--.*||' {_UNIT}; {restart}; fi",
+        unit=SETTINGS_UNIT,
+    )
 
 
 # Each fsync takes one or two of them.
@@ -167,7 +176,8 @@ class LabInjector:
     def __init__(self, topology: Topology, provider: Provider, seconds: float) -> None:
         self._topology = topology
         self._provider = provider
-        self._seconds = seconds
+        self.seconds = seconds
+        self.timing = Timing()
         self._target = target.of_lab(topology, provider)
 
     @property
@@ -188,6 +198,58 @@ class LabInjector:
             "API": ways_to_api(self._topology, "default"),
         }
 
+    def plan(self, flags: Mapping[str, str], seconds: float | None) -> dict[str, list[str]]:
+        """Adopt the timing that these flags result in; return those that each member lacks."""
+        machines = machine_facts.look(self._topology, self._provider)
+        running = {m.name: {**Timing().flags, **m.etcd} for m in machines if m.has_member}
+        timings = (Timing.of({**own, **flags}) for own in running.values())
+        self.timing = max(timings, key=lambda timing: timing.election)
+        failover = self.timing.outage_limit(MAX_ROUNDS, self._target.patience)
+        self.seconds = max(seconds or self.timing.fault_seconds, failover)
+        lacking = {
+            name: [f"--{flag}={value}" for flag, value in flags.items() if own.get(flag) != value]
+            for name, own in running.items()
+        }
+        return {name: words for name, words in lacking.items() if words}
+
+    @contextmanager
+    def reconfigure(self, name: str, flags: Sequence[str], lifetime: float) -> Iterator[None]:
+        """Restart a member with additional flags, and again without them."""
+        make = _unit_with if self._topology.etcd_external else _pod_with
+        seconds = BEGIN_SECONDS * self._target.patience
+        try:
+            with self._held([name], make(flags), lifetime):
+                settled(self._target, seconds)
+                yield
+        finally:
+            with suppress(WaitTimeoutError):  # a drill that broke the cluster reports that itself
+                settled(self._target, seconds)
+
+    def shape(self, shapes: Mapping[Link, Shape], lifetime: float) -> AbstractContextManager[None]:
+        """Simulate the network between sites."""
+        peers: dict[str, dict[str, Shape]] = {}
+        for (source, to), shape in shapes.items():
+            peers.setdefault(source, {})[self._topology.node(to).address] = shape
+        return self._each({name: lab_network.shaped(of) for name, of in peers.items()}, lifetime)
+
+    def round_trips(self, links: Sequence[Link], seconds: float) -> list[list[float]]:
+        """Measure TCP handshakes between the nodes."""
+
+        def measure(link: Link) -> list[float]:
+            source, to = map(self._topology.node, link)
+            python = remote_call.on_lab(self._topology, self._provider, source)
+            return [*remote_call.call(python, shaper.round_trips, to.address, PEER_PORT, seconds)]
+
+        return parallel.each(measure, links)
+
+    def block(self, links: Sequence[Link]) -> AbstractContextManager[None]:
+        """Drop data at the receiving node."""
+        sources: dict[str, list[str]] = {}
+        for source, to in links:
+            sources.setdefault(to, []).append(self._topology.node(source).address)
+        faults = {name: lab_network.blocked(of) for name, of in sources.items()}
+        return self._each(faults, MARGIN_SECONDS)
+
     def kill(self, names: Sequence[str]) -> AbstractContextManager[None]:
         """Their processes ended by SIGKILL, and started again."""
         return self._held(names, self._killed)
@@ -198,11 +260,11 @@ class LabInjector:
 
     def partition(self, name: str) -> AbstractContextManager[None]:
         """One that reaches no other member, nor is reached."""
-        return self._held([name], _CUT_OFF)
+        return self._held([name], lab_network.CUT_OFF)
 
     def degrade_network(self) -> AbstractContextManager[None]:
         """Packets between all of them lost now and then."""
-        return self._held(self.names, _LOSSY)
+        return self._held(self.names, lab_network.LOSSY)
 
     def throttle_disk(self, name: str) -> AbstractContextManager[None]:
         """One on a slow disk."""
@@ -264,8 +326,15 @@ class LabInjector:
     def _killed(self) -> Fault:
         return _UNIT_KILLED if self._topology.etcd_external else _POD_KILLED
 
+    @contextmanager
+    def _each(self, faults: Mapping[str, Fault], more: float) -> Iterator[None]:
+        with ExitStack() as stack:
+            for name, fault in faults.items():
+                stack.enter_context(self._held([name], fault, more))
+            yield
+
     def _held(
         self, names: Sequence[str], fault: Fault, more: float = MARGIN_SECONDS
     ) -> AbstractContextManager[None]:
         nodes: list[Node] = [self._topology.node(name) for name in names]
-        return held(self._topology, self._provider, nodes, fault, self._seconds + more)
+        return held(self._topology, self._provider, nodes, fault, self.seconds + more)

@@ -141,3 +141,12 @@ def longest_gap(times: Sequence[float], start: float, end: float) -> float:
     """The longest time within a span without one of these moments, in seconds."""
     within = [start, *sorted(t for t in times if start < t < end), end]
     return max(b - a for a, b in itertools.pairwise(within))
+
+
+def elections(said: Iterable[Said], start: float, end: float) -> int:
+    """Count the leaders first seen within a span, including a re-elected one."""
+    first: dict[int, float] = {}
+    for word in sorted(said, key=lambda s: s.at):
+        if word.leader != "0":
+            first.setdefault(word.term, word.at)
+    return sum(start <= at < end for at in list(first.values())[1:])

@@ -12,7 +12,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtool.errors import LabtoolError, WaitTimeoutError
-from labtool.etcd.drill.links import HOST, Links
+from labtool.etcd.drill.link_proxy import HOST
+from labtool.etcd.drill.links import Links
 from labtool.etcd.target import Target, of_endpoints
 from labtool.etcd_client.credentials import ClientTLS
 from labtool.paths import private_dir, write_private
@@ -29,7 +30,8 @@ from labtool.pki.certificates import (
 from labtool.process import clean_environment
 from labtool.wait import poll
 
-START_SECONDS = 60.0
+# The first election can take twice the election timeout, which is at most 50 s.
+START_SECONDS = 120.0
 _STOP_SECONDS = 15.0
 _POLL_SECONDS = 0.05
 
@@ -76,11 +78,12 @@ class LocalMember:
                 # Ctrl-C is for whoever started it; that one stops it in order.
                 start_new_session=True,
             )
+        self.pid_file.write_text(str(self.process.pid), encoding="ascii")
 
     @property
-    def pid(self) -> int:
-        """The process; 0 where there is none."""
-        return self.process.pid if self.process else 0
+    def pid_file(self) -> Path:
+        """Tells the proxies which process it is."""
+        return self.folder / "pid"
 
     @property
     def running(self) -> bool:
@@ -152,7 +155,7 @@ class LocalCluster:
 
 @contextmanager
 def cluster(
-    program: Path, folder: Path, size: int = 3, flags: Sequence[str] = ()
+    program: Path, folder: Path, size: int | Sequence[str] = 3, flags: Sequence[str] = ()
 ) -> Iterator[LocalCluster]:
     """Run some members with TLS on free ports of loopback while the block lasts.
 
@@ -161,34 +164,36 @@ def cluster(
     Args:
         program: etcd.
         folder: where all they write lies; made private.
-        size: how many.
+        size: how many, or their names.
         flags: for all of them.
     """
     authority = self_signed("etcd-ca", new_key("ecdsa"))
     private_dir(folder)
     write_private(folder / "ca.crt", certificate_pem(authority.certificate))
     lay_leaf(folder / "client", authority, CertSpec("client", "etcd-ca", "labtool"))
-    ports = _free_ports(3 * size)
+    names = [f"n{i + 1}" for i in range(size)] if isinstance(size, int) else size
+    ports = _free_ports(3 * len(names))
     members = tuple(
         LocalMember(
-            name=f"n{i + 1}",
+            name=name,
             client_url=f"https://{HOST}:{ports[3 * i]}",
             peer_url=f"https://{HOST}:{ports[3 * i + 1]}",
             folder=private_dir(folder / f"n{i + 1}"),
             program=program,
         )
-        for i in range(size)
+        for i, name in enumerate(names)
     )
     initial = ",".join(f"{m.name}={m.peer_url}" for m in members)
-    behind = {m.name: (ports[3 * i + 1], ports[3 * i + 2]) for i, m in enumerate(members)}
+    behind = {
+        m.name: (ports[3 * i + 1], ports[3 * i + 2], m.pid_file) for i, m in enumerate(members)
+    }
     for member in members:
         for use in ("server", "peer"):
             lay_leaf(member.folder / use, authority, leaf_of(use))
         listens = f"https://{HOST}:{behind[member.name][1]}"
         member.flags = [*_flags(member, listens, initial, folder / "ca.crt"), *flags]
-    by_name = {m.name: m for m in members}
     proof = ClientTLS(folder / "ca.crt", folder / "client.crt", folder / "client.key")
-    links = Links(behind, lambda name: by_name[name].pid)
+    links = Links(behind)
     made = LocalCluster(members, proof, authority, links)
     with ExitStack() as stack:
         stack.enter_context(links)

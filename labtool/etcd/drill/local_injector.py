@@ -6,15 +6,19 @@ import os
 import shutil
 import signal
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
+from itertools import permutations
 from pathlib import Path
 
 from labtool.errors import UsageError
-from labtool.etcd import programs
+from labtool.etcd import programs, settings
 from labtool.etcd.backup.restore_state import BUMP
 from labtool.etcd.drill.local import LocalCluster, LocalMember, lay_leaf, leaf_of
 from labtool.etcd.drill.registers import Way, ways_to_etcd
+from labtool.etcd.drill.shaper import Shape
+from labtool.etcd.drill.sites import Link
+from labtool.etcd.drill.timing import Timing
 from labtool.etcd.target import Target
 from labtool.process import run
 
@@ -28,8 +32,11 @@ _KEPT_BYTES = 8192
 class LocalInjector:
     """The members of one cluster on loopback; links between them lead through proxies."""
 
-    def __init__(self, cluster: LocalCluster) -> None:
+    def __init__(self, cluster: LocalCluster, shapes: Mapping[Link, Shape] | None = None) -> None:
         self.cluster = cluster
+        self.timing = Timing.of(settings.from_arguments(cluster.members[0].flags))
+        self._shapes = shapes or {}
+        cluster.links.shape(self._shapes)
 
     @property
     def target(self) -> Target:
@@ -77,15 +84,31 @@ class LocalInjector:
         finally:
             self.cluster.links.cut(frozenset())
 
+    def round_trips(self, links: Sequence[Link], seconds: float) -> list[list[float]]:
+        """Measure through the proxies."""
+        return self.cluster.links.round_trips(links, seconds)
+
     @contextmanager
-    def degrade_network(self) -> Iterator[None]:
-        """Delay every message to and from a member."""
-        every = frozenset(pair for name in self.names for pair in self.cluster.links.around(name))
-        self.cluster.links.slow(every, _DELAY_SECONDS, _JITTER_SECONDS)
+    def block(self, links: Sequence[Link]) -> Iterator[None]:
+        """Withhold data in the proxies."""
+        self.cluster.links.block(links)
         try:
             yield
         finally:
-            self.cluster.links.slow(frozenset(), 0, 0)
+            self.cluster.links.block([])
+
+    @contextmanager
+    def degrade_network(self) -> Iterator[None]:
+        """Add delay to every link."""
+        slower = {}
+        for link in permutations(self.names, 2):
+            delay, jitter, loss = self._shapes.get(link, Shape())
+            slower[link] = Shape(delay + _DELAY_SECONDS, jitter + _JITTER_SECONDS, loss)
+        self.cluster.links.shape(slower)
+        try:
+            yield
+        finally:
+            self.cluster.links.shape(self._shapes)
 
     def throttle_disk(self, name: str) -> AbstractContextManager[None]:
         """Not possible with processes on this host.
@@ -156,7 +179,8 @@ class LocalInjector:
                      f"--initial-advertise-peer-urls={member.peer_url}",
                      f"--initial-cluster-token={token}",
                      f"--bump-revision={BUMP}", "--mark-compacted"]  # fmt: skip
-            run([programs.find().etcdutl, *words])
+            own = member.program.with_name("etcdutl")
+            run([own if own.exists() else programs.find().etcdutl, *words])
         for member in members:
             member.start()
         self.cluster.wait()

@@ -2,24 +2,28 @@
 
 from __future__ import annotations
 
+import math
+import statistics
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
 from dataclasses import dataclass
 
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.etcd.drill import drill_result, leadership, watching
-from labtool.etcd.drill.drill_result import Drill, Figures, Window
-from labtool.etcd.drill.faults import Fault
+from labtool.etcd.drill.drill_result import Drill, Figures, RoundTrip, Window
+from labtool.etcd.drill.faults import Fault, OutageError, move_leader
 from labtool.etcd.drill.injector import FaultInjector, settled
 from labtool.etcd.drill.judge import judge
 from labtool.etcd.drill.leadership import LeaderTerm, longest_gap
+from labtool.etcd.drill.sites import Sites
 from labtool.etcd.drill.watching import Watcher
 from labtool.etcd.drill.workload import Workload
 from labtool.etcd.health.evidence import hashes
 from labtool.etcd.health.observe import look
 from labtool.etcd_client.answers import Hash
+from labtool.wait import poll
 
 # Before the first fault and after each one, so that there is something to compare with.
 CALM_SECONDS = 1.0
@@ -31,33 +35,38 @@ CATCH_UP_SECONDS = 20.0
 PREFIX = "labtool-drill-"
 
 
+@dataclass(frozen=True, slots=True)
+class Options:
+    """How to run a drill. Times are in seconds; None derives them from etcd's timeouts.
+
+    Attributes:
+        clients: shared between etcd and the Kubernetes API.
+        seconds: the duration of each fault.
+        baseline: how long to measure before the first fault.
+    """
+
+    clients: int = 8
+    seconds: float | None = None
+    max_outage: float | None = None
+    baseline: float = CALM_SECONDS
+    sites: Sites | None = None
+
+
 def run(
-    injector: FaultInjector,
-    faults: Sequence[Fault],
-    console: Console,
-    *,
-    clients: int = 8,
-    seconds: float = 5.0,
+    injector: FaultInjector, faults: Sequence[Fault], console: Console, options: Options
 ) -> Drill:
     """Do one fault after the other under load, then judge.
 
-    Where one does not go as it must, it is the last one, and what there is is judged.
-
-    Args:
-        injector: the members.
-        faults: which, in this order.
-        console: where progress goes.
-        clients: how many write and read, shared among the ways that there are.
-        seconds: how long each fault lasts.
+    A fault that the cluster does not recover from is the last one.
 
     Raises:
         LabtoolError: the members can't be written to, before the first fault.
     """
-    loads = _loads(injector, clients)
+    loads = _loads(injector, options.clients)
     for load in loads.values():
-        load.clear()
+        _retry(load.clear, SETTLE_SECONDS * injector.target.patience)
     try:
-        return _run(injector, faults, loads, console, seconds)
+        return _run(injector, faults, loads, console, options)
     except BaseException:
         # However it ends; the next one does it where this can't.
         with suppress(LabtoolError):
@@ -72,29 +81,33 @@ def _run(
     faults: Sequence[Fault],
     loads: Mapping[str, Workload],
     console: Console,
-    seconds: float,
+    options: Options,
 ) -> Drill:
     began, patience = time.monotonic(), injector.target.patience
     with leadership.Watch(injector.target) as watch:
         with Watcher(injector.target, _keys("etcd")) as watcher:
             under_load = [f for f in faults if not f.alone]
-            windows = _under_load(injector, under_load, _Eyes(loads, watch), console, seconds)
-            whole = not any(w.error for w in windows)
+            with ExitStack() as stack:
+                for load in loads.values():
+                    stack.enter_context(load)
+                calm, round_trips = _baseline(injector, console, options)
+                windows = _one_by_one(injector, under_load, _Eyes(loads, watch), console, options)
+            whole = all(w.recovered for w in windows)
             with _unless_broken(whole=whole):
                 for load in loads.values():
-                    load.final_reads()
+                    _retry(load.final_reads, CATCH_UP_SECONDS * patience * whole)
             last = max((o.revision or 0 for o in loads["etcd"].operations if o.ok), default=0)
             watcher.wait_for(last, CATCH_UP_SECONDS * patience)
         found = set(hashes(look(injector.target)).values())
         with _unless_broken(whole=whole):
             for load in loads.values():
-                load.clear()
+                _retry(load.clear, CATCH_UP_SECONDS * patience * whole)
         if whole:
             by_themselves = [f for f in faults if f.alone]
-            windows += _one_by_one(injector, by_themselves, _Eyes({}, watch), console, seconds)
+            windows += _one_by_one(injector, by_themselves, _Eyes({}, watch), console, options)
         ended = time.monotonic()
     every = [o for load in loads.values() for o in load.operations]
-    with console.step(f"Judge {len(every)} operations") as step:
+    with console.step(f"Check {len(every)} operations for linearizability") as step:
         judgement = judge(every, JUDGE_SECONDS)
         step.update(judgement.verdict.value)
     reigns = leadership.reigns(watch.said, began, ended, len(injector.names))
@@ -110,6 +123,12 @@ def _run(
         reigns=tuple(
             LeaderTerm(r.start, r.end, watch.names.get(r.leader, r.leader)) for r in reigns
         ),
+        members=len(injector.names),
+        timing=injector.timing,
+        baseline={way: _figures(load, *calm) for way, load in loads.items()},
+        baseline_seconds=calm[1] - calm[0],
+        unforced_elections=leadership.elections(watch.said, *calm),
+        round_trips=round_trips,
     )
 
 
@@ -126,26 +145,44 @@ class _Eyes:
     watch: leadership.Watch
 
 
-def _under_load(
-    injector: FaultInjector, faults: Sequence[Fault], eyes: _Eyes, console: Console, seconds: float
-) -> list[Window]:
-    with ExitStack() as stack:
-        for load in eyes.loads.values():
-            stack.enter_context(load)
-        time.sleep(CALM_SECONDS)
-        return _one_by_one(injector, faults, eyes, console, seconds)
+def _retry(action: Callable[[], None], seconds: float) -> None:
+    """Repeat an idempotent action, which an election or a restarting API server can interrupt."""
+    for _ in poll(seconds, every=CALM_SECONDS):
+        with suppress(LabtoolError):
+            return action()
+    return action()
+
+
+def _baseline(
+    injector: FaultInjector, console: Console, options: Options
+) -> tuple[tuple[float, float], tuple[RoundTrip, ...]]:
+    """Let the workload run without faults; return that span and the measured round trips."""
+    began, sites, found = time.monotonic(), options.sites, []
+    with console.step("Measure without faults"):
+        if sites is None:
+            time.sleep(options.baseline)
+        else:
+            links = [(sites.members[a][0], sites.members[b][0]) for a, b in sites.networks]
+            samples = injector.round_trips(links, options.baseline)
+            for (pair, network), times in zip(sites.networks.items(), samples, strict=True):
+                found.append(RoundTrip(pair, network.rtt, 1000 * statistics.median(times or [0])))
+    return (began, time.monotonic()), tuple(found)
 
 
 def _one_by_one(
-    injector: FaultInjector, faults: Sequence[Fault], eyes: _Eyes, console: Console, seconds: float
+    injector: FaultInjector,
+    faults: Sequence[Fault],
+    eyes: _Eyes,
+    console: Console,
+    options: Options,
 ) -> list[Window]:
-    """Up to the first that does not go as it must."""
+    """Up to the first that the cluster does not recover from."""
     windows: list[Window] = []
     for fault in faults:
         with console.step(f"{fault.id}: {fault.title}") as step:
-            windows.append(_window(injector, fault, eyes, seconds))
+            windows.append(_window(injector, fault, eyes, options))
             (step.fail if windows[-1].error else step.update)(drill_result.summary(windows[-1]))
-        if windows[-1].error:
+        if not windows[-1].recovered:
             break
         time.sleep(CALM_SECONDS)
     return windows
@@ -163,20 +200,31 @@ def _keys(way: str) -> str:
     return f"{PREFIX}{way.lower()}-"
 
 
-def _window(injector: FaultInjector, fault: Fault, eyes: _Eyes, seconds: float) -> Window:
-    began, error, patience = time.monotonic(), "", injector.target.patience
+def _window(injector: FaultInjector, fault: Fault, eyes: _Eyes, options: Options) -> Window:
+    timing, patience = injector.timing, injector.target.patience
+    settle = SETTLE_SECONDS * patience + 2 * timing.round_seconds
+    began, error, recovered = time.monotonic(), "", True
     try:
-        with fault.block(injector, seconds):
-            pass
-        settled(injector.target, SETTLE_SECONDS * patience)
-        for way, load in eyes.loads.items():
-            _wait_for_a_write(way, load, SETTLE_SECONDS * patience)
+        if options.sites and fault.site:  # the worst case: the site has the leader
+            move_leader(injector, options.sites.members[fault.site])
+            _wait_for_writes(eyes.loads, settle)
+            began = time.monotonic()
+        try:
+            with fault.block(injector, options.seconds or timing.fault_seconds):
+                pass
+        except OutageError as outage:
+            error = outage.what
+        settled(injector.target, settle)
+        _wait_for_writes(eyes.loads, settle)
     except LabtoolError as wrong:
-        error = "; ".join(filter(None, [wrong.what, wrong.cause]))
+        error, recovered = "; ".join(filter(None, [error, wrong.what, wrong.cause])), False
     ended = time.monotonic()
     reigns = leadership.reigns(eyes.watch.said, began, ended, len(injector.names))
     written = [at for load in eyes.loads.values() for at in load.acknowledged]
     seen = {way: _figures(load, began, ended) for way, load in eyes.loads.items()}
+    limit = None
+    if fault.rounds:
+        limit = options.max_outage or timing.outage_limit(fault.rounds, patience)
     return Window(
         fault.id,
         fault.title,
@@ -184,41 +232,45 @@ def _window(injector: FaultInjector, fault: Fault, eyes: _Eyes, seconds: float) 
         ended,
         leadership.without(reigns, began, ended, written),
         seen,
-        error or _too_long(fault, seen, patience),
+        error or _too_long(seen, limit),
+        leadership.elections(eyes.watch.said, began, ended),
+        limit,
+        fault.site,
+        recovered,
     )
 
 
-def _too_long(fault: Fault, seen: Mapping[str, Figures], patience: float) -> str:
-    """Who was without writes for longer than a fault may bring about."""
-    if fault.limit is None:
-        return ""
-    most = fault.limit * patience
+def _too_long(seen: Mapping[str, Figures], limit: float | None) -> str:
+    """Describe the outages that exceed the limit."""
     late = [
-        f"no write by {way} for {f.without_writes:.1f} s"
+        f"{way} writes stalled for {f.without_writes:.1f} s"
         for way, f in seen.items()
-        if f.without_writes > most
+        if limit is not None and f.without_writes > limit
     ]
-    return f"{', '.join(late)}, and a quorum was there: {most:.0f} s at most" if late else ""
+    return f"{', '.join(late)} (limit: {limit:g} s)" if late else ""
 
 
-def _wait_for_a_write(way: str, load: Workload, seconds: float) -> None:
+def _wait_for_writes(loads: Mapping[str, Workload], seconds: float) -> None:
     """Until clients get on again: an API server comes back after etcd does.
 
     Raises:
         LabtoolError: they don't.
     """
-    sofar, deadline = len(load.acknowledged), time.monotonic() + seconds
-    while len(load.acknowledged) == sofar:
-        if time.monotonic() > deadline:
-            raise LabtoolError(f"no write by {way} was acknowledged for {seconds:.0f} s")
-        time.sleep(CALM_SECONDS / 20)
+    counts = {way: len(load.acknowledged) for way, load in loads.items()}
+    for _ in poll(seconds, every=CALM_SECONDS / 20):
+        stalled = [way for way, load in loads.items() if len(load.acknowledged) == counts[way]]
+        if not stalled:
+            return
+    raise LabtoolError(f"{' and '.join(stalled)} writes did not resume within {seconds:.0f} s")
 
 
 def _figures(load: Workload, began: float, ended: float) -> Figures:
     answered = [o for o in load.operations if o.end and o.end > began and o.start < ended]
     unknown = [o for o in load.operations if o.end is None and began - 1 < o.start < ended]
+    writes = sorted(o.returned - o.start for o in answered if o.writes and o.returned <= ended)
     return Figures(
         longest_gap(load.acknowledged, began, ended),
         max((o.returned - o.start for o in answered), default=0.0),
         len(unknown),
+        writes[math.ceil(0.99 * len(writes)) - 1] if writes else None,
     )

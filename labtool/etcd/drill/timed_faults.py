@@ -24,8 +24,9 @@ from labtool.state import operations
 from labtool.state.operations import Kind
 
 UNIT = "labtool-drill"
+# These hold the simulated network and the imported settings while faults come and go.
+NETWORK_UNIT, SETTINGS_UNIT = f"{UNIT}-network", f"{UNIT}-settings"
 MARGIN_SECONDS = 60
-_UNDO = "/run/labtool/drill-undo"
 _HOLD = """
 mkdir -p /run/labtool
 cat >{undo} <<'END'
@@ -40,7 +41,14 @@ _LET_GO = """
 systemctl stop {unit} 2>/dev/null || true
 [ ! -e {undo} ] || {{ sh {undo}; rm -f {undo}; }}
 """
-_END = _LET_GO.format(unit=UNIT, undo=_UNDO)
+
+
+def _undo_file(unit: str) -> str:
+    return f"/run/labtool/{unit.removeprefix('labtool-')}-undo"
+
+
+def _end(*units: str) -> str:
+    return "".join(_LET_GO.format(unit=unit, undo=_undo_file(unit)) for unit in units)
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +63,7 @@ class Fault:
     harm: str
     heal: str
     ends: bool = False
+    unit: str = UNIT
 
 
 @contextmanager
@@ -74,9 +83,13 @@ def held(
         LabtoolError: a machine can't; says why.
     """
     script = _HOLD.format(
-        undo=_UNDO, unit=UNIT, heal=fault.heal, harm=fault.harm, seconds=round(seconds)
+        undo=_undo_file(fault.unit),
+        unit=fault.unit,
+        heal=fault.heal,
+        harm=fault.harm,
+        seconds=round(seconds),
     )
-    undo = partial(_run, topology, provider, script=_END)
+    undo = partial(_run, topology, provider, script=_end(fault.unit))
     try:
         parallel.each(partial(_run, topology, provider, script=script), nodes)
         yield
@@ -104,7 +117,7 @@ def heal_left(topology: Topology, provider: Provider, console: Console) -> None:
         return
     states = provider.states(topology)
     running = [n for n in topology.etcd_members if states[n.name] == "running"]
-    undo = partial(_run, topology, provider, script=_END)
+    undo = partial(_run, topology, provider, script=_end(UNIT, NETWORK_UNIT, SETTINGS_UNIT))
     with console.step("Revert the faults of an interrupted drill"):
         down = start.ended(topology, provider, running)
         parallel.each(undo, [n for n in running if n not in down])

@@ -1,0 +1,80 @@
+"""Scripts that drop or delay the etcd peer traffic of a lab's node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from labtool.etcd import remote_call
+from labtool.etcd.drill import shaper
+from labtool.etcd.drill.shaper import Shape
+from labtool.etcd.drill.timed_faults import NETWORK_UNIT, Fault
+from labtool.plan.node import PEER_PORT
+
+_TABLE = "inet labtool_drill"
+_CHAIN = "LABTOOL-DRILL"
+_SHAPER, _SCRIPT = "labtool-drill-shaper", "/run/labtool/drill-shaper.py"
+_FIRST_QUEUE = 23800
+_ENDS = ("dport", "sport")
+
+
+def _packets(rules: Sequence[str], hooks: Sequence[str] = ("input", "output")) -> Fault:
+    """Apply nftables rules to peer traffic."""
+    body = " ".join(f"tcp {end} {PEER_PORT} {rule};" for rule in rules for end in _ENDS)
+    chains = "\n".join(f"chain {h} {{ type filter hook {h} priority -10; {body} }}" for h in hooks)
+    return Fault(
+        harm=f"nft -f - <<'END_OF_TABLE'\ntable {_TABLE} {{\n{chains}\n}}\nEND_OF_TABLE",
+        heal=f"nft delete table {_TABLE} 2>/dev/null || true",
+    )
+
+
+CUT_OFF = _packets(["drop"])
+# A fifth of the packets is lost at the sender, and a fifth of the rest at the receiver.
+LOSSY = _packets(["numgen random mod 100 < 20 drop"])
+
+
+def blocked(sources: Iterable[str]) -> Fault:
+    """Drop the data that arrives from some addresses.
+
+    Bare acknowledgements pass; without them, TCP would stall in the other direction too.
+    """
+    rules = [
+        f"{'ip6' if ':' in a else 'ip'} saddr {a} tcp flags & psh == psh drop" for a in sources
+    ]
+    return _packets(rules, ["input"])
+
+
+def shaped(peers: Mapping[str, Shape]) -> Fault:
+    """Delay and drop the packets sent to some addresses. Traffic passes if the shaper exits."""
+    queues = dict(enumerate(peers, _FIRST_QUEUE))
+    # More kernels have iptables' NFQUEUE target than nftables' queue statement.
+    tables = f"{'ip6tables' if any(':' in a for a in peers) else 'iptables'} -w -t mangle"
+    script = remote_call.program(shaper.serve, {q: peers[a] for q, a in queues.items()})
+    rules = (
+        f"{tables} -A {_CHAIN} -d {address} -p tcp --{end} {PEER_PORT} "
+        f"-j NFQUEUE --queue-num {queue} --queue-bypass"
+        for queue, address in queues.items()
+        for end in _ENDS
+    )
+    python = " ".join(remote_call.PYTHON)
+    bound = f"grep -qs '^ *{max(queues)} ' /proc/net/netfilter/nfnetlink_queue"
+    harm = [
+        f"cat >{_SCRIPT} <<'END_OF_SCRIPT'\n{script}END_OF_SCRIPT",
+        (
+            f"systemd-run --quiet --collect --unit {_SHAPER} --slice=-.slice -p CPUWeight=10000 "
+            f"{python} {_SCRIPT}"
+        ),
+        (
+            f'timeout 30 sh -c "until {bound}; do sleep 0.1; done" || '
+            "{ echo 'the kernel lacks nfnetlink_queue; use --local'; exit 1; }"
+        ),
+        f"{tables} -N {_CHAIN}",
+        *rules,
+        f"{tables} -A OUTPUT -j {_CHAIN}",
+    ]
+    heal = [
+        *(f"{tables} {verb} {_CHAIN}" for verb in ("-D OUTPUT -j", "-F", "-X")),
+        f"systemctl stop --no-block {_SHAPER}",
+        f"rm -f {_SCRIPT}",
+    ]
+    undo = "\n".join(f"{line} 2>/dev/null || true" for line in heal)
+    return Fault("\n".join(harm), undo, unit=NETWORK_UNIT)

@@ -1,0 +1,157 @@
+"""The process behind links.Links: TCP proxies, controlled by JSON lines on standard input.
+
+It is a separate process so that the workload's threads cannot delay its timers. All members are on
+loopback, so it identifies a connecting member by the process that owns the socket (proc_pid_fd(5),
+proc_net(5)).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import selectors
+import socket
+import sys
+import time
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from labtool.etcd.drill.shaper import Shape
+
+HOST = "127.0.0.1"
+_CHUNK, _IN_FLIGHT = 65536, 4096
+# A proxy cannot drop packets, so it stalls as TCP would: Linux's minimum retransmission timeout.
+_RETRANSMIT_SECONDS = 0.2
+
+_Link = tuple[str, ...]
+_Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+
+
+class Proxy:
+    """The proxies of all members. Each public method is a command, described in links.Links."""
+
+    def __init__(self) -> None:
+        self._pid_files: dict[str, Path] = {}
+        self._cut: set[_Link] = set()
+        self._blocked: set[_Link] = set()
+        self._shapes: dict[_Link, Shape] = {}
+        self._open: dict[asyncio.StreamWriter, _Link] = {}
+
+    async def listen(self, name: str, port: int, backend: int, pid_file: str) -> None:
+        """Start a member's proxy."""
+        self._pid_files[name] = Path(pid_file)
+        await asyncio.start_server(partial(self._accept, name, backend), HOST, port)
+
+    async def cut(self, links: list[list[str]]) -> None:
+        """Reset connections."""
+        self._cut = {tuple(link) for link in links}
+        for writer, link in self._open.items():
+            if link in self._cut:
+                writer.transport.abort()
+
+    async def block(self, links: list[list[str]]) -> None:
+        """Withhold data."""
+        self._blocked = {tuple(link) for link in links}
+
+    async def shape(self, shapes: list[list[Any]]) -> None:
+        """Delay data."""
+        self._shapes = {tuple(link): Shape(*values) for link, values in shapes}
+
+    async def measure(self, links: list[list[str]], seconds: float) -> list[list[float]]:
+        """Time round trips."""
+        return await asyncio.gather(*(self._ping(tuple(link), seconds) for link in links))
+
+    async def _ping(self, link: _Link, seconds: float) -> list[float]:
+        sockets = (*socket.socketpair(), *socket.socketpair())
+        near, front, back, far = [await asyncio.open_connection(sock=sock) for sock in sockets]
+        relay = asyncio.create_task(self._relay(link, front, back))
+        found, end = [], time.monotonic() + seconds
+        while (sent := time.monotonic()) < end:
+            for sender, receiver in ((near, far), (far, near)):
+                sender[1].write(b".")
+                await receiver[0].read(1)
+            found.append(time.monotonic() - sent)
+            await asyncio.sleep(0.02)
+        near[1].close()
+        far[1].close()
+        await relay
+        return found
+
+    async def _accept(
+        self, name: str, backend: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
+        with suppress(OSError, TypeError):  # a connection that was already reset has no peer name
+            ports = [writer.get_extra_info(end)[1] for end in ("peername", "sockname")]
+            link = (await asyncio.to_thread(self._owner, *ports), name)
+            if link not in self._cut:
+                self._open[writer] = link
+                member = await asyncio.open_connection(HOST, backend)
+                await self._relay(link, (reader, writer), member)
+        self._open.pop(writer, None)
+        writer.close()
+
+    async def _relay(self, link: _Link, front: _Stream, back: _Stream) -> None:
+        await asyncio.gather(
+            self._copy(link, front[0], back[1]), self._copy(link[::-1], back[0], front[1])
+        )
+
+    async def _copy(
+        self, link: _Link, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
+        """Keep reading while earlier data waits, so that delay does not limit bandwidth."""
+        queue: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue(_IN_FLIGHT)
+        delivery = asyncio.create_task(self._deliver(link, queue, writer))
+        with suppress(OSError):
+            while data := await reader.read(_CHUNK):
+                shape, now = self._shapes.get(link, Shape()), time.monotonic()
+                stall = _RETRANSMIT_SECONDS + 2 * shape.delay if shape.drops() else 0
+                await queue.put((now + shape.delay_at(now, str(link)) + stall, data))
+        if link in self._blocked:
+            delivery.cancel()
+        else:
+            await queue.put((0, b""))
+            await delivery
+        writer.close()
+
+    async def _deliver(
+        self, link: _Link, queue: asyncio.Queue[tuple[float, bytes]], writer: asyncio.StreamWriter
+    ) -> None:
+        while (item := await queue.get())[1]:
+            due, data = item
+            while (wait := 0.05 if link in self._blocked else due - time.monotonic()) > 0:  # noqa: ASYNC110 - waits for a time too
+                await asyncio.sleep(wait)
+            if not writer.is_closing():
+                with suppress(OSError):
+                    writer.write(data)
+                    await writer.drain()
+
+    def _owner(self, source: int, target: int) -> str:
+        """Return the member that opened a connection between two ports; empty for others."""
+        ends = [f"{source:04X}", f"{target:04X}"]
+        rows = map(str.split, Path("/proc/net/tcp").read_text(encoding="ascii").splitlines())
+        sockets = {f"socket:[{row[9]}]" for row in rows if [row[1][-4:], row[2][-4:]] == ends}
+        for name, pid_file in self._pid_files.items():
+            with suppress(OSError):
+                for descriptor in Path("/proc", pid_file.read_text(), "fd").iterdir():
+                    with suppress(OSError):
+                        if str(descriptor.readlink()) in sockets:
+                            return name
+        return ""
+
+
+async def _serve() -> None:
+    proxy = Proxy()
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        command, *arguments = json.loads(line)
+        sys.stdout.write(json.dumps(await getattr(proxy, command)(*arguments)) + "\n")
+        sys.stdout.flush()
+
+
+if __name__ == "__main__":
+    with suppress(PermissionError):
+        os.setpriority(os.PRIO_PROCESS, 0, -15)
+    # epoll would round every delay up to a whole millisecond.
+    asyncio.SelectorEventLoop(selectors.SelectSelector()).run_until_complete(_serve())

@@ -1,0 +1,117 @@
+"""Runs a drill with each set of settings, and recommends timeouts for the simulated network."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, replace
+from typing import Any
+
+from labtool.console import Console
+from labtool.errors import LabtoolError
+from labtool.etcd.drill import runner
+from labtool.etcd.drill.deployment import Deployment
+from labtool.etcd.drill.drill_result import Drill
+from labtool.etcd.drill.faults import Fault
+from labtool.etcd.drill.injector import FaultInjector
+from labtool.etcd.drill.linearizability import Verdict
+from labtool.etcd.drill.runner import Options
+from labtool.etcd.drill.sites import Sites
+from labtool.etcd.drill.timing import Timing
+
+# Provides a healthy cluster that runs with some settings.
+Stage = Callable[[Deployment], AbstractContextManager[FaultInjector]]
+
+
+@dataclass(frozen=True, slots=True)
+class Recommendation:
+    """Timeouts, and the outcome of testing them."""
+
+    timing: Timing
+    confirmed: bool
+    evidence: str
+
+    def __str__(self) -> str:
+        return f"{self.timing} ({'' if self.confirmed else 'not '}confirmed: {self.evidence})"
+
+
+@dataclass(frozen=True, slots=True)
+class Rehearsal:
+    """The drill that decides the verdict, followed by those it is compared with."""
+
+    runs: tuple[Drill, ...]
+    recommendation: Recommendation | None = None
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return plain data for JSON."""
+        first, *others = (done.as_dict() for done in self.runs)
+        advice = None
+        if found := self.recommendation:
+            advice = {
+                "flags": found.timing.flags,
+                "confirmed": found.confirmed,
+                "evidence": found.evidence,
+            }
+        return {**first, "other_runs": others, "recommendation": advice}
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """What all runs have in common."""
+
+    stage: Stage
+    faults: Sequence[Fault]
+    options: Options
+    console: Console
+
+    def rehearse(self, deployments: Sequence[Deployment], *, confirm: bool = True) -> Rehearsal:
+        """Run the drills. With `confirm`, one more run tests the recommended timeouts.
+
+        Raises:
+            LabtoolError: the first drill could not start.
+        """
+        runs = (self._run(deployments[0]),)
+        for deployment in deployments[1:]:
+            runs += self._run_after(runs, deployment)
+        if self.options.sites is None:  # loopback says nothing about a real network
+            return Rehearsal(runs)
+        timing = recommend(runs[0], self.options.sites)
+        flags = {**deployments[0].flags, **timing.flags}
+        second = self._run_after(runs, Deployment("recommended", flags)) if confirm else ()
+        if not second:
+            return Rehearsal(runs, Recommendation(timing, confirmed=False, evidence="not tested"))
+        return Rehearsal(runs + second, assess(second[0], self.faults))
+
+    def _run(self, deployment: Deployment) -> Drill:
+        with self.stage(deployment) as injector:
+            self.console.say(f"Drill with {deployment.name}: {injector.timing}")
+            done = runner.run(injector, self.faults, self.console, self.options)
+        return replace(done, deployment=deployment)
+
+    def _run_after(self, earlier: Sequence[Drill], deployment: Deployment) -> tuple[Drill, ...]:
+        """Run a further drill, whose failure to start must not discard the earlier results."""
+        try:
+            return (self._run(deployment),)
+        except LabtoolError as error:
+            self.console.warn(f"run {len(earlier) + 1} ({deployment.name}) failed: {error}")
+            return ()
+
+
+def recommend(done: Drill, sites: Sites) -> Timing:
+    """Size the timeouts for the slowest link; at least double them if they proved too short."""
+    slowest = max(network.rtt + network.jitter for network in sites.networks.values())
+    doubled = 2 * done.timing.election / 10 if done.unforced_elections else 0
+    return Timing.for_round_trip(max(slowest, doubled))
+
+
+def assess(done: Drill, faults: Sequence[Fault]) -> Recommendation:
+    """Decide whether a run confirms its timeouts. No timeout makes up for a lost majority."""
+    hopeless = {fault.site for fault in faults if fault.site and not fault.rounds}
+    relevant = tuple(w for w in done.windows if w.site not in hopeless or not w.recovered)
+    problems = [f"{w.fault} failed" for w in relevant if w.error]
+    if replace(done, windows=()).verdict is not Verdict.YES:
+        problems.append("consistency was not verified")
+    if done.unforced_elections:
+        problems.append(f"{done.unforced_elections} unforced elections")
+    passed = "a second run had no unforced elections and passed every fault that leaves a quorum"
+    return Recommendation(done.timing, not problems, ", ".join(problems) or passed)

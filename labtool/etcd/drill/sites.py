@@ -1,0 +1,161 @@
+"""The sites file: where the members are, and the network between those sites."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import combinations, islice, permutations
+from pathlib import Path
+from typing import Annotated, Any
+
+import yaml
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError, model_validator
+
+from labtool.errors import SpecError, UsageError
+from labtool.etcd.drill.shaper import Shape
+from labtool.spec import mistakes, yaml_file
+
+MAX_MEMBERS = 9
+# Beyond these, the drill's own requests time out.
+_MAX_MS, _MAX_LOSS = 1000, 0.2
+_NUMBER = r"([0-9]*\.?[0-9]+)\s*"
+_MEMBER = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}")
+
+# From one member to another.
+Link = tuple[str, str]
+
+
+def _milliseconds(value: Any) -> float:
+    found = re.fullmatch(_NUMBER + "(ms|s)?", value) if isinstance(value, str) else None
+    if not found or (float(found[1]) and not found[2]):
+        raise ValueError("must be a duration with a unit, such as 40ms")
+    if (result := float(found[1]) * (1000 if found[2] == "s" else 1)) > _MAX_MS:
+        raise ValueError(f"must be at most {_MAX_MS}ms")
+    return result
+
+
+def _share(value: Any) -> float:
+    found = re.fullmatch(_NUMBER + "(%)?", value) if isinstance(value, str) else None
+    if not found or (float(found[1]) and not found[2]) or float(found[1]) / 100 > _MAX_LOSS:
+        raise ValueError(f"must be a percentage up to {_MAX_LOSS:.0%}, such as 0.5%")
+    return float(found[1]) / 100
+
+
+def _members(value: Any) -> tuple[str, ...]:
+    """Return the member names; empty strings if only a count is given."""
+    if isinstance(value, str) and re.fullmatch("[1-9]", value):
+        return ("",) * int(value)
+    names = value if isinstance(value, list) else []
+    if not (names and all(isinstance(name, str) and _MEMBER.fullmatch(name) for name in names)):
+        raise ValueError("must be a member count from 1 to 9, or a list of names such as [m1, m2]")
+    return tuple(names)
+
+
+class Network(BaseModel):
+    """The network between two sites: times in milliseconds, and loss per direction."""
+
+    model_config = ConfigDict(extra="forbid", frozen=True)
+
+    rtt: Annotated[float, BeforeValidator(_milliseconds)]
+    jitter: Annotated[float, BeforeValidator(_milliseconds)] = 0
+    loss: Annotated[float, BeforeValidator(_share)] = 0
+
+    @model_validator(mode="after")
+    def _check(self) -> Network:
+        if self.jitter > self.rtt:
+            raise ValueError("jitter must not exceed rtt")
+        return self
+
+
+class _Pair(Network):
+    between: tuple[str, str]
+
+
+class _File(BaseModel):
+    model_config = ConfigDict(extra="forbid")
+
+    sites: dict[str, Annotated[tuple[str, ...], BeforeValidator(_members)]] = Field(min_length=2)
+    links: list[_Pair] = Field(default_factory=list)
+    default: Network | None = None
+
+    @model_validator(mode="after")
+    def _check(self) -> _File:
+        names = [name for members in self.sites.values() for name in members]
+        if len(names) > MAX_MEMBERS:
+            raise ValueError(f"sites: at most {MAX_MEMBERS} members are supported")
+        if repeated := sorted({name for name in names if name and names.count(name) > 1}):
+            raise ValueError(f"sites: {', '.join(repeated)} is listed more than once")
+        unset = [{*pair} for pair in combinations(self.sites, 2)]
+        for link in self.links:
+            if {*link.between} not in unset:
+                pair, known = ", ".join(link.between), ", ".join(self.sites)
+                raise ValueError(f"links: [{pair}] is repeated, or is not two of the sites {known}")
+            unset.remove({*link.between})
+        if unset and not self.default:
+            pair = " and ".join(sorted(unset[0]))
+            raise ValueError(f"no link between {pair}; add it, or set `default: {{rtt: 10ms}}`")
+        return self
+
+
+@dataclass(frozen=True, slots=True)
+class Sites:
+    """The member names of each site, and the network for each pair of sites."""
+
+    members: Mapping[str, tuple[str, ...]]
+    networks: Mapping[tuple[str, str], Network]
+
+    @property
+    def names(self) -> list[str]:
+        """All members."""
+        return [name for members in self.members.values() for name in members]
+
+    @property
+    def shapes(self) -> dict[Link, Shape]:
+        """The one-way delay and loss for every ordered pair of members in different sites."""
+        return {
+            (source, target): Shape(network.rtt / 2000, network.jitter / 2000, network.loss)
+            for pair, network in self.networks.items()
+            for a, b in permutations(pair)
+            for source in self.members[a]
+            for target in self.members[b]
+        }
+
+
+def load(path: Path, members: Sequence[str] | None = None) -> Sites:
+    """Read a sites file, for a lab's members or for local ones.
+
+    Raises:
+        UsageError: the file is invalid, or does not match the lab.
+    """
+    file = _read(path)
+    listed = [name for names in file.sites.values() for name in names]
+    if members and (len(listed) != len(members) or {*listed} - {"", *members}):
+        raise UsageError(
+            f"{path} does not match the lab's etcd members: {', '.join(members)}",
+            next_step="assign each of them to one site, or use --local",
+        )
+    pool = members or [f"n{i + 1}" for i in range(len(listed))]
+    free = (name for name in pool if name not in listed)
+    given = {frozenset(link.between): link for link in file.links}
+    networks = {p: given.get(frozenset(p), file.default) for p in combinations(file.sites, 2)}
+    return Sites(
+        {site: of if all(of) else tuple(islice(free, len(of))) for site, of in file.sites.items()},
+        {pair: network for pair, network in networks.items() if network},
+    )
+
+
+def _read(path: Path) -> _File:
+    places: mistakes.Places = {}
+    try:
+        root, values = yaml_file.read(path)
+        errors = ["must be a mapping with `sites` and `links`"]
+        if isinstance(root, yaml.MappingNode):
+            errors = mistakes.note_places(root, (), places)
+        if not errors:
+            return _File.model_validate(values)
+    except ValidationError as error:
+        errors = [mistakes.sentence(item, places, _File) for item in error.errors()]
+    except ValueError as error:
+        errors = [str(error)]
+    raise SpecError(str(path), errors, "docs/etcd-drill.md")

@@ -1,0 +1,75 @@
+"""Prepares local processes or a lab with the settings and network of a drill."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from labtool.console import Console
+from labtool.etcd.drill import local, timed_faults
+from labtool.etcd.drill.deployment import Deployment, version
+from labtool.etcd.drill.injector import FaultInjector, settled
+from labtool.etcd.drill.lab_injector import REPAIR_SECONDS, LabInjector
+from labtool.etcd.drill.local_injector import LocalInjector
+from labtool.etcd.drill.runner import SETTLE_SECONDS, Options
+from labtool.machines import Provider
+from labtool.plan.topology import Topology
+from labtool.state import operations
+
+
+@dataclass(frozen=True, slots=True)
+class LocalStage:
+    """New etcd processes on loopback for each run."""
+
+    etcd: Path
+    names: Sequence[str]
+    options: Options
+    console: Console
+
+    @contextmanager
+    def __call__(self, deployment: Deployment) -> Iterator[FaultInjector]:
+        """Start the members, and delete them afterwards."""
+        flags = [f"--{flag}={value}" for flag, value in deployment.flags.items()]
+        title = f"Start {len(self.names)} local members (etcd {version(self.etcd)})"
+        with tempfile.TemporaryDirectory(prefix="labtool-") as folder, ExitStack() as stack:
+            with self.console.step(title):
+                made = stack.enter_context(
+                    local.cluster(self.etcd, Path(folder), self.names, flags)
+                )
+            yield LocalInjector(made, self.options.sites.shapes if self.options.sites else {})
+
+
+@dataclass(frozen=True, slots=True)
+class LabStage:
+    """A lab, which gets its own settings and network back after each run."""
+
+    topology: Topology
+    provider: Provider
+    faults: int
+    options: Options
+    console: Console
+
+    @contextmanager
+    def __call__(self, deployment: Deployment) -> Iterator[FaultInjector]:
+        """Lock and reconfigure the lab."""
+        topology, options = self.topology, self.options
+        with operations.lock(topology.name), timed_faults.drilling(topology), ExitStack() as stack:
+            lab = LabInjector(topology, self.provider, 0)
+            with self.console.step(f"Prepare the etcd members of lab {topology.name}") as step:
+                settled(lab.target, SETTLE_SECONDS)
+                changes = lab.plan(deployment.flags, options.seconds)
+                # If labtool is killed, the nodes revert everything after this time.
+                lifetime = options.baseline + self.faults * (lab.seconds + SETTLE_SECONDS)
+                lifetime += REPAIR_SECONDS * topology.patience
+                for name, flags in changes.items():
+                    step.update(f"restarting {name} with the drill's settings")
+                    stack.enter_context(lab.reconfigure(name, flags, lifetime))
+                if options.sites:
+                    stack.enter_context(lab.shape(options.sites.shapes, lifetime))
+                step.update("")
+            yield lab
+            with self.console.step("Restore the lab's own settings", leaves=bool(changes)):
+                stack.close()

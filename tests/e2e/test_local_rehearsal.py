@@ -1,0 +1,85 @@
+"""Drills with the user's settings and sites, on local etcd processes."""
+
+from __future__ import annotations
+
+import etcd_releases
+import pytest
+
+from labtool.etcd.drill import deployment
+
+pytestmark = [pytest.mark.e2e, pytest.mark.drill, pytest.mark.usefixtures("found")]
+
+SLOW = """ETCD_DATA_DIR=/var/lib/etcd
+ETCD_ELECTION_TIMEOUT=5000
+ETCD_HEARTBEAT_INTERVAL=250
+ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=True
+ETCD_FORCE_NEW_CLUSTER=true
+ETCD_SNAPSHOT_COUNT=many
+ETCD_LOG_LEVEL=$LEVEL
+"""
+
+
+@pytest.fixture
+def drill(cli, tmp_path):
+    """Run a short drill; each keyword is an option and the content of its file."""
+
+    def run(*words, code=0, **files):
+        for option, text in files.items():
+            (tmp_path / option).write_text(text)
+            words += (f"--{option}={option}",)
+        short = ("--for=1", "--baseline=3", "--clients=3", "--report=.", "--json")
+        return cli.run("etcd", "drill", "--local", *words, *short, code=code, cwd=tmp_path).data
+
+    return run
+
+
+def test_two_plus_one_fails_on_losing_the_larger_site(drill):
+    done = drill("X15", "--no-rerun", sites="sites: {A: 2, B: 1}\ndefault: {rtt: 20ms}", code=1)
+    assert done["summary"] == "Survives the loss of B, not A"
+    assert "1 of 3 members remain" in done["faults"][0]["error"]
+    assert done["same_data"]
+    assert not done["recommendation"]["confirmed"]
+
+
+def test_three_sites_survive_any_one_loss(drill):
+    sites = """sites: {A: [a1], B: 1, C: 1}
+links: [{between: [A, C], rtt: 130ms, jitter: 10ms, loss: 0.1%}]
+default: {rtt: 60ms}"""
+    done = drill("X15", sites=sites)
+    assert done["summary"] == "Survives the loss of A or B or C"
+    assert all(fault["elections"] for fault in done["faults"])
+    measured = [trip["measured_ms"] for trip in done["round_trips"]]
+    assert measured == pytest.approx([60, 130, 60], rel=0.1)
+    assert done["baseline"]["etcd"]["write_p99"] > 0.06
+    flags = {"heartbeat-interval": "150", "election-timeout": "1500"}
+    assert done["recommendation"]["flags"] == done["other_runs"][0]["settings"]["flags"] == flags
+    assert done["recommendation"]["confirmed"]
+
+
+def test_a_long_election_timeout_passes_and_forces_elections(drill):
+    done = drill("X3", "X4", like=SLOW, compare="election-timeout: 1000")
+    for run, limit in ((done, 26), (done["other_runs"][0], 10)):
+        assert [(f["limit"], f["elections"] > 0) for f in run["faults"]] == [(limit, True)] * 2
+    assert all(fault["seen"]["etcd"]["without_writes"] > 4.5 for fault in done["faults"])
+
+
+def test_max_outage_fails_a_fault_and_the_drill_continues(drill):
+    done = drill("X17", "X16", "--max-outage=500ms", code=1)
+    one_way, link = done["faults"]
+    assert "(limit: 0.5 s)" in one_way["error"]
+    assert one_way["elections"]
+    assert link["fault"] == "X16"
+
+
+@pytest.mark.parametrize("version", etcd_releases.VERSIONS)
+def test_settings_are_translated_for_each_version(drill, version, tmp_path):
+    etcd = etcd_releases.binary(version)
+    like = SLOW.replace("5000", "1250")
+    done = drill("X2", f"--etcd={etcd}", like=like)["settings"]
+    check = {"experimental-initial-corrupt-check": "True"}
+    if version >= "3.6":
+        check = {"feature-gates": "InitialCorruptCheck=True"}
+    assert done["flags"] == {"heartbeat-interval": "250", "election-timeout": "1250", **check}
+    omitted = [["data-dir"], ["force-new-cluster"], ["snapshot-count"], ["log-level"]]
+    assert list(done["not_reproduced"].values()) == omitted
+    assert deployment.version(etcd).startswith(version)

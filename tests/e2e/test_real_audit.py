@@ -1,0 +1,176 @@
+"""`etcd check --inventory` on a cluster built by kubeadm, and on a Kubespray-style etcd."""
+
+from __future__ import annotations
+
+import base64
+import os
+import shutil
+from contextlib import ExitStack
+from xml.etree import ElementTree as ET
+
+import pytest
+from harness import until
+
+pytestmark = [pytest.mark.e2e, pytest.mark.etcd]
+
+PKI = "/etc/kubernetes/pki"
+API_SERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+SECRET = base64.b64encode(b"not-a-real-encryption-key-000001").decode()
+# Everything except logs and the state of running components.
+FILES = """
+find / /tmp /var -xdev \\( -path /var/log -o -path /var/lib/etcd -o -path /var/lib/kubelet \
+-o -path /var/lib/containerd -o -path /run -o -path /proc -o -path /sys -o -path /dev \\) -prune \
+-o -printf '%p %s %m %C@\\n'"""
+# Kubernetes updates these continuously.
+VOLATILE = ("leases/", "/events/", "/minions/", "compact_rev_key")
+AS_KUBESPRAY = f"""
+ssl=/etc/ssl/etcd/ssl
+mkdir -p $ssl /run/systemd/system/etcd.service.d
+cp {PKI}/etcd/server.crt $ssl/member-$(hostname).pem
+tr '\\0' '\\n' </proc/$(pidof etcd)/cmdline | sed -n 's/^--//p' | while IFS== read -r flag value; do
+    [ $flag != cert-file ] || value=$ssl/member-$(hostname).pem
+    echo "ETCD_$(echo $flag | tr a-z- A-Z_)=$value"
+done >/etc/etcd.env
+echo ETCDCTL_CERT={PKI}/etcd/healthcheck-client.crt >>/etc/etcd.env
+echo ETCDCTL_KEY={PKI}/etcd/healthcheck-client.key >>/etc/etcd.env
+printf '[Service]\\nEnvironmentFile=/etc/etcd.env\\nExecStart=\\nExecStart=/usr/local/bin/etcd\\n' \
+    >/run/systemd/system/etcd.service.d/env.conf
+systemctl daemon-reload; systemctl restart etcd
+"""
+
+
+def audit(lab, directory, groups, code=0):
+    """Run the audit and return its findings. Everything that SSH receives is recorded."""
+    lines = [
+        "[all:vars]",
+        "ansible_user=root",
+        f"ansible_ssh_private_key_file={lab.state}/pki/ssh/id_ed25519",
+    ]
+    for group, hosts in groups.items():
+        lines += [f"[{group}]", *(f"{h} ansible_host={lab.addresses[h[:2]]}" for h in hosts)]
+    (directory / "hosts.ini").write_text("\n".join(lines))
+    recorder = f'set -o pipefail; {shutil.which("ssh")} "$@" | tee -a {directory}/received'
+    (directory / "ssh").write_text(f"#!/bin/bash\n{recorder}\n")
+    (directory / "ssh").chmod(0o700)
+    # S10 measures this host's disk.
+    words = ("--inventory=hosts.ini", "--accept-new", "--skip=S10", "--report=.", "--json")
+    env = {"PATH": f"{directory}:{os.environ['PATH']}"}
+    done = lab.cli.run("etcd", "check", *words, code=None, env=env, cwd=directory)
+    assert done.out, done
+    found = done.data["findings"]
+    assert done.code == code, by_check(found, "failed", "warning")
+    received = (directory / "received").read_text()
+    assert "BEGIN CERTIFICATE" in received
+    assert "PRIVATE KEY" not in received
+    assert SECRET[:16] not in received
+    return found
+
+
+def by_check(findings, *levels):
+    found = {}
+    for finding in (f for f in findings if f["level"] in levels):
+        found[finding["check"]] = f"{found.get(finding['check'], '')}{finding['what']}\n"
+    return found
+
+
+def state(lab):
+    """The files of all nodes, and the revisions of etcd's keys."""
+    rows = lab.etcdctl("m1", "get", "", "--prefix", "--keys-only", "-w", "json").data["kvs"]
+    keys = {(base64.b64decode(row["key"]).decode(), row["mod_revision"]) for row in rows}
+    files = {(n, line) for n in lab.cluster_nodes for line in lab.script(n, FILES).splitlines()}
+    return files | {key for key in keys if not any(part in key[0] for part in VOLATILE)}
+
+
+def test_a_healthy_kubeadm_cluster_passes_and_is_not_changed(kubeadm_lab, tmp_path):
+    before = state(kubeadm_lab)
+    groups = {"control_plane": ["m1 zone=a", "m2 zone=b", "m3 zone=c"], "workers": ["w1"]}
+    found = audit(kubeadm_lab, tmp_path, groups)
+    assert not before ^ state(kubeadm_lab)
+    assert {*by_check(found, "skipped")} == {"S18"}
+    assert {*by_check(found, "warning")} <= {"S9", "S11"}  # these depend on the host's load
+    assert ET.parse(tmp_path / "check.xml").getroot().get("failures") == "0"  # noqa: S314
+
+
+def test_each_planted_defect_is_found(kubeadm_lab, tmp_path):
+    lab, zone = kubeadm_lab, "topology.kubernetes.io/zone"
+    provider = f"{{aescbc: {{keys: [{{name: k, secret: {SECRET}}}]}}}}"
+    encryption = (
+        "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n"
+        f"resources: [{{resources: [secrets], providers: [{provider}, {{identity: {{}}}}]}}]"
+    )
+
+    def restarted(*, encrypting):
+        command = lab.script("m3", "sleep 1; cat /proc/$(pidof -s kube-apiserver)/cmdline || true")
+        return "kube-apiserver" in command and ("encryption" in command) is encrypting
+
+    with ExitStack() as undo:
+
+        def plant(node, file, command):
+            saved = f"/root/{file.rpartition('/')[2]}.saved"
+            lab.script(node, f"cp {file} {saved}; cd {PKI}; {command} <{saved} >/root/new")
+            undo.callback(lab.script, node, f"mv {saved} {file}")
+            lab.script(node, f"cat /root/new >{file}; rm /root/new")
+
+        undo.callback(lab.script, "m3", f"rm {PKI}/encryption.yaml")
+        undo.callback(until, lambda: restarted(encrypting=False), 180, "the API server restarts")
+        lab.script("m3", f"echo '{encryption}' >{PKI}/encryption.yaml")
+        lab.kubectl("label", "nodes", "--all", "--overwrite", f"{zone}=a")
+        undo.callback(
+            lab.script,
+            "m1",
+            f"kubectl -s https://{lab.addresses['m1']}:6443 label nodes --all {zone}-",
+        )
+        flags = f"--etcd-servers=https://{lab.addresses['m1']}:2379"
+        flags += f"\\n    - --encryption-provider-config={PKI}/encryption.yaml"
+        plant("m3", API_SERVER, f"sed 's#--etcd-servers=.*#{flags}#'")
+        until(lambda: restarted(encrypting=True), 180, "the API server restarts")
+        plant(
+            "w1",
+            "/etc/kubernetes/kubelet.conf",
+            f"sed 's#server: .*#server: https://{lab.addresses['m1']}:6443#'",
+        )
+        plant("m2", f"{PKI}/sa.key", "openssl genrsa 2048")
+        plant(
+            "m3", f"{PKI}/apiserver.crt", "openssl x509 -clrext -CA ca.crt -CAkey ca.key -days 90"
+        )
+        lab.script("m2", "chmod 755 /var/lib/etcd")
+        undo.callback(lab.script, "m2", "chmod 700 /var/lib/etcd")
+        peer = f"--peer-urls=https://{lab.addresses['w1']}:2380"
+        added = lab.etcdctl("m1", "member", "add", "gone", "--learner", peer, "-w", "json").data
+        undo.callback(lab.etcdctl, "m1", "member", "remove", f"{added['member']['ID']:x}")
+        found = audit(lab, tmp_path, {"ungrouped": lab.cluster_nodes}, code=1)
+    failed = by_check(found, "failed")
+    for check, text in {
+        "S13": "on m3 uses only the remote member",
+        "S15": "on m2 has mode 0755",
+        "A2": "pinned to m1",
+        "A3": "tokens signed on m2 are rejected",
+        "A4": "written through m3 cannot be read by m1, m2",
+        "A5": "on m3 lacks the SANs",
+        "A6": "is stale",
+        "A8": "losing zone a",
+    }.items():
+        assert text in failed.get(check, ""), failed
+        assert failed[check].count("\n") == 1
+    assert "m3 runs with --encryption-provider-config" in by_check(found, "warning")["A7"]
+
+
+def test_etcd_configured_through_the_environment(etcd_lab, tmp_path):
+    members = ["e1", "e2", "e3"]
+    revert = "rm -rf /run/systemd/system/etcd.service.d /etc/etcd.env /etc/ssl/etcd"
+    groups = {"etcd": members, "kube_control_plane": ["m1"]}
+    with ExitStack() as undo:
+        for node in members:
+            undo.callback(
+                etcd_lab.script, node, f"{revert}; systemctl daemon-reload; systemctl restart etcd"
+            )
+            etcd_lab.script(node, AS_KUBESPRAY)
+        etcd_lab.script("e2", "echo ETCD_MAX_WALS=9 >>/etc/etcd.env; systemctl restart etcd")
+        found = audit(etcd_lab, tmp_path, groups)
+        assert {"S1", "S6", "S13", "S15", "A6"} <= {*by_check(found, "ok")}
+        drift = "e2 runs with --max-wals=9, others with (unset)\n"
+        assert by_check(found, "warning")["S16"] == drift
+        etcd_lab.script("e3", "systemctl stop etcd")
+        failed = by_check(audit(etcd_lab, tmp_path, groups, code=1), "failed")
+        assert failed["A1"] == "etcd is not running on e3\n"
+        assert "A6" not in failed
