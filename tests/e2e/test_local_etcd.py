@@ -85,7 +85,7 @@ def emptied_beside_one_that_is_silent(made: LocalCluster) -> None:
 def with_two_histories(made: LocalCluster, found: Programs, folder: Path) -> None:
     """The first has what was written, the others nothing: one cluster's id, and one log.
 
-    What emptied members end in that agreed on beginning anew (docs/etcd.md), but each time.
+    What emptied members end in that agreed on beginning anew (docs/etcd-recovery.md), reliably.
     """
     nothing, written = folder / "nothing.db", folder / "written.db"
     source = snapshot_check.source_of(look(made.target))

@@ -181,7 +181,7 @@ def _one_by_one(
     for fault in faults:
         with console.step(f"{fault.id}: {fault.title}") as step:
             windows.append(_window(injector, fault, eyes, options))
-            (step.fail if windows[-1].error else step.update)(drill_result.summary(windows[-1]))
+            step.detail, step.failed = drill_result.summary(windows[-1]), bool(windows[-1].error)
         if not windows[-1].recovered:
             break
         time.sleep(CALM_SECONDS)

@@ -1,0 +1,108 @@
+"""Audit findings for layouts that the kubeadm lab does not have, and what the probe reveals."""
+
+from __future__ import annotations
+
+import base64
+import json
+
+import pytest
+import yaml
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from made_up import CA, NODES, URLS, evidence, machine, sight
+
+from labtool.etcd.health import node_probe
+from labtool.etcd.health.checks import audit
+from labtool.etcd.health.machine_facts import Machine
+from labtool.pki.certificates import certificate_pem, key_pem
+
+ADDRESSES = [node.address for node in NODES]
+
+
+def levels(check, *machines):
+    return [str(f.level) for f in check(evidence(sight=sight(of=None), machines=machines))]
+
+
+@pytest.mark.parametrize(
+    ("addresses", "level"),
+    [
+        pytest.param(["192.0.2.1"], "ok", id="VIP"),
+        pytest.param(["127.0.0.1", "::1"], "ok", id="node-local proxy"),
+        pytest.param(ADDRESSES, "ok", id="DNS round robin"),
+        pytest.param([ADDRESSES[0], "2001:db8::1"], "failed", id="name of a dual-stack node"),
+    ],
+)
+def test_kubelet_endpoints(addresses, level):
+    servers = [machine(i, apiserver={"advertise-address": a}) for i, a in enumerate(ADDRESSES, 1)]
+    worker = Machine("w1", endpoint={"url": "https://api:6443", "addresses": addresses})
+    assert levels(audit.kubelets, *servers, worker) == [level]
+
+
+def test_a_service_account_key_rotation_passes_only_if_both_keys_are_trusted():
+    new = machine(1, signs=["new"], verifies=["old", "new"])
+    for trusted, level in ((["old", "new"], "ok"), (["old"], "failed")):
+        old = machine(2, signs=["old"], verifies=trusted)
+        assert levels(audit.service_account_keys, new, old) == [level, "ok"]
+
+
+def redacted(directory, keys, dump=yaml.dump):
+    listed = [{"name": name, "secret": secret} for name, secret in keys]
+    rule = {"resources": ["secrets"], "providers": [{"aescbc": {"keys": listed}}]}
+    (directory / "config").write_text(dump({"resources": [rule]}))
+    return node_probe.encryption(directory / "config")
+
+
+@pytest.mark.parametrize(
+    ("keys", "expected"),
+    [
+        pytest.param(["b2", "a1"], ["ok", "ok"], id="rotation"),
+        pytest.param(["a9", "b2"], ["failed", "failed"], id="different secret"),
+        pytest.param(["c1", "a1"], ["ok", "failed"], id="different name"),
+    ],
+)
+def test_encryption_keys(tmp_path, keys, expected):
+    texts = [redacted(tmp_path, ["a1", "b2"], json.dumps), redacted(tmp_path, keys)]
+    flags = {"encryption-provider-config": "/config"}
+    servers = [
+        machine(i, apiserver=flags, encryption=yaml.safe_load(t)) for i, t in enumerate(texts, 1)
+    ]
+    assert levels(audit.encryption_keys, *servers) == expected
+
+
+@given(key=st.binary(min_size=16, max_size=32))
+@settings(max_examples=30)
+def test_no_part_of_an_encryption_key_is_returned(tmp_path_factory, key):
+    secret = base64.b64encode(key).decode()
+    text = redacted(tmp_path_factory.getbasetemp(), [("k", secret)])
+    assert not any(secret[i : i + 8] in text for i in range(len(secret) - 8))
+
+
+def test_a_combined_pem_file_yields_no_private_key(tmp_path):
+    file = tmp_path / "both.pem"
+    file.write_bytes(key_pem(CA.key) + certificate_pem(CA.certificate))
+    assert node_probe.certificates(file) == certificate_pem(CA.certificate).decode().strip()
+    of_key, of_certificate = node_probe.public_keys(file)
+    assert of_key == of_certificate
+
+
+@pytest.mark.parametrize("path", ["kv/put", "maintenance/snapshot"])
+def test_the_probe_relays_only_reads(path):
+    with pytest.raises(ValueError, match="not a read-only request"):
+        node_probe.request(f"/v3/{path}", "{}", [], 1)
+
+
+@pytest.mark.parametrize(
+    ("zones", "expected"),
+    [("abc", ["ok"] * 3), ("aab", ["failed", "ok"]), (["a", "b", ""], ["skipped"])],
+)
+def test_zones(zones, expected):
+    nodes = [
+        machine(i + 1, etcd={"advertise-client-urls": URLS[i]}, zone=z) for i, z in enumerate(zones)
+    ]
+    assert levels(audit.zones, *nodes) == expected
+
+
+def test_an_unreachable_node_is_not_a_failure():
+    hidden = Machine("m3", "timed out", has_member=True, has_api=True)
+    assert {*levels(audit.components, machine(1), machine(2), hidden)} == {"ok", "warning"}
+    assert "failed" not in levels(audit.stale_members, hidden)
