@@ -4,6 +4,10 @@ from __future__ import annotations
 
 import base64
 import json
+import shutil
+import subprocess
+import sys
+from contextlib import ExitStack
 
 import pytest
 import yaml
@@ -11,10 +15,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from made_up import CA, NODES, URLS, evidence, machine, sight
 
-from labtool.etcd.health import node_probe
+from labtool.etcd.health import machine_facts, node_probe
 from labtool.etcd.health.checks import audit
 from labtool.etcd.health.machine_facts import Machine
 from labtool.pki.certificates import certificate_pem, key_pem
+from labtool.process import Executed
 
 ADDRESSES = [node.address for node in NODES]
 
@@ -106,3 +111,40 @@ def test_an_unreachable_node_is_not_a_failure():
     hidden = Machine("m3", "timed out", has_member=True, has_api=True)
     assert {*levels(audit.components, machine(1), machine(2), hidden)} == {"ok", "warning"}
     assert "failed" not in levels(audit.stale_members, hidden)
+
+
+def test_facts_come_from_the_files_that_the_processes_name(tmp_path):
+    (tmp_path / "etcd.yml").write_text(
+        "data-dir: .\nclient-transport-security: {trusted-ca-file: ca.pem}"
+    )
+    (tmp_path / "ca.pem").write_bytes(key_pem(CA.key) + certificate_pem(CA.certificate))
+    (tmp_path / "conf").write_text('# server: old\n- cluster: {server: "https://127.0.0.1:6443"}')
+    commands = {
+        "etcd": "--config-file etcd.yml --name=ignored",
+        "kube-apiserver": f"--service-account-key-file ca.pem "
+        f"--service-account-key-file={tmp_path}/ca.pem",
+        "kubelet": "--kubeconfig=conf",
+    }
+    (tmp_path / "proc").mkdir()
+
+    def python(source):
+        # Other tests run real etcd processes on this host.
+        source = source.replace('Path("/proc")', f'Path("{tmp_path}/proc")')
+        return Executed(
+            0, subprocess.check_output([sys.executable, "-ISB"], input=source, text=True)
+        )
+
+    with ExitStack() as stack:
+        for name, flags in commands.items():
+            (tmp_path / name).symlink_to(shutil.which("sh"))
+            argv = [tmp_path / name, "-c", "read line", *flags.split()]
+            pid = stack.enter_context(
+                subprocess.Popen(argv, stdin=subprocess.PIPE, cwd=tmp_path)
+            ).pid
+            (tmp_path / f"proc/{pid}").symlink_to(f"/proc/{pid}")
+        found = machine_facts.collect(python, Machine("node", zone="a"), audit=True)
+    assert found.etcd == {"name": "default", "data-dir": ".", "trusted-ca-file": "ca.pem"}
+    assert (found.has_member, found.has_api, found.folder["mode"]) == (True, True, "0700")
+    assert found.trusted == [CA.certificate]
+    assert len(found.verifies) == 4
+    assert found.endpoint["addresses"] == ["127.0.0.1"]

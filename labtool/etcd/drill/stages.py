@@ -56,10 +56,11 @@ class LabStage:
     def __call__(self, deployment: Deployment) -> Iterator[FaultInjector]:
         """Lock and reconfigure the lab."""
         topology, options = self.topology, self.options
-        with operations.lock(topology.name), timed_faults.drilling(topology), ExitStack() as stack:
+        with operations.lock(topology.name), ExitStack() as stack:
             lab = LabInjector(topology, self.provider, 0)
             with self.console.step(f"Prepare the etcd members of lab {topology.name}") as step:
                 settled(lab.target, SETTLE_SECONDS)
+                stack.enter_context(timed_faults.drilling(topology))
                 changes = lab.plan(deployment.flags, options.seconds)
                 # If labtool is killed, the nodes revert everything after this time.
                 lifetime = options.baseline + self.faults * (lab.seconds + SETTLE_SECONDS)

@@ -131,7 +131,8 @@ def folders(evidence: Evidence) -> Iterator[Finding]:
 
 def same_flags(evidence: Evidence) -> Iterator[Finding]:
     """S16: all members run with the same flags, but for names and addresses."""
-    running = {m.name: shared_flags(m.etcd) for m in evidence.machines if m.etcd}
+    of_lab = evidence.target.topology is not None
+    running = {m.name: shared_flags(m.etcd, paths=of_lab) for m in evidence.machines if m.etcd}
     if not running:
         quotas = {s.name: s.quota for s in evidence.sight.answering if s.metrics or s.quota}
         if len({*quotas.values()}) > 1:
@@ -166,9 +167,13 @@ def drift(running: Mapping[str, Mapping[str, str]], components: str) -> Iterator
         yield Finding(Level.OK, f"{len(running)} {components} have the same {len(names)} flags")
 
 
-def shared_flags(flags: Mapping[str, str]) -> dict[str, str]:
-    """The flags that all members should have alike."""
-    return {k: v for k, v in flags.items() if not settings.is_per_member(k)}
+def shared_flags(flags: Mapping[str, str], *, paths: bool) -> dict[str, str]:
+    """The flags that all members should have alike. Kubespray's paths contain the host name."""
+    return {
+        flag: value
+        for flag, value in flags.items()
+        if not settings.is_per_member(flag) or (paths and value.startswith("/"))
+    }
 
 
 def corruption(evidence: Evidence) -> Iterator[Finding]:

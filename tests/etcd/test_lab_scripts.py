@@ -1,0 +1,83 @@
+"""The scripts that reconfigure a lab's node, run on copies and in a private network namespace."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+
+import pytest
+import yaml
+
+from labtool.etcd.drill import lab_injector, lab_network
+from labtool.etcd.drill.shaper import Shape
+
+FLAGS = ["--election-timeout=5000", "--feature-gates=A=true,B=false"]
+# The peer 127.0.0.2 sends and receives one byte after the handshakes have been timed.
+PEER = """
+import json, select, socket
+from labtool.etcd.drill.shaper import round_trips
+server = socket.create_server(("127.0.0.2", 2380))
+own = socket.create_connection(("127.0.0.2", 2380), 3)
+peer = server.accept()[0]
+rtt = min(round_trips("127.0.0.2", 2380, 0.4))
+own.send(b"x"), peer.send(b"x")
+print(json.dumps([rtt, *(bool(select.select([end], [], [], 0.5)[0]) for end in (own, peer))]))
+"""
+needs_root = pytest.mark.skipif(
+    os.geteuid() != 0 or not all(map(shutil.which, ("ip", "iptables", "nft"))),
+    reason="requires root, iproute2, iptables and nftables",
+)
+
+
+def apply_and_revert(fault, file, text):
+    file.write_text(text)
+    states = []
+    for script in (fault.harm, fault.heal, fault.heal):
+        subprocess.run(["sh", "-euc", script.replace("systemctl", ":")], check=True)
+        states.append(file.read_text())
+    assert states[1:] == [text, text]
+    return states[0]
+
+
+def test_flags_are_appended_to_a_manifest(tmp_path, monkeypatch):
+    file, new = tmp_path / "etcd.yaml", tmp_path / "new"
+    for name, value in {"_MANIFEST": file, "_HIDDEN": new, "_LAY": f"mv {new} {file}\n"}.items():
+        monkeypatch.setattr(lab_injector, name, value)
+    text = "command:\n  - etcd\n  - --a=1\n  - --b=2\nimage: x\n"
+    changed = apply_and_revert(lab_injector._pod_with(FLAGS), file, text)
+    assert yaml.safe_load(changed)["command"] == ["etcd", "--a=1", "--b=2", *FLAGS]
+
+
+def test_flags_are_appended_to_a_unit(tmp_path, monkeypatch):
+    monkeypatch.setattr(lab_injector, "_UNIT", tmp_path / "unit")
+    text = "ExecStart=etcd \\\n    --a=1 \\\n    --b=2\nRestart=always\n"
+    changed = apply_and_revert(lab_injector._unit_with(FLAGS), tmp_path / "unit", text)
+    assert changed.replace("\\\n", "").splitlines()[0].split()[1:] == ["--a=1", "--b=2", *FLAGS]
+
+
+def during_and_after(fault, directory):
+    """Return PEER's results. A background job stands in for systemd, and dies with the shell."""
+    probe = f"{sys.executable} -c '{PEER}'"
+    script = 'start() { shift $(($# - 3)); "$@" & }; ip link set lo up\n'
+    script += f"{fault.harm}\n{probe}\n{fault.heal}\n{probe}"
+    script = script.replace("systemd-run", "start").replace("systemctl", ":")
+    script = script.replace("/run/labtool", str(directory))
+    argv = ["unshare", "--net", "--pid", "--fork", "--kill-child", "sh", "-euc", script]
+    return map(json.loads, subprocess.check_output(argv, timeout=60).splitlines())
+
+
+@needs_root
+def test_packets_are_delayed_without_netem(tmp_path):
+    fault = lab_network.shaped({"127.0.0.1": Shape(0.04), "127.0.0.2": Shape(0.06)})
+    during, after = during_and_after(fault, tmp_path)
+    assert during == [pytest.approx(0.1, rel=0.1), True, True]
+    assert after[0] < 0.01
+
+
+@needs_root
+def test_a_block_is_one_way(tmp_path):
+    during, after = during_and_after(lab_network.blocked(["127.0.0.2"]), tmp_path)
+    assert (during[1:], after[1:]) == ([False, True], [True, True])
