@@ -14,8 +14,12 @@
       - name: kube-apiserver
         health: "https://{{ lab.loopback | labtool.node.in_url }}:6443/readyz"
       - name: kube-controller-manager
-        health: "https://{{ lab.loopback | labtool.node.in_url }}:10257/healthz"
+        health: >-
+          https://{{ lab.spec.extra_args.controller_manager.get('bind-address', lab.loopback) | labtool.node.in_url
+          }}:{{ lab.spec.extra_args.controller_manager.get('secure-port', 10257) }}/healthz
       - name: kube-scheduler
-        health: "https://{{ lab.loopback | labtool.node.in_url }}:10259/healthz"
+        health: >-
+          https://{{ lab.spec.extra_args.scheduler.get('bind-address', lab.loopback) | labtool.node.in_url
+          }}:{{ lab.spec.extra_args.scheduler.get('secure-port', 10259) }}/healthz
   when: groups['changing'] is defined
   tags: existing
