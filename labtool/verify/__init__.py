@@ -1,5 +1,6 @@
 """Verifies every component and port of a lab. Each entry imports only those above it.
 
+configuration.py    what a lab's settings mean for checks
 probing/            the script that runs a batch of jobs on a node
 model.py            checks, and the nodes that each runs on
 check_registry.py   the list of checks, and selection by name

@@ -14,6 +14,7 @@ from labtool.plan.addons import ADD_ONS
 from labtool.plan.cni import NETWORKS
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
+from labtool.verify import configuration
 from labtool.verify.model import PREFIX, Check, Row, Where, once
 from labtool.verify.probing.probe_job import Jobs
 
@@ -51,7 +52,7 @@ _FIRST = (
     *(add_on.checks for add_on in ADD_ONS.values()),
 )
 _PACKAGE = "labtool.verify.suite"
-_THERE = (name.removeprefix("test_") for name in paths.modules(_PACKAGE))
+_THERE = (name.removeprefix("test_") for name in paths.modules(_PACKAGE) if name != "conftest")
 SUITE = tuple(dict.fromkeys((*_FIRST, *_THERE)))
 
 _CHECKS: dict[str, Check] = {}
@@ -106,7 +107,10 @@ def checks() -> tuple[Check, ...]:
 
 def rows(topology: Topology) -> tuple[Row, ...]:
     """Every row that makes sense for this lab."""
-    return tuple(Row(c, label) for c in checks() for label in c.where(topology))
+    off = configuration.inapplicable(topology)
+    return tuple(
+        Row(c, label) for c in checks() if c.name not in off for label in c.where(topology)
+    )
 
 
 def looks(topology: Topology, node: Node) -> Jobs:
@@ -132,8 +136,11 @@ def select(every: Sequence[Row], words: Sequence[str]) -> tuple[Row, ...]:
     for word in words:
         matched = {row.id for row in every if _matches(row, word)}
         if not matched:
+            name = word.upper().removeprefix(PREFIX)
             raise UsageError(
-                f"unknown check {word!r}{_near(every, word)}",
+                f"check {word} does not apply to this lab's configuration"
+                if name in _CHECKS
+                else f"unknown check {word!r}{_near(every, word)}",
                 next_step="labtool verify --list",
             )
         chosen |= matched

@@ -24,6 +24,8 @@ POLICY_ENFORCER = "the enforcer of NetworkPolicies"
 REFUSES = "the API rejected"
 # Between what is wrong and the command that repairs it, where a check knows that.
 CURE = "; to fix it, run: "
+# The kubelet's events for a pod that the container runtime fails to start.
+NOT_STARTED = re.compile(r"(?i)failed to create (pod sandbox|containerd (task|container))")
 
 
 class CheckFailed(AssertionError):  # noqa: N818 - a failed check is a result, not an accident

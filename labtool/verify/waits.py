@@ -89,7 +89,8 @@ class Budget:
                     f"timed out after {now - began:.0f} s waiting until {what}",
                     got=last(),
                 )
-            time.sleep(STEP)
+            # Dozens of checks poll at once, and compete for CPU with the pods they wait for.
+            time.sleep(min(max(STEP, (now - began) / 8), SHORT))
 
 
 # Shared by all waits of a run.

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import io
 import tarfile
+import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import IO
@@ -140,11 +142,17 @@ def test_a_reader_that_stops_frees_the_writer() -> None:
     """A refusing engine doesn't leave a thread behind."""
 
     def write(target: IO[bytes]) -> None:
-        for _ in range(100):
-            target.write(bytes(1 << 20))
+        writers.append(threading.current_thread())
+        try:
+            for _ in range(100):
+                target.write(bytes(1 << 20))
+        finally:
+            time.sleep(0.2)  # long enough to outlive a reader that does not wait
 
+    writers = []
     with piped(write) as chunks:
         next(chunks)
+    assert not writers[0].is_alive()
 
 
 def test_readable_gives_what_is_asked() -> None:

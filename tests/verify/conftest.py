@@ -8,6 +8,7 @@ from typing import Any
 
 import httpx2
 import pytest
+from node_views import view_of
 
 from labtool.kube.retries import RetryTransport
 from labtool.plan.topology import Topology
@@ -24,7 +25,7 @@ def see(three_masters: Topology) -> See:
     """Make a view of a node: `see("m1", text={...})`."""
 
     def make(name: str, **answers: Any) -> NodeView:
-        return NodeView(three_masters, node_of(three_masters, name), answers)
+        return view_of(three_masters, node_of(three_masters, name), answers)
 
     return make
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 
 import httpx2
@@ -9,6 +10,7 @@ import pytest
 
 from labtool.verify.cluster.api import Api, ApiRefused
 from labtool.verify.cluster.pod_streams import read_answer
+from labtool.verify.cluster.pod_watch import PodWatch
 
 BODY = {"metadata": {"name": "c"}}
 TalkingTo = Callable[[Callable[[httpx2.Request], httpx2.Response]], Api]
@@ -55,3 +57,25 @@ def test_an_answer_over_a_forwarded_port_comes_in_pieces() -> None:
     assert read_answer(Pieces(*whole), 1).endswith("\r\n\r\nm-1\n")
     assert read_answer(Pieces(b"\0HTTP/1.1 204 No Content\r\n\r\n"), 1).startswith("HTTP/1.1 204")
     assert read_answer(Pieces(b"\0HTTP", b"\1connection refused"), 1) == "connection refused"
+
+
+def test_pods_follow_the_watch_and_are_listed_again_when_it_expires(talking_to):
+    """The watch starts at the list's resourceVersion."""
+    a, b, c = ({"metadata": {"name": name}} for name in "abc")
+    lists, events = [[c], [a]], [("ADDED", b), ("DELETED", a), ("ERROR", {})]
+
+    def answer(request):
+        if "watch" not in request.url.params:
+            listed = {"items": lists.pop(), "metadata": {"resourceVersion": str(len(lists))}}
+            return httpx2.Response(200, json=listed)
+        if request.url.params["resourceVersion"] != "1":
+            return httpx2.Response(410)
+        return httpx2.Response(
+            200, text="\n".join(json.dumps({"type": t, "object": o}) for t, o in events)
+        )
+
+    pods = PodWatch(talking_to(answer))
+    pods.current()
+    pods._watching.result(30)
+    assert pods._pods == {"b": b}
+    assert pods.current() == {"c": c}

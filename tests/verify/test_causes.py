@@ -325,3 +325,34 @@ def test_a_stopped_kubelet_is_named_on_an_overloaded_host_too(three_masters: Top
 def test_time_spans_are_short(seconds: float, text: str) -> None:
     """As people say them."""
     assert words.ago(seconds) == text
+
+
+SANDBOX = "pod probe-m2 is not Ready: Failed to create pod sandbox: "
+
+
+@pytest.mark.parametrize(
+    ("error", "component"),
+    [
+        ('OCI runtime create failed: exec: "runc": executable file not found', "containerd"),
+        ('failed to start shim: binary not installed "containerd-shim-runc-v2"', "containerd"),
+        ('failed to get sandbox image "registry.k8s.io/pause"', "containerd"),
+        ('failed to setup network: type="flannel": failed to find plugin "bridge"', "containerd"),
+        ("failed to setup network: open /run/flannel/subnet.env: no such file", "flannel"),
+    ],
+)
+def test_a_sandbox_error_is_the_cause_of_all_checks_that_need_the_pod(
+    three_masters, error, component
+):
+    """Most of those checks are about the network, and some about other nodes."""
+    rows = ("CNI-TCP[m1>m2]", "CNI-TCP[m2>m3]", "CNI-NODE[m3]", "DNS-API[m2]", "PROXY-NODE[m1]")
+    failed = dict.fromkeys(rows, SANDBOX + error)
+    (cause,) = causes(three_masters, failed, Facts(load=50), got="pod probe-m2 on m2: Pending")
+    assert cause.what == f"{component} on m2: {SANDBOX}{error}"
+    assert cause.next_step == f"labtool logs 3-master m2 {component}"
+
+
+def test_the_lowest_layer_comes_first_however_few_checks_it_fails(three_masters):
+    """Fixing it may fix the layers above."""
+    failed = {f"DNS-API[m{n}]": "wrong address" for n in (1, 2, 3)}
+    failed["RUNTIME-RUNC[m1]"] = "runc was built without seccomp"
+    assert [c.component for c in causes(three_masters, failed)] == ["containerd", "coredns"]

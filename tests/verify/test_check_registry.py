@@ -44,10 +44,16 @@ def test_every_kind_of_object_has_a_check(three_masters: Topology, kind: str) ->
     assert f"V-OBJECTS-{kind}" in ids(three_masters, "OBJECTS")
 
 
-def test_there_are_well_over_a_hundred(three_masters: Topology) -> None:
-    """As a lab of three masters is promised."""
-    assert len({check.name for check in check_registry.checks()}) > 120
-    assert len(check_registry.rows(three_masters)) > 250
+def test_every_component_and_port_is_checked(three_masters: Topology) -> None:
+    """A row of the component table without a check would go unnoticed."""
+    rows = check_registry.rows(three_masters)
+    ids, checked = {row.id for row in rows}, {logs.component(three_masters, row) for row in rows}
+    for node in three_masters.nodes:
+        for component in three_masters.components(node):
+            assert component.name in checked
+            assert {
+                f"V-PORTS-OPEN[{node.name}:{p.number}]" for p in component.ports if p.number
+            } <= ids
 
 
 def test_each_check_is_described() -> None:

@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from node_views import sysctl_path, view_of
 from plans import plan
 
 from labtool.plan.planning import with_addons
@@ -27,7 +28,6 @@ from labtool.verify.suite import (
     test_flannel,
     test_host,
     test_kubeadm,
-    test_kubelet,
     test_load_balancer,
     test_pki,
     test_ports,
@@ -64,7 +64,7 @@ def test_t16_a_clock_behind_is_found(see: See) -> None:
 @pytest.mark.parametrize(("value", "words"), [(None, "not loaded"), ("0\n", "is 0, not 1")])
 def test_t14_bridged_traffic_must_pass_the_rules(see: See, value: str | None, words: str) -> None:
     """T14: br_netfilter missing, or switched off."""
-    text = {} if value is None else {test_host.PROC + test_host.BRIDGE["ipv4"]: value}
+    text = {} if value is None else {sysctl_path(test_host.BRIDGE["ipv4"]): value}
     with pytest.raises(CheckFailed, match=words):
         test_host.test_bridge(see("m1", text=text))
 
@@ -153,9 +153,9 @@ def test_all_that_belongs_there_is_known(see: See) -> None:
 )
 def test_a_foreign_listener_is_named(see: See, line: str) -> None:
     """Another process, another port, another address, nobody's."""
-    pods = ran("/proc/9/cgroup\n")
+    pods = {"/proc/9/cgroup": "0::/kubepods/a", "/proc/1/cgroup": "0::/init.scope"}
     with pytest.raises(CheckFailed, match="unknown listener on m1") as error:
-        test_ports.test_known(see("m1", listeners=ran(SS + line + "\n"), pod_processes=pods))
+        test_ports.test_known(see("m1", listeners=ran(SS + line + "\n"), text=pods))
     assert line.split()[4].rpartition(":")[2] in error.value.what
 
 
@@ -165,8 +165,8 @@ def test_what_its_users_run_may_listen(see: See) -> None:
         'tcp LISTEN 0 5 *:9100 *:* users:(("node_exporter",pid=4711,fd=3))\n'
         'tcp LISTEN 0 5 *:31234 *:* users:(("kube-proxy",pid=9,fd=11))\n'
     )
-    pods = ran("/proc/9/cgroup\n/proc/4711/cgroup\n")
-    test_ports.test_known(see("m1", listeners=ran(SS + lines), pod_processes=pods))
+    pods = dict.fromkeys(["/proc/9/cgroup", "/proc/4711/cgroup"], "0::/kubepods/a")
+    test_ports.test_known(see("m1", listeners=ran(SS + lines), text=pods))
 
 
 def lab_of(view: NodeView) -> Lab:
@@ -194,7 +194,7 @@ def test_a_port_that_wants_a_certificate_must_not_serve_a_nobody(
     address = node_of(three_masters, "m1").address
     lines = (
         f'tcp LISTEN 0 5 {address}:2379 0.0.0.0:* users:(("etcd",pid=1,fd=3))\n'
-        '\ntcp LISTEN 0 5 127.0.0.1:2379 0.0.0.0:* users:(("etcd",pid=1,fd=4))\n'
+        'tcp LISTEN 0 5 127.0.0.1:2379 0.0.0.0:* users:(("etcd",pid=1,fd=4))\n'
     )
     answer = {"connected": True, "tls": "TLSv1.3", "status": 0}
     test_ports.test_open(
@@ -344,10 +344,10 @@ def test_the_first_master_tries_members_that_have_no_foreign_keys(external: Topo
         assert not keys & set(jobs(external, external.node(name)))
     refused = {"error": "SSLError: certificate required", "tls": "TLSv1.3"}
     good = {"etcd_client": {"status": 200}, "etcd_2379_nobody": refused, "etcd_2379_plain": refused}
-    e2 = NodeView(external, external.node("e2"), good)
+    e2 = view_of(external, external.node("e2"), good)
     for let_in, words in (("", None), ("etcd_2379_kubernetes:e2", "etcd on e2 accepted")):
         answers = {key: {"status": 200} if key == let_in else refused for key in keys}
-        m1 = NodeView(external, external.node("m1"), answers)
+        m1 = view_of(external, external.node("m1"), answers)
         lab = Lab(external, {"m1": m1, "m2": m1, "m3": m1, "e2": e2})
         with pytest.raises(CheckFailed, match=words) if words else nullcontext():
             test_etcd_member.test_client_tls(e2, lab)
@@ -368,8 +368,7 @@ def test_etcds_unit_must_run_and_come_back(
 
     def view(**wrong: str) -> NodeView:
         unit = {"ActiveState": "active", "UnitFileState": "enabled"} | wrong
-        text = "".join(f"{k}={v}\n" for k, v in unit.items())
-        return NodeView(external, external.node("e1"), {"units": ran(text)})
+        return view_of(external, external.node("e1"), {"unit": unit})
 
     test_etcd_member.test_unit(view())
     with pytest.raises(CheckFailed, match=words):
@@ -381,9 +380,9 @@ def test_only_the_keys_of_its_members_lie_with_etcd(external: Topology) -> None:
     own = [f"/etc/kubernetes/pki/etcd/{n}.key" for n in ("server", "peer", "healthcheck-client")]
     stray = "/etc/kubernetes/pki/etcd/ca.key"
     node = external.node("e1")
-    test_pki.test_ca_keys(NodeView(external, node, {"files": dict.fromkeys(own)}))
+    test_pki.test_ca_keys(view_of(external, node, {"files": dict.fromkeys(own)}))
     with pytest.raises(CheckFailed, match=f"e1 must not have {stray};") as error:
-        test_pki.test_ca_keys(NodeView(external, node, {"files": dict.fromkeys([*own, stray])}))
+        test_pki.test_ca_keys(view_of(external, node, {"files": dict.fromkeys([*own, stray])}))
     assert error.value.what.endswith(f"labtool shell {external.name} e1 -- rm {stray}")
 
 
@@ -432,7 +431,7 @@ def test_an_api_server_asks_its_own_member_or_as_in_earlier_labs_all(
         line = ["kube-apiserver", f"--etcd-servers={','.join(servers)}"]
         return see(
             "m1",
-            processes={"kube-apiserver": [line]},
+            processes=[line],
             api_to_etcd=ran(f'x 127.0.0.1:2379 users:(("{who}",pid=7,fd=9))'),
         )
 
@@ -446,14 +445,6 @@ def test_an_api_server_asks_its_own_member_or_as_in_earlier_labs_all(
 
 
 # --- kubelet, balancer, flannel, kubeadm, DNS -----------------------------------------
-
-
-def test_units_are_read() -> None:
-    """`systemctl show` of several units."""
-    text = "Id=kubelet.service\nActiveState=active\n\nId=containerd.service\nActiveState=failed\n"
-    found = test_kubelet.units(text)
-    assert found["kubelet.service"]["ActiveState"] == "active"
-    assert found["containerd.service"]["ActiveState"] == "failed"
 
 
 @pytest.mark.parametrize(
@@ -529,13 +520,12 @@ def test_t12_the_kernel_forwards_both_families(both: Topology) -> None:
         (test_host.test_forwarding, test_host.FORWARD),
         (test_host.test_bridge, test_host.BRIDGE),
     ):
-        text = {test_host.PROC + path: "1\n" for path in settings.values()}
-        check(NodeView(both, node, {"text": text}))
-        for path in settings.values():
-            name = path.replace("/", ".")
-            off = {**text, test_host.PROC + path: "0\n"}
+        text = {sysctl_path(name): "1\n" for name in settings.values()}
+        check(view_of(both, node, {"text": text}))
+        for name in settings.values():
+            off = {**text, sysctl_path(name): "0\n"}
             with pytest.raises(CheckFailed, match=f"{name} is 0, not 1"):
-                check(NodeView(both, node, {"text": off}))
+                check(view_of(both, node, {"text": off}))
 
 
 def test_t12_the_mtu_leaves_room_for_the_larger_header(both: Topology) -> None:
@@ -547,7 +537,7 @@ def test_t12_the_mtu_leaves_room_for_the_larger_header(both: Topology) -> None:
         }  # fmt: skip
         device = ran(json.dumps([{}, {"ifname": "enp0s3", "mtu": 1500}]))
         answers = {f"vxlan:{f}": ran(json.dumps([link])) for f in both.families}
-        return NodeView(both, node_of(both, "w1"), {"device": device, **answers})
+        return view_of(both, node_of(both, "w1"), {"device": device, **answers})
 
     for label, name in (("w1", "flannel.1"), ("w1:ipv6", "flannel-v6.1")):
         test_flannel.test_vxlan(view(1430), label)
@@ -574,7 +564,7 @@ def test_t12_an_ipv6_lab_listens_on_no_ipv4_address() -> None:
     (node,) = lab.nodes
 
     def view(**answers: Any) -> NodeView:
-        return NodeView(lab, node, answers)
+        return view_of(lab, node, answers)
 
     kubelet = 'users:(("kubelet",pid=7,fd=20))'
     good = f"tcp LISTEN 0 1 [::1]:10248 [::]:* {kubelet}\nudp UNCONN 0 0 *:8472 *:*"

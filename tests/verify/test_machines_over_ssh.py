@@ -60,5 +60,5 @@ def test_one_that_closes_meanwhile_fails_its_own_checks_alone(closed: Topology) 
     with pytest.raises(CheckFailed, match=r"m2 .* did not respond") as failed:
         NodeView(closed, closed.node("m2"))["etcd_health"]
     failure = Failures(closed, ()).of(row, failed.value)
-    assert "can't be reached" in failure.log
+    assert "is unreachable" in failure.log
     assert failure.next_step.startswith("power on m2, or check")

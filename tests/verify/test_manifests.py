@@ -11,7 +11,7 @@ from labtool.plan.topology import Topology
 from labtool.verify import waits
 from labtool.verify.model import CheckFailed
 from labtool.verify.resources import manifests
-from labtool.verify.resources.objects import Json
+from labtool.verify.resources.objects import Json, avoid
 from labtool.verify.suite import test_scheduler
 
 CLOSED = "0/4 nodes are available: 1 node(s) were unschedulable, 3 had untolerated taint(s)."
@@ -58,3 +58,12 @@ def test_the_scheduler_says_why_a_plain_pod_gets_no_node(
     pod["status"] = {}
     with pytest.raises(waits.WaitedInVain):
         test_scheduler.test_pod(cluster)
+
+
+@pytest.mark.parametrize("name", ["gate", "deployment", "stateful", "job", "cronjob", "webhook"])
+def test_pods_avoid_a_stopped_node(three_masters, name):
+    """At any depth of templates, and without changing the shared originals."""
+    bodies = [body for _, body in manifests.SETS[name](three_masters)]
+    changed = str([avoid(body, ["m2"]) for body in bodies])
+    assert changed.count("'NotIn', 'values': ['m2']") == changed.count("'containers'") > 0
+    assert "NotIn" not in str(bodies)

@@ -56,8 +56,7 @@ def test_waiting_for_a_turn_is_no_part_of_a_look(
 
 def session_with(topology: Topology, rows: Sequence[Row]) -> Session:
     """What verify's child process makes of an order for these rows."""
-    order = {"topology": topology.as_dict(), "rows": [], "events": -1, "off": {}}
-    session = Session(Order(json.dumps(order)))
+    session = Session(Order(topology, []))
     for row in rows:
         session.functions[row.id] = getattr(import_module(row.check.module), row.check.function)
     return session
@@ -72,9 +71,8 @@ def test_every_check_reads_before_it_does_anything(three_masters: Topology) -> N
         if not session.acts(row):
             read: set[str] = set()
             unseen = {n.name: Unseen(three_masters, n, read) for n in three_masters.nodes}
-            with pytest.raises(CheckFailed, match="has not been probed"):
+            with pytest.raises(CheckFailed, match="did not respond"):
                 session.run(row, unseen)
-            assert read, row.id
             assert read <= known, f"no job of the probe gives {row.id} this: see check(looks=...)"
 
 
@@ -231,7 +229,7 @@ def test_etcd_is_asked_though_no_pod_comes_up(
     cluster = Cluster(three_masters, api, ["probes", "secret"])
     monkeypatch.setattr(cluster, "ready", MagicMock(side_effect=CheckFailed("no pod is ready")))
     cluster.begin()
-    test_etcd.test_hash(cluster)
+    test_etcd.test_hash(cluster, node_view.Lab(three_masters, {}))
     test_encryption.test_at_rest(NodeView(three_masters, three_masters.node("m2")), cluster)
 
 

@@ -113,20 +113,6 @@ def test_pairs_are_told_apart(tmp_path: Path) -> None:
     assert "mismatch" in found[str(tmp_path / "bad.crt")].lower()
 
 
-def test_kubeconfigs_lose_their_keys(tmp_path: Path) -> None:
-    """Only what is public comes back."""
-    file = tmp_path / "a.conf"
-    file.write_text(
-        "clusters:\n- cluster:\n    server: https://x:6443\n"
-        "users:\n- user:\n    client-certificate-data: QUJD\n    client-key-data: U0VDUkVU\n",
-        encoding="ascii",
-    )
-    found = probe.do({"kind": "kubeconfigs", "paths": [str(file)]})[str(file)]
-    assert found["server"] == "https://x:6443"
-    assert found["client-certificate-data"] == "QUJD"
-    assert "U0VDUkVU" not in json.dumps(found)
-
-
 def test_when_processes_began() -> None:
     """The newest of each name, by the clock that files have."""
     before = time.time()

@@ -6,6 +6,7 @@ import json
 from typing import Any
 
 import pytest
+from node_views import view_of
 from plans import plan
 
 from labtool.plan.topology import Topology
@@ -43,7 +44,7 @@ def captured(*ways: tuple[str, str]) -> dict[str, Any]:
 def seen(pair: Topology, lb1: dict[str, Any], lb2: dict[str, Any]) -> Lab:
     """Both balancers with what was seen on them."""
     views = {"lb1": lb1, "lb2": lb2}
-    return Lab(pair, {name: NodeView(pair, pair.node(name), view) for name, view in views.items()})
+    return Lab(pair, {name: view_of(pair, pair.node(name), view) for name, view in views.items()})
 
 
 def test_exactly_one_has_the_address(pair: Topology) -> None:
@@ -81,7 +82,7 @@ def test_tracking_is_configured_and_works(pair: Topology, missing: str) -> None:
 
     def view(config: str, code: int = 0) -> NodeView:
         answers = {"text": {KEEPALIVED: config}, "tracked": ran("", code)}
-        return NodeView(pair, pair.node("lb1"), answers)
+        return view_of(pair, pair.node("lb1"), answers)
 
     suite.test_track(view(CONFIG))
     with pytest.raises(CheckFailed, match="configuration on lb1 is missing"):

@@ -28,7 +28,6 @@ FLANNEL = PodNetwork(
     # Their number is the VNI, of the role's variable cni_flannel_vni.
     devices={IPV4: "flannel.1", IPV6: "flannel-v6.1"},
     headers=VXLAN_HEADERS,
-    files=("/run/flannel/subnet.env",),
     leaves={
         "folders": ("/run/flannel", "/var/lib/flannel"),
         "files": ("/etc/cni/net.d/10-flannel.conflist",),

@@ -50,7 +50,6 @@ class PodNetwork:
         enforcer: the component that enforces NetworkPolicies: its own, or one beside it.
         devices: the devices between nodes, by address family.
         headers: how many bytes of each packet they take from the MTU of pods, by address family.
-        files: what it writes on nodes for checks to read.
         leaves: what else it makes on nodes, for `labtool.node.reset`, which says what each key is.
         domains: the ends of its keys among a Node's annotations and labels.
         memory_mib: what its programs hold on each node beyond those of the default network.
@@ -68,7 +67,6 @@ class PodNetwork:
     enforcer: str = ""
     devices: Mapping[str, str] = field(default_factory=dict)
     headers: Mapping[str, int] = field(default_factory=dict)
-    files: tuple[str, ...] = ()
     leaves: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     domains: tuple[str, ...] = ()
     memory_mib: int = 0

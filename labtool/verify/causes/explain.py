@@ -141,7 +141,17 @@ def _wrong(
             (finding.direct if _is_about(symptom, best) else finding.follow).append(symptom)
             left.remove(symptom)
         found.append(finding)
-    return sorted(found, key=lambda f: -len(f.direct + f.follow))
+    return sorted(found, key=_order)
+
+
+def _order(finding: Finding) -> tuple[bool, int, int]:
+    """The lowest layer first. Admission precedes all, as it acts before any node sees an object."""
+    part = finding.part
+    return (
+        part.component != parts.ADMISSION,
+        parts.layer(part),
+        -len(finding.direct + finding.follow),
+    )
 
 
 def _suspected(symptoms: Iterable[Symptom]) -> list[Part]:

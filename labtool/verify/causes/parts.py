@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
+from labtool.plan.cni import NETWORKS
 from labtool.plan.components import Component, RunsAs
 from labtool.plan.topology import Topology
 from labtool.verify.causes.model import Part
@@ -17,7 +18,11 @@ KUBEADM = "kubeadm's objects"
 API, ETCD, KUBELET, RUNTIME = "kube-apiserver", "etcd", "kubelet", "containerd"
 BALANCER = "haproxy"
 # From the ground up: of two that are broken, the lower one is looked at first.
-LAYERS = (MACHINE, CERTIFICATES, KERNEL, RUNTIME, KUBELET, ETCD, API, BALANCER)
+LAYERS = (
+    *(MACHINE, CERTIFICATES, KERNEL, RUNTIME, KUBELET, ETCD, API, BALANCER),
+    *(network.component for network in NETWORKS.values()),
+    *("kube-proxy", "coredns"),
+)
 CARRIES_PODS = {MACHINE, RUNTIME, KUBELET}
 _IN_PODS = {RunsAs.STATIC_POD, RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT}
 

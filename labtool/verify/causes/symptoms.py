@@ -13,7 +13,7 @@ from labtool.plan.components import RunsAs
 from labtool.plan.topology import Topology
 from labtool.verify.causes import parts
 from labtool.verify.causes.model import Facts, Part, Symptom
-from labtool.verify.model import POD_NETWORK, POLICY_ENFORCER, REFUSES, Check, Row
+from labtool.verify.model import NOT_STARTED, POD_NETWORK, POLICY_ENFORCER, REFUSES, Check, Row
 from labtool.verify.results import Result
 
 # What checks are about where that isn't the component whose log helps; the longest name counts.
@@ -50,6 +50,9 @@ _ABSENT = re.compile(
 _TRUST = re.compile(r"(?i)x509|certificate (has|is|signed)|bad certificate|unknown authority")
 # The kubelet and the runtime say so where a node has no configuration of the pod network.
 _NO_NETWORK = re.compile(r"(?i)NetworkReady|NetworkPluginNotReady|cni (plugin|config) (not|un)")
+# A CNI plugin ran and reported an error, as opposed to the runtime not finding or starting it.
+_CNI_ERROR = re.compile(r"failed to setup network(?!.*(failed to find plugin|fork/exec))")
+_POD_NODE = re.compile(r"pod \S+ on (\S+):")
 # Seen on one node, and done by the component on any.
 _ANYWHERE = {"APISERVER-ENCRYPTION-AT-REST"}
 _LATE = re.compile(
@@ -105,6 +108,9 @@ class Reader:
         if failure.what.startswith(REFUSES):
             by = parts.ADMISSION if _REFUSED.match(failure.what) else parts.API
             return Symptom(result.id, failure.what, (Part(by),), next_step=failure.next_step)
+        if part := self._blocks_pod(failure.what, failure.got):
+            late = "deadline exceeded" in failure.what
+            return Symptom(result.id, failure.what, (part,), down=True, acts=True, late=late)
         about = self._about(result)
         suspects = [*self._changed(result), *about, *self._through(result, about)]
         if _TRUST.search(f"{failure.what} {failure.got} {failure.log}"):
@@ -127,6 +133,15 @@ class Reader:
 
     # --- what a check is about -----------------------------------------------------------
 
+    def _blocks_pod(self, what: str, got: str) -> Part | None:
+        """The part that cannot start a test pod, whichever check was waiting for the pod."""
+        node = _POD_NODE.match(got)
+        if not node or node[1] not in self._nodes:
+            return None
+        if _CNI_ERROR.search(what) or _NO_NETWORK.search(what):
+            return Part(self._topology.pod_network or parts.RUNTIME, node[1])
+        return Part(parts.RUNTIME, node[1]) if NOT_STARTED.search(what) else None
+
     def _about(self, result: Result) -> list[Part]:
         assert result.failure  # noqa: S101 - as above
         what = result.failure.what
@@ -135,7 +150,7 @@ class Reader:
         if what.startswith(_NO_API):
             return [Part(parts.API), *([Part(parts.BALANCER)] if self._topology.balancers else [])]
         if self._topology.pod_network and _NO_NETWORK.search(f"{what} {result.failure.got}"):
-            return [Part(self._topology.pod_network, node) for node in self._places(result)]
+            return [Part(self._topology.pod_network, n) for n in self._places(result) or ("",)]
         mentioned = [self._components[word] for word in self._component.findall(what)]
         said = self._named.findall(what)
         places = list(dict.fromkeys([*self._places(result), *said]))
@@ -159,6 +174,7 @@ class Reader:
         """The machine that is off, or hangs, where that is why a check failed."""
         off = self._facts.machines.keys()
         nodes = [node for node in self._places(result) if node in off]
+        nodes += [node for node in off if f"{node}, which is off" in what]
         if not nodes and self._floats(self._component_of(result)):
             nodes = self._just_lost()
         if not nodes and _NO_MACHINE.search(what):

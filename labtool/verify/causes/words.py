@@ -11,7 +11,7 @@ from labtool.plan.topology import Topology
 from labtool.verify.causes import parts
 from labtool.verify.causes.explain import Finding
 from labtool.verify.causes.model import Cause, Facts, Machine, Part, Symptom
-from labtool.verify.model import CURE, REFUSES
+from labtool.verify.model import CURE, NOT_STARTED, REFUSES
 from labtool.verify.results import Result
 
 # Their sentences say what they are about, but not always where.
@@ -99,13 +99,16 @@ def _sentence(group: Sequence[Finding], facts: Facts) -> str:
     """The most telling symptom's sentence, with the component and the node where it lacks them."""
     part = group[0].part
     if len(group) > 1:
-        return f"{part.component} is down on {listed([f.part.node for f in group])}"
+        nodes, example = listed([f.part.node for f in group]), telling(group[0]).what
+        if NOT_STARTED.search(example):
+            return f"{part.component} on {nodes}: {example}"
+        return f"{part.component} is down on {nodes}"
     if part.component == parts.ADMISSION:
         return _refused(group[0]) or _changed(facts)
     if part.component == parts.HOST:
         return f"this host is overloaded: the load average is {facts.load:.0f} per CPU"
     what = telling(group[0]).what
-    if part.component in _UNNAMED or _says(what, part.component):
+    if part.component in _UNNAMED or (_says(what, part.component) and not NOT_STARTED.search(what)):
         # Where the cure is a command, it names the node anyway.
         told = what.partition(CURE)[0]
         return what if not part.node or _says(told, part.node) else f"{part.node}: {what}"
@@ -133,6 +136,8 @@ def telling(finding: Finding) -> Symptom:
     there = finding.direct or finding.follow
 
     def rank(symptom: Symptom) -> tuple[bool, int]:
+        if NOT_STARTED.search(symptom.what):
+            return False, len(_WHY) - 1
         name = symptom.id.partition("[")[0]
         why = next((n for n, end in enumerate(_WHY) if name.endswith(end)), len(_WHY))
         return bool(_VAGUE.search(symptom.what)), why if finding.down else 0

@@ -10,7 +10,7 @@ from __future__ import annotations
 import contextlib
 import json
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, cast
 
 import httpx2
@@ -143,6 +143,18 @@ class Api:
     def items(self, path: str) -> list[Json]:
         """Read a list's items."""
         return cast("list[Json]", self.call("GET", path)["items"])
+
+    def watch(self, path: str, version: str) -> Iterator[tuple[str, Json]]:
+        """The changes to a list since a resourceVersion, until an error or a quiet period."""
+        query = {"watch": "true", "resourceVersion": version}
+        with (
+            contextlib.suppress(httpx2.HTTPError),
+            self._http.stream("GET", path, params=query) as reply,
+        ):
+            for event in map(json.loads, reply.raise_for_status().iter_lines()):
+                if event["type"] == "ERROR":
+                    return
+                yield event["type"], event["object"]
 
     def create(self, path: str, body: Json) -> Json:
         """Create an object."""

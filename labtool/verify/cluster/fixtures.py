@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
+import re
 import threading
 import time
 import urllib.parse
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any
 
 from labtool.plan.node import Node
@@ -15,8 +16,10 @@ from labtool.spec import networks
 from labtool.verify.cluster import pod_state, reach_jobs
 from labtool.verify.cluster.api import Api, ApiRefused, Json
 from labtool.verify.cluster.object_maker import START_SECONDS, ObjectMaker
-from labtool.verify.model import CheckFailed
+from labtool.verify.cluster.pod_watch import PodWatch
+from labtool.verify.model import NOT_STARTED, CheckFailed
 from labtool.verify.node.node_view import Look
+from labtool.verify.resources import manifests
 from labtool.verify.resources.objects import CORE, HTTP, NAMESPACE, pod_on
 from labtool.verify.waits import BUDGET, STEP, WaitedInVain, wait
 
@@ -24,27 +27,31 @@ READY_SECONDS = 40.0
 # How long after the last pod that came up no wait is given up: a crowd of nodes takes minutes.
 CALM_SECONDS = 15.0
 LISTEN_SECONDS = 10.0
-_CACHE_SECONDS = 0.2
+_NOISE = re.compile(
+    r'rpc error: code = \w+ desc = | "[0-9a-f]{64}"|\(combined from similar events\): '
+)
 
 
 class Cluster:
     """What checks that act on the cluster do so with.
 
     Attributes:
+        off: the nodes that are not running, which `topology` omits.
         api: for calls that have no helper here.
         listen_seconds: how long after its start a container's program may begin to listen.
     """
 
-    def __init__(self, topology: Topology, api: Api, uses: Iterable[str]) -> None:
+    def __init__(
+        self, topology: Topology, api: Api, uses: Iterable[str], off: Collection[str] = ()
+    ) -> None:
+        self.off = off
         self.topology = topology
         self.api = api
         self.listen_seconds = LISTEN_SECONDS * topology.patience
-        self._objects = ObjectMaker(topology, api, uses)
-        self._pods: dict[str, Json] = {}
-        self._pods_at = 0.0
+        self._objects = ObjectMaker(topology, api, uses, off)
+        self._pods = PodWatch(api)
         self._came: set[str] = set()
         self._came_at = 0.0
-        self._pods_lock = threading.Lock()
         self._reach: dict[str, Look] = {}
         self._reach_lock = threading.Lock()
 
@@ -97,20 +104,17 @@ class Cluster:
     # --- pods ---------------------------------------------------------------
 
     def pods(self) -> dict[str, Json]:
-        """Our pods by name; one list serves all checks that wait at the same time."""
+        """Our pods by name."""
         self.made()
-        with self._pods_lock:
-            if time.monotonic() - self._pods_at > _CACHE_SECONDS:
-                items = self.api.items(f"{CORE}/pods?resourceVersion=0")
-                self._pods = {item["metadata"]["name"]: item for item in items}
-                self._pods_at = time.monotonic()
-                # Not those of a CronJob, which come for ever.
-                ours = [p for p in items if "ownerReferences" not in p["metadata"]]
-                came = {p["metadata"]["name"] for p in ours if pod_state.is_ready(p)}
-                if came - self._came:
-                    self._came |= came
-                    self._came_at = self._pods_at
-            return self._pods
+        pods = self._pods.current()
+        # Not those of a CronJob, which come for ever.
+        ours = (name for name, pod in pods.items() if "ownerReferences" not in pod["metadata"])
+        if came := {
+            name for name in ours if name not in self._came and pod_state.is_ready(pods[name])
+        }:
+            self._came |= came
+            self._came_at = time.monotonic()
+        return pods
 
     def ready(self, name: str, seconds: float = READY_SECONDS) -> Json:
         """Wait until a pod is ready, so many seconds after all pods were made; return it.
@@ -128,11 +132,31 @@ class Cluster:
         try:
             return wait(f"pod {name} is ready", look_now, seconds=left, hopeless=self._none_comes)
         except WaitedInVain as error:
-            raise CheckFailed(
-                f"pod {name} is not Ready: {self._event(name)}",
-                tried=f"kubectl -n {NAMESPACE} describe pod {name}",
-                got=self.condition(name),
-            ) from error
+            raise self._not_ready(name) from error
+
+    def _not_ready(self, name: str) -> CheckFailed:
+        event = self._event(name)
+        return CheckFailed(
+            f"pod {name} is not Ready: {event}",
+            tried=f"kubectl -n {NAMESPACE} describe pod {name}",
+            got=self.condition(name).removesuffix(f"; {event}"),
+            node=self.pods().get(name, {}).get("spec", {}).get("nodeName", ""),
+        )
+
+    def expect_started(self, uses: Iterable[str], nodes: Collection[str]) -> None:
+        """Explain a timeout: fail if the runtime could not start a pod that the check needs.
+
+        Args:
+            uses: the check's sets of objects.
+            nodes: only pods on these nodes count; all if empty.
+        """
+        bodies = (body for name in uses for _, body in manifests.SETS[name](self.topology))
+        prefixes = tuple(f"{body['metadata']['name']}-" for body in bodies)
+        for name, pod in self.pods().items():
+            here = not nodes or pod["spec"].get("nodeName") in nodes
+            waiting = here and f"{name}-".startswith(prefixes) and not pod_state.is_ready(pod)
+            if waiting and NOT_STARTED.search(self._event(name)):
+                raise self._not_ready(name)
 
     def _none_comes(self) -> bool:
         """Whether others came up, and none has for a while: what is missing then stays away."""
@@ -156,8 +180,11 @@ class Cluster:
     def _event(self, name: str) -> str:
         query = urllib.parse.urlencode({"fieldSelector": f"involvedObject.name={name}"})
         items = self.api.items(f"{CORE}/events?{query}")
-        items = [event for event in items if event.get("type") == "Warning"] or items
-        return str(items[-1].get("message", "")) if items else "no events"
+        messages = [str(e.get("message", "")) for e in items if e.get("type") == "Warning"]
+        if not messages:
+            return f"its last event is {items[-1].get('reason')}" if items else "no events"
+        # The runtime's error says more than the back-off that follows it.
+        return _NOISE.sub("", next(filter(NOT_STARTED.search, reversed(messages)), messages[-1]))
 
     def address(self, name: str, family: str = "") -> str:
         """A pod's address, the primary one if no family is named."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from concurrent import futures
 from concurrent.futures import Future, ThreadPoolExecutor
 
@@ -14,7 +14,7 @@ from labtool.verify.cluster.api import Api, ApiRefused, Json
 from labtool.verify.model import REFUSES, CheckFailed
 from labtool.verify.node.connect import background
 from labtool.verify.resources import manifests
-from labtool.verify.resources.objects import CORE
+from labtool.verify.resources.objects import CORE, avoid
 from labtool.verify.waits import STEP, wait
 
 CONFLICT, BUSY = 409, 500
@@ -42,13 +42,17 @@ class ObjectMaker:
         topology: the lab.
         api: its API.
         uses: the names of the sets of objects.
+        off: the nodes that no pod may be scheduled on.
 
     Attributes:
         uses: each of them once.
         made_at: when all were made, by time.monotonic(); 0 before.
     """
 
-    def __init__(self, topology: Topology, api: Api, uses: Iterable[str]) -> None:
+    def __init__(
+        self, topology: Topology, api: Api, uses: Iterable[str], off: Collection[str] = ()
+    ) -> None:
+        self._off = off
         self.made_at = 0.0
         self._topology = topology
         self._api = api
@@ -152,7 +156,7 @@ class ObjectMaker:
     def _put(self, name: str, path: str, body: Json) -> bool:
         """Create an object of a set; a refused one fails the checks that act on that set alone."""
         try:
-            self._create(path, body)
+            self._create(path, avoid(body, self._off))
         except Refused as refusal:
             self._refused.setdefault(name, refusal)
             return False

@@ -21,12 +21,16 @@ from labtool.process import Executed
 Value = TypeVar("Value")
 _SSH = SshProvider()
 # The exit code where a machine takes no command at all, as ssh has it; and what `tail` says then.
-_NOT_TAKEN = 255
+NOT_TAKEN = 255
 NO_COMMAND = "cannot run commands on the node: "
+# The connections given with `pytest --hosts`, by Node.machine. They replace labtool's own.
+GIVEN: dict[str, Host] = {}
 
 
 def host_of(topology: Topology, node: Node) -> Host:
     """The machine as pytest-testinfra sees it."""
+    if node.machine in GIVEN:
+        return GIVEN[node.machine]
     return Host(_Remote(topology, node) if topology.over_ssh else _Container(node.machine))
 
 
@@ -47,7 +51,7 @@ class _Remote(BaseBackend):  # type: ignore[misc]
         try:
             done = _SSH.execute(self._topology, self._node, ["sh", "-c", line])
         except ProviderError as error:
-            done = Executed(_NOT_TAKEN, "", str(error))
+            done = Executed(NOT_TAKEN, "", str(error))
         return self.result(done.code, line.encode(), done.output, done.error)
 
 
@@ -63,7 +67,7 @@ class _Container(BaseBackend):  # type: ignore[misc]
         try:
             done = container_exec.run(self.hostname, ["/bin/sh", "-c", line])
         except OSError as error:
-            done = (_NOT_TAKEN, b"", f"{self.hostname}: {error}".encode())
+            done = (NOT_TAKEN, b"", f"{self.hostname}: {error}".encode())
         return self.result(done[0], line.encode(), *done[1:])
 
 
@@ -93,4 +97,4 @@ def tail(topology: Topology, node: Node, command: str, seconds: float) -> str:
     except (TimeoutError, subprocess.SubprocessError, OSError) as error:
         return f"{node.machine} did not respond: {error}"
     said = str(done.stdout or done.stderr)
-    return f"{NO_COMMAND}{said}" if done.rc == _NOT_TAKEN else said
+    return f"{NO_COMMAND}{said}" if done.rc == NOT_TAKEN else said

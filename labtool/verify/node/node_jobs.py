@@ -5,11 +5,12 @@ from __future__ import annotations
 import json
 import uuid
 
-from labtool.plan.components import Bind, Role
+from labtool.plan.components import Role
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.spec.networks import IPV4, LOOPBACK, in_url
+from labtool.spec.networks import in_url
 from labtool.verify import check_registry
+from labtool.verify.configuration import audit_log, url, url_host
 from labtool.verify.model import is_master
 from labtool.verify.probing.balancer_jobs import balancer_jobs
 from labtool.verify.probing.etcd_jobs import etcd_jobs, foreign_jobs, members_tried_from
@@ -21,18 +22,25 @@ from labtool.verify.probing.probe_job import (
     PKI,
     Jobs,
     command,
-    units,
     web,
 )
 from labtool.verify.probing.tools_jobs import tools_jobs
 
 KUBELET_CERT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
-AUDIT_LOG = "/var/log/kubernetes/audit/audit.log"
+KUBECONFIG_FILES = [
+    f"/etc/kubernetes/{name}.conf"
+    for name in (
+        "admin",
+        "super-admin",
+        "controller-manager",
+        "scheduler",
+        "kubelet",
+        "bootstrap-kubelet",
+    )
+]
+# The path is the API server's, which need not be mounted from the same path on the node.
+_GREP_LOG = 'grep -F "$0" "/proc/$(pidof -s kube-apiserver)/root$1"'
 AUDIT_MARK = f"labtool-verify-{uuid.uuid4().hex[:12]}"
-PROCESSES = ("etcd", "kube-apiserver", "kube-controller", "kube-scheduler", "kubelet", "haproxy")
-
-# But for those that come in by the published port: the engine is at their other end.
-_IPV4_CONNECTIONS = command("ss", "-Hntp4", "state", "established", "not", "sport", "=", ":6443")
 
 
 def jobs(topology: Topology, node: Node) -> Jobs:
@@ -43,46 +51,29 @@ def jobs(topology: Topology, node: Node) -> Jobs:
     if node in topology.etcd_members:
         found |= etcd_jobs(topology, node)
     if node.role is Role.ETCD:
-        return found | _file_jobs() | {"units": units("etcd")}
+        return found | _key_jobs()
     found |= _node_jobs(topology, node)
     if node.role is Role.MASTER:
-        found |= _api_jobs(topology, node) | _control_jobs(topology)
+        found |= _api_jobs(topology, node) | _control_jobs(topology, node)
         for member in members_tried_from(topology, node):
             found |= foreign_jobs(member)
     return found
 
 
 def _machine_jobs(topology: Topology, node: Node) -> Jobs:
-    ports = {p.number for c in topology.components(node) for p in c.ports if p.protocol == "tcp"}
-    loopback = in_url(topology.loopback)
-    own = dict.fromkeys((Bind.LOOPBACK, Bind.EACH_LOOPBACK, Bind.NODE), loopback)
-    own[Bind.LOOPBACK_IPV4] = LOOPBACK[IPV4]
-    address = {
-        p.number: own.get(p.bind, node.url_host) for c in topology.components(node) for p in c.ports
-    }
-    return {
-        "clock": {"kind": "clock"},
-        "listeners": command("ss", "-Hlntuwp"),
-        "hostname": command("hostname"),
-        **{
-            f"own_address:{family}": command("getent", f"ahostsv{family[-1]}", node.name)
-            for family in topology.families
-        },
-        **({} if IPV4 in topology.families else {"ipv4_connections": _IPV4_CONNECTIONS}),
-        "failed_units": command("systemctl", "--failed", "--plain", "--no-legend", "--no-pager"),
-        "processes": {"kind": "processes", "names": list(PROCESSES)},
-        **{
-            f"port:{number}": {"kind": "port", "address": address[number], "port": number}
-            for number in sorted(ports - {0})
-        },
-    }
+    found: Jobs = {"clock": {"kind": "clock"}}
+    for port in (p for component in topology.components(node) for p in component.ports):
+        if port.number and port.protocol == "tcp":
+            address = url_host(topology, node, port)
+            found[f"port:{port.number}"] = {"kind": "port", "address": address, "port": port.number}
+    return found
 
 
 def _node_jobs(topology: Topology, node: Node) -> Jobs:
-    kubelet, loopback = f"https://{node.url_host}:10250", in_url(topology.loopback)
+    kubelet, loopback = url(topology, node, 10250), in_url(topology.loopback)
     service = in_url(topology.api_service_address)
     return {
-        **_file_jobs(*topology.cni.files),
+        **_key_jobs(),
         **_runtime_jobs(),
         **_identity_jobs(topology, node),
         **tools_jobs(topology),
@@ -97,8 +88,9 @@ def _node_jobs(topology: Topology, node: Node) -> Jobs:
             for component in topology.cni.components
             if component.health
         },
-        "kubelet_healthz": web(f"http://{loopback}:10248/healthz", **PATIENT),
-        "kubelet_anonymous": web(f"{kubelet}/pods", ca=KUBELET_CA),
+        "kubelet_healthz": web(f"{url(topology, node, 10248)}/healthz", **PATIENT),
+        "kubelet_anonymous": web(f"{kubelet}/pods"),
+        "kubelet_by_address": web(f"{kubelet}/healthz", ca=KUBELET_CA),
         "kubelet_by_name": web(f"{kubelet}/healthz", ca=KUBELET_CA, name=node.name),
         "kubelet_version": command("sh", "-c", 'exec "/proc/$(pidof -s kubelet)/exe" --version'),
         "proxy_build": web(f"http://{loopback}:10249/metrics", **BUILD),
@@ -137,48 +129,17 @@ def _identity_jobs(topology: Topology, node: Node) -> Jobs:
     }
 
 
-def _file_jobs(*more: str) -> Jobs:
+def _key_jobs() -> Jobs:
+    """These run on the node because they read private keys."""
     certificates = [f"{PKI}/**/*.crt", "/var/lib/kubelet/pki/*.crt"]
     return {
-        "text": {
-            "kind": "read",
-            "paths": [
-                "/proc/sys/net/ipv4/ip_forward",
-                "/proc/sys/net/ipv6/conf/all/forwarding",
-                "/proc/sys/net/bridge/bridge-nf-call-ip*tables",
-                "/proc/swaps",
-                "/proc/1/status",
-                "/etc/machine-id",
-                "/etc/kubernetes/resolv.conf",
-                "/etc/containerd/config.toml",
-                "/var/lib/kubelet/config.yaml",
-                "/etc/systemd/system/kubelet.service",
-                "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf",
-                *certificates,
-                *more,
-            ],
-        },
-        "files": {
-            "kind": "files",
-            "paths": [
-                "/etc/kubernetes/*.conf",
-                "/etc/kubernetes/manifests/*",
-                f"{PKI}/**/*",
-                "/var/lib/kubelet/config.yaml",
-                "/var/lib/kubelet/kubeadm-flags.env",
-                "/var/lib/kubelet/pki/*",
-                "/var/lib/etcd",
-                AUDIT_LOG,
-            ],
-        },
         "key_pairs": {"kind": "key_pairs", "paths": certificates},
-        "kubeconfigs": {"kind": "kubeconfigs", "paths": ["/etc/kubernetes/*.conf"]},
+        "kubeconfigs": {"kind": "kubeconfigs", "paths": KUBECONFIG_FILES},
     }
 
 
 def _runtime_jobs() -> Jobs:
     return {
-        "units": units("kubelet", "containerd"),
         "cri_info": command("crictl", "info"),
         "cri_version": command("crictl", "version"),
         "cri_containers": command("crictl", "ps", "-o", "json"),
@@ -195,6 +156,11 @@ def _api_jobs(topology: Topology, node: Node) -> Jobs:
         "headers": {"Content-Type": "application/json", "X-Remote-User": "labtool-verify"},
     }
     marked = f"{base}/api/v1/namespaces/default/configmaps/{AUDIT_MARK}-{node.name}"
+    log = audit_log(topology)
+    audited = [
+        web(marked, method="DELETE", **admin),
+        command("sh", "-c", _GREP_LOG, f"{AUDIT_MARK}-{node.name}", log, until_ok=4),
+    ]
     return {
         "readyz": web(f"{base}/readyz?verbose", **admin, **PATIENT),
         "livez": web(f"{base}/livez?verbose", **admin, **PATIENT),
@@ -206,7 +172,7 @@ def _api_jobs(topology: Topology, node: Node) -> Jobs:
         "metrics_anonymous": web(f"{base}/metrics", ca=KUBELET_CA),
         "api_anonymous": web(f"{base}/api/v1/namespaces/kube-system/secrets", ca=KUBELET_CA),
         "api_anonymous_readyz": web(f"{base}/readyz", ca=KUBELET_CA, **PATIENT),
-        "api_loopback": web(f"https://{loopback}:6443/readyz", ca=KUBELET_CA),
+        "api_loopback": web(f"https://{loopback}:6443/readyz", ca=KUBELET_CA, name="kubernetes"),
         "front_proxy": web(
             f"{base}/apis/authentication.k8s.io/v1/selfsubjectreviews",
             ca=KUBELET_CA,
@@ -217,26 +183,22 @@ def _api_jobs(topology: Topology, node: Node) -> Jobs:
         "front_proxy_imposter": web(
             f"{base}/apis/authentication.k8s.io/v1/selfsubjectreviews", **admin, **as_someone
         ),
-        "own_call": {
-            "kind": "steps",
-            "steps": [
-                web(marked, method="DELETE", **admin),
-                command("grep", "-F", f"{AUDIT_MARK}-{node.name}", AUDIT_LOG, until_ok=4),
-            ],
-        },
+        **({"own_call": {"kind": "steps", "steps": audited}} if log else {}),
         "api_to_etcd": command("ss", "-Hntp", "state", "established", "dport", "=", ":2379"),
     }
 
 
-def _control_jobs(topology: Topology) -> Jobs:
-    loopback = in_url(topology.loopback)
+def _control_jobs(topology: Topology, node: Node) -> Jobs:
+    scheduler, manager = url(topology, node, 10259), url(topology, node, 10257)
     return {
-        "scheduler_healthz": web(f"https://{loopback}:10259/healthz", **PATIENT),
-        "scheduler_metrics": web(f"https://{loopback}:10259/metrics"),
-        "scheduler_build": web(f"https://{loopback}:10259/metrics", **ADMIN, **BUILD),
-        "kcm_build": web(f"https://{loopback}:10257/metrics", **ADMIN, **BUILD),
-        "kubectl_version": command("kubectl", "version", "--client", "-o", "json"),
-        "kcm_healthz": web(f"https://{loopback}:10257/healthz", **PATIENT),
-        "kcm_metrics": web(f"https://{loopback}:10257/metrics"),
+        "scheduler_healthz": web(f"{scheduler}/healthz", **PATIENT),
+        "scheduler_metrics": web(f"{scheduler}/metrics"),
+        "scheduler_build": web(f"{scheduler}/metrics", **ADMIN, **BUILD),
+        "kcm_build": web(f"{manager}/metrics", **ADMIN, **BUILD),
+        "kubectl_version": command(
+            "kubectl", "version", "--client", "-o", "json", env={"KUBECONFIG": "/dev/null"}
+        ),
+        "kcm_healthz": web(f"{manager}/healthz", **PATIENT),
+        "kcm_metrics": web(f"{manager}/metrics"),
         "kubeadm_certs": command("kubeadm", "certs", "check-expiration", timeout=20),
     }

@@ -1,29 +1,34 @@
-"""Looks at nodes: which jobs the probe does there, and its answers.
+"""A node as checks see it: a testinfra host, and the results of the probe.
 
-Checks of one node read from here. All nodes are looked at at the same time when verify
-begins, for what the chosen checks read; what comes back is plain data, so that every check of this
-kind can be tested without a node.
+Units, sockets, processes, files and sysctls are read with testinfra's modules. Requests, TLS
+handshakes and slow commands are probe jobs, which start on all nodes when the run begins.
 """
 
 from __future__ import annotations
 
+import base64
 import json
 import shlex
 import threading
 import time
 from collections.abc import Iterable, Mapping
 from contextlib import nullcontext, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
 from testinfra.backend.base import CommandResult
+from testinfra.host import Host
+from testinfra.modules.file import File
 
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.spec.networks import in_url
+from labtool.verify import configuration
 from labtool.verify.model import CheckFailed
-from labtool.verify.node.connect import background, host_of
+from labtool.verify.node.connect import GIVEN, background, host_of
 from labtool.verify.node.node_jobs import jobs
+from labtool.verify.node.shell import Shell, Snapshot, node_pipe, unreachable
 from labtool.verify.probing import probe
 from labtool.verify.probing.probe_job import Jobs
 
@@ -40,6 +45,8 @@ def look(topology: Topology, node: Node, wanted: Jobs) -> dict[str, Any]:
         CheckFailed: the node did not answer.
     """
     line = shlex.join(["python3", "-c", _PROGRAM, json.dumps(wanted), str(topology.patience)])
+    if node.machine in GIVEN:  # Ansible would take the script's braces for a template
+        line = f"echo {base64.b64encode(line.encode()).decode()} | base64 -d | sh"
     # Machines over SSH have cores of their own.
     with nullcontext() if topology.over_ssh else _AT_ONCE:
         sent, done = _send(topology, node, line)
@@ -47,12 +54,7 @@ def look(topology: Topology, node: Node, wanted: Jobs) -> dict[str, Any]:
             # `docker exec` loses output now and then (github.com/moby/moby/issues/27289).
             sent, done = _send(topology, node, line)
     if done.rc != 0:
-        raise CheckFailed(
-            f"{node.name} (host {node.machine}) did not respond",
-            tried="run a command on the node",
-            got="\n".join(str(done.stderr).strip().splitlines()[-4:]),
-            node=node.name,
-        )
+        raise unreachable(node, "\n".join(str(done.stderr).strip().splitlines()[-4:]))
     answers = cast("dict[str, Any]", json.loads(str(done.stdout)))
     if "clock" in answers:
         answers["clock"] |= {"sent": sent, "received": time.time()}
@@ -83,12 +85,7 @@ class Look:
         try:
             return self._future.result(timeout=max(self._end - time.monotonic(), 0))
         except TimeoutError as error:
-            raise CheckFailed(
-                f"{self._node.name} (host {self._node.machine}) did not respond within "
-                f"{self._seconds:.0f} s",
-                tried="run a command on the node",
-                node=self._node.name,
-            ) from error
+            raise unreachable(self._node, f"timed out after {self._seconds:.0f} s") from error
 
 
 class NodeView:
@@ -118,6 +115,23 @@ class NodeView:
         self._peers = peers or {}
         self._looks: dict[str, Look] = {}
         self._lock = threading.Lock()
+        self._shell = Shell(node.machine, partial(node_pipe, topology, node))
+        given = GIVEN.get(node.machine)
+        seconds = ANSWER_SECONDS * topology.patience
+        self._host = Host(Snapshot(node, given.backend if given else self._shell, seconds))
+
+    @property
+    def host(self) -> Host:
+        """The node for testinfra's modules. Each command runs once per view."""
+        return self._host
+
+    def close(self) -> None:
+        """Disconnect from the node."""
+        self._shell.close()
+
+    def url(self, default: int) -> str:
+        """The configured base URL of a port, by its default number."""
+        return configuration.url(self.topology, self.node, default)
 
     def begin(self, wanted: Iterable[str] | None = None) -> None:
         """Start one look for these jobs, or for all that there are; none is done twice."""
@@ -148,16 +162,25 @@ class NodeView:
             raise CheckFailed(f"probe job {key!r} failed on {self.name}", got=answer["failed"])
         return answer
 
-    def text(self, path: str) -> str:
-        """What is in a file.
+    def file(self, path: str) -> File:
+        """A file or directory that must exist.
 
         Raises:
-            CheckFailed: the node has no such file.
+            CheckFailed: it is missing.
         """
-        found = self["text"].get(path)
-        if found is None:
-            raise CheckFailed(f"{path} is missing on {self.name}", tried=f"cat {path}")
-        return str(found)
+        file = self.host.file(path)
+        if not file.exists:
+            what = f"{path} is missing on {self.name}"
+            raise CheckFailed(what, tried=f"stat {path}", node=self.name)
+        return file
+
+    def text(self, path: str) -> str:
+        """The content of a file that must exist."""
+        return str(self.file(path).content.decode(errors="replace"))
+
+    def find(self, directory: str) -> list[str]:
+        """The paths of all files under a directory."""
+        return sorted(self.host.run("find -L %s -type f", directory).stdout.splitlines())
 
     def output(self, key: str) -> str:
         """What a command printed.
@@ -186,7 +209,7 @@ class NodeView:
 
 
 class Unseen(NodeView):
-    """A node that nobody looks at: it notes what a check would read there, and fails it.
+    """A node that is not contacted: it records the probe jobs that a check reads, and fails it.
 
     Args:
         topology: the lab.
@@ -198,10 +221,18 @@ class Unseen(NodeView):
         super().__init__(topology, node)
         self._read = read
 
+    @property
+    def host(self) -> Host:
+        """No connection."""
+        raise unreachable(self.node)
+
+    def begin(self, wanted: Iterable[str] | None = None) -> None:
+        """Start nothing."""
+
     def __getitem__(self, key: str) -> Any:
         """No answer."""
         self._read.add(key)
-        raise CheckFailed(f"{self.name} has not been probed")
+        raise unreachable(self.node)
 
 
 class Lab:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.spec.networks import in_url
-from labtool.verify.probing.probe_job import Jobs, command, units, web
+from labtool.verify.probing.probe_job import Jobs, command, web
 
 HAPROXY = "/etc/haproxy/haproxy.cfg"
 KEEPALIVED = "/etc/keepalived/keepalived.conf"
@@ -20,9 +20,7 @@ def balancer_jobs(topology: Topology, node: Node) -> Jobs:
     stats = web(f"http://{loopback}:8404/stats;csv", limit=100_000)
     front = web(f"https://{loopback}:6443/livez", times=3 * len(topology.masters))
     return {
-        "text": {"kind": "read", "paths": [HAPROXY, KEEPALIVED, "/etc/machine-id"]},
         "spread": {"kind": "steps", "steps": [stats, front, stats]},
-        "units": units("haproxy", "keepalived"),
         "stats_outside": web(f"http://{node.url_host}:8404/stats", timeout=2),
         **(_pair_jobs() if topology.virtual_address else {}),
     }

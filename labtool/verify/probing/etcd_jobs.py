@@ -8,6 +8,7 @@ from labtool.plan.components import ETCD_READY
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.spec.networks import in_url
+from labtool.verify.configuration import url
 from labtool.verify.probing.probe_job import (
     ADMIN,
     ETCD_CLIENT,
@@ -60,7 +61,7 @@ def etcd_jobs(topology: Topology, node: Node) -> Jobs:
         "etcd_peer": web(
             f"{peer}/members", ca=ca, cert=f"{ETCD_PKI}/peer.crt", key=f"{ETCD_PKI}/peer.key"
         ),
-        "etcd_metrics": web(f"http://{loopback}:2381/metrics", limit=400_000),
+        "etcd_metrics": web(f"{url(topology, node, 2381)}/metrics", **ETCD_CLIENT, limit=400_000),
         "etcd_metrics_outside": web(f"http://{node.url_host}:2381/metrics", timeout=2),
         "etcd_2379_nobody": web(f"{client}/version"),
         "etcd_2380_nobody": web(f"{peer}/members"),

@@ -13,6 +13,7 @@ import concurrent.futures
 import contextlib
 import hashlib
 import http.client
+import itertools
 import json
 import os
 import pathlib
@@ -35,6 +36,14 @@ PATIENCE = int(sys.argv[2]) if __name__ == "__main__" and len(sys.argv) > 2 else
 DIGEST_BELOW = 1_000_000
 # A and AAAA: RFC 1035, 3.2.2, and RFC 3596, 2.1.
 _RECORDS = {socket.AF_INET: 1, socket.AF_INET6: 28}
+# The common name of the client certificate that kubeadm puts in each kubeconfig.
+_USERS = {
+    "admin.conf": b"kubernetes-admin",
+    "super-admin.conf": b"kubernetes-super-admin",
+    "controller-manager.conf": b"system:kube-controller-manager",
+    "scheduler.conf": b"system:kube-scheduler",
+    "kubelet.conf": b"system:node:",
+}
 
 
 def run(job: Job) -> Answer:
@@ -129,19 +138,54 @@ def key_pairs(job: Job) -> Answer:
 
 
 def kubeconfigs(job: Job) -> Answer:
-    """The public half of kubeconfig files: server, CA and client certificate."""
+    """The CA and the client certificate of kubeconfig files, ignoring entries that users added."""
     found = {}
-    for path in _expand(job["paths"]):
-        text = pathlib.Path(path).read_text(encoding="utf-8")
-        found[path] = {
-            name: match[1].strip("\"'") if (match := re.search(rf"{name}:\s*(\S+)", text)) else ""
-            for name in (
-                "server",
-                "certificate-authority-data",
-                "client-certificate-data",
-                "client-certificate",
-            )
+    for path in map(pathlib.Path, _expand(job["paths"])):
+        authorities = _credentials(path, "certificate-authority")
+        with contextlib.suppress(OSError):
+            ours = (path.parent / "pki/ca.crt").read_bytes()
+            authorities.sort(key=lambda pem: pem != ours)
+        client = _own_certificates(path) or _credentials(path, "client-certificate")
+        if path.name == "kubelet.conf" and _values(path, "client-certificate"):
+            client = []  # the rotated certificate, which is reported by its own path
+        found[str(path)] = {
+            "certificate-authority-data": base64.b64encode(b"".join(authorities[:1])).decode(),
+            "client-certificate-data": base64.b64encode(b"".join(client[:1])).decode(),
         }
+    return found
+
+
+def _values(kubeconfig: pathlib.Path, key: str) -> list[str]:
+    """Every value of a key in YAML or JSON. Nodes have no YAML library."""
+    raw = kubeconfig.read_bytes()
+    encoding = "utf-16" if raw.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8"
+    text = re.sub(r"(?m)(^|\s)#.*", "", raw.decode(encoding, errors="replace"))
+    return re.findall(rf"""{key}["']?:\s*(?:[>|]-?\s+)?["']?([^\s"',}}]+)""", text)
+
+
+def _credentials(kubeconfig: pathlib.Path, key: str) -> list[bytes]:
+    """Every certificate or key of one kind in a kubeconfig, embedded or in a file."""
+    found = []
+    for value in _values(kubeconfig, f"{key}-data"):
+        with contextlib.suppress(ValueError):
+            found.append(base64.b64decode(value))
+    for value in _values(kubeconfig, key):
+        with contextlib.suppress(OSError, ValueError):
+            found.append((kubeconfig.parent / value).read_bytes())
+    if key == "client-key":
+        return found
+    # A certificate's file may contain its private key too.
+    block = rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?"
+    return [b"".join(re.findall(block, pem)) for pem in found]
+
+
+def _own_certificates(kubeconfig: pathlib.Path) -> list[bytes]:
+    """The client certificates of the user that kubeadm created this file for."""
+    found = []
+    for pem in _credentials(kubeconfig, "client-certificate"):
+        with contextlib.suppress(ValueError, IndexError):
+            if _USERS.get(kubeconfig.name, b"") in base64.b64decode(pem.split(b"-----")[2]):
+                found.append(pem)
     return found
 
 
@@ -208,16 +252,23 @@ def _tls(job: Job) -> ssl.SSLContext:
 
 
 def _come_as(context: ssl.SSLContext, kubeconfig: str) -> None:
-    """Show the client certificate that is inside of a kubeconfig."""
-    text = pathlib.Path(kubeconfig).read_text(encoding="utf-8")
-    parts = re.findall(r"client-(?:certificate|key)-data:\s*(\S+)", text)
-    # Python reads certificates from files alone; this one is in memory, and nobody else's.
-    memory = os.memfd_create("identity")
-    try:
-        os.write(memory, b"\n".join(base64.b64decode(part) for part in parts))
-        context.load_cert_chain(f"/proc/self/fd/{memory}")
-    finally:
-        os.close(memory)
+    """Authenticate as a kubeconfig's original user, whatever its current context is."""
+    path = pathlib.Path(kubeconfig)
+    spare = [path.with_name("super-admin.conf")] if path.name == "admin.conf" else []
+    pairs = (
+        pair
+        for file in (path, *spare)
+        if file.exists()
+        for pair in itertools.product(_own_certificates(file), _credentials(file, "client-key"))
+    )
+    for pair in pairs:
+        # Python reads certificates from files alone; this one is in memory, and nobody else's.
+        with os.fdopen(os.memfd_create("identity"), "wb", buffering=0) as memory:
+            memory.write(b"\n".join(pair))
+            with contextlib.suppress(ssl.SSLError):  # another user's key
+                context.load_cert_chain(f"/proc/self/fd/{memory.fileno()}", password=b"")
+                return
+    raise OSError(f"{kubeconfig} no longer has the certificate and key of its original user")
 
 
 def _web_once(job: Job) -> Answer:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import copy
 import uuid
+from collections.abc import Collection
 from typing import Any
 
 from labtool.plan.topology import Topology
@@ -100,6 +102,23 @@ def only_on(*nodes: str) -> Json:
     terms = {"nodeSelectorTerms": [{"matchExpressions": [names]}]}
     required = {"requiredDuringSchedulingIgnoredDuringExecution": terms}
     return {"nodeAffinity": {**_RATHER_ON_WORKERS, **required}}
+
+
+def avoid(body: Json, nodes: Collection[str]) -> Json:
+    """The object with its pods kept off these nodes: a stopped node stays Ready for 50 s."""
+    if not nodes:
+        return body
+    body = copy.deepcopy(body)
+    spec = body.get("spec", {})
+    while inner := spec.get("jobTemplate") or spec.get("template"):
+        spec = inner["spec"]
+    if "affinity" in spec:
+        names = {"key": "kubernetes.io/hostname", "operator": "NotIn", "values": sorted(nodes)}
+        terms = {"nodeSelectorTerms": [{"matchExpressions": [names]}]}
+        spec["affinity"]["nodeAffinity"].setdefault(
+            "requiredDuringSchedulingIgnoredDuringExecution", terms
+        )
+    return body
 
 
 def pod(name: str, spec: Json, **labels: str) -> tuple[str, Json]:

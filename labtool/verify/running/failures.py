@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from labtool.machines import switch_on
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.verify.model import CheckFailed, Row
+from labtool.verify.model import Row
 from labtool.verify.results import Failure
 from labtool.verify.running import logs
 
@@ -38,7 +38,8 @@ class Failures:
             again = f"{on}; then labtool verify {lab} '{row.id}'"
             return Failure(str(error), component, off, next_step=again)
         node, log = self._log(component, [getattr(error, "node", ""), *reversed(row.nodes)])
-        known = isinstance(error, CheckFailed)
+        # testinfra asserts that its commands succeed.
+        known = isinstance(error, AssertionError)
         return Failure(
             what=str(error)
             if known

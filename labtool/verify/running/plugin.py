@@ -1,42 +1,46 @@
-"""The pytest plugin that runs the suite: chooses rows, judges them, reports.
+"""The pytest plugin that runs the suite, for `labtool verify` and for `pytest --hosts`.
 
-It is loaded by the child process that `labtool.verify.running.runner` starts; results leave as
-lines of JSON on the file descriptor that the order names. What fails is tried again at the end:
-a machine that all these pods keep busy answers late.
+`labtool verify` starts it in a child process and reads results as JSON lines from a pipe. Failed
+checks are retried once at the end, because a host that is starting many pods may respond late.
 """
 
 from __future__ import annotations
 
+import importlib
+import json
 import os
 from collections.abc import Iterator
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from labtool.plan.topology import Topology
 from labtool.verify import check_registry
-from labtool.verify.model import Check, Row
-from labtool.verify.results import Failure
+from labtool.verify.model import Row
 from labtool.verify.running.child import ORDER
 from labtool.verify.running.session import Order, Session
 
+_SUITE = Path(__file__).parents[1] / "suite"
+KEY = pytest.StashKey[Session]()
+
 
 class RowItem(pytest.Item):
-    """A row as pytest runs it."""
+    """A row as pytest reports it."""
 
-    def __init__(self, *, row: Row, session_data: Session, **more: Any) -> None:
+    def __init__(self, *, row: Row, **more: Any) -> None:
         super().__init__(**more)
         self.row = row
-        self.data = session_data
-        self.took: float | None = None
 
     def runtest(self) -> None:
-        """Do the check."""
-        self.took = self.data.outcome(self.row)
+        """Raise the check's failure."""
+        self.config.stash[KEY].outcome(self.row)
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], *_: Any, **__: Any) -> str:
-        """The check's own words, no traceback."""
-        return str(excinfo.value)
+        """The check's message and evidence, without a traceback."""
+        failure = self.config.stash[KEY].failures.of(self.row, excinfo.value)
+        return "\n".join(filter(None, (failure.what, failure.tried, failure.got, failure.log)))
 
     def reportinfo(self) -> tuple[Path, None, str]:
         """How pytest's own reports call it."""
@@ -46,81 +50,72 @@ class RowItem(pytest.Item):
 class SuiteModule(pytest.Module):
     """A module of the suite; its check functions become rows."""
 
-    def collect(self) -> list[pytest.Item]:
+    def collect(self) -> Iterator[pytest.Item]:
         """One item for each row that was asked for."""
-        data: Session = self.config.stash[KEY]
-        found: list[pytest.Item] = []
-        for function in vars(self.obj).values():
+        data = self.config.stash[KEY]
+        module = importlib.import_module(
+            check_registry.module_name(self.path.stem.removeprefix("test_"))
+        )
+        for function in vars(module).values():
             check = getattr(function, "labtool_check", None)
-            if not isinstance(check, Check) or check.module != self.obj.__name__:
+            if check is None or check.module != module.__name__:
                 continue
-            for label in check.where(data.topology):
-                row = Row(check, label)
+            for row in (Row(check, label) for label in check.where(data.topology)):
                 if row.id in data.wanted:
                     data.functions[row.id] = function
-                    found.append(RowItem.from_parent(self, name=row.id, row=row, session_data=data))
-        return found
-
-
-KEY = pytest.StashKey[Session]()
+                    yield RowItem.from_parent(self, name=row.id, row=row)
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Read the order."""
-    config.stash[KEY] = Session(Order(Path(os.environ[ORDER]).read_text(encoding="utf-8")))
+    """Read the order of `labtool verify`, unless `pytest --hosts` has set up a session."""
+    if KEY not in config.stash:
+        data = json.loads(Path(os.environ[ORDER]).read_text(encoding="utf-8"))
+        topology = Topology.from_dict(data.pop("topology"))
+        config.stash[KEY] = Session(Order(topology, **data))
 
 
-def pytest_pycollect_makemodule(module_path: Path, parent: pytest.Collector) -> pytest.Module:
-    """Collect our modules our way."""
-    module: pytest.Module = SuiteModule.from_parent(parent, path=module_path)
-    return module
+def pytest_pycollect_makemodule(
+    module_path: Path, parent: pytest.Collector
+) -> pytest.Module | None:
+    """Collect the suite's modules, and leave other tests to pytest."""
+    if module_path.parent.samefile(_SUITE):
+        return SuiteModule.from_parent(parent, path=module_path)
+    return None
 
 
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """First what can be judged at once, then what acts on objects in the cluster."""
-    rows = [item for item in items if isinstance(item, RowItem)]
-    place = {check_registry.module_name(area): n for n, area in enumerate(check_registry.SUITE)}
-    data = config.stash[KEY]
-    rows.sort(key=lambda item: (data.acts(item.row), place.get(item.row.check.module, 99)))
-    items[:] = rows
-    data.say("plan", rows=[item.row.id for item in rows])
-    data.begin([item.row for item in rows])
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_runtestloop(session: pytest.Session) -> Iterator[None]:
-    """After all rows, judge the doubted ones again."""
-    done = yield
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtestloop(session: pytest.Session) -> bool | None:
+    """Run the selected checks concurrently before pytest reports them one by one."""
+    if session.config.option.collectonly or session.testsfailed:
+        return None
     data = session.config.stash[KEY]
+    rows = [item.row for item in session.items if isinstance(item, RowItem)]
+    place = {check_registry.module_name(area): n for n, area in enumerate(check_registry.SUITE)}
+    rows.sort(key=lambda row: (data.acts(row), place[row.check.module]))
+    session.config.get_terminal_writer().line(
+        f"Running {len(rows)} checks on lab {data.topology.name}"
+    )
+    data.begin(rows)
+    for row in rows:
+        _finish(data, row)
     if data.doubted:
         data.say("doubted", rows=[row.id for row in data.doubted])
         data.try_again()
-        for item in session.items:
-            if isinstance(item, RowItem) and item.row in data.doubted:
-                item.ihook.pytest_runtest_protocol(item=item, nextitem=None)
-    return done
+        for row in data.doubted:
+            _finish(data, row)
+    # `labtool verify` has the results by now and does not read pytest's report.
+    return True if ORDER in os.environ else None
 
 
-@pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Any:
-    """Report each row as it ends."""
-    if call.when == "call" and isinstance(item, RowItem):
-        error = call.excinfo.value if call.excinfo else None
-        data, row = item.data, item.row
-        if error is not None and data.doubts(row, error):
-            yield
+def _finish(data: Session, row: Row) -> None:
+    """Wait for a check and report it, unless it is going to be retried."""
+    try:
+        seconds, failure = data.outcome(row), None
+    except Exception as error:  # noqa: BLE001 - any error is the check's result
+        if data.doubts(row, error):
             return
-        seconds = item.took if item.took is not None else getattr(error, "seconds", call.duration)
-        failure = data.failures.of(row, error) if error is not None else None
-        data.say(
-            "result",
-            id=row.id,
-            seconds=round(seconds, 3),
-            failure=None if failure is None else {
-                name: getattr(failure, name) for name in Failure.__dataclass_fields__
-            },
-        )  # fmt: skip
-    yield
+        seconds, failure = getattr(error, "seconds", 0.0), asdict(data.failures.of(row, error))
+    data.say("result", id=row.id, seconds=round(seconds, 3), failure=failure)
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:

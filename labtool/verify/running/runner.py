@@ -25,6 +25,7 @@ from labtool.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.causes import diagnosis, facts, words
 from labtool.verify.causes.model import Facts, Machine
+from labtool.verify.cluster import discovery
 from labtool.verify.model import Row, VerifyError
 from labtool.verify.results import Failure, Report, Result
 from labtool.verify.running import child, report
@@ -36,7 +37,7 @@ _ID_WIDTH = 46
 _ARGUMENTS = (
     *("-p", "labtool.verify.running.plugin", "-p", "no:cacheprovider", "-p", "no:faulthandler"),
     *("--assert=plain", "--import-mode=importlib", "--tb=short", "-q"),
-    *("--rootdir=.", f"--config-file={_SUITE / 'pytest.ini'}"),
+    *("--rootdir=.", "--noconftest", f"--config-file={_SUITE / 'pytest.ini'}"),
 )
 # Longer than any run can take: each row and each wait has its own, shorter, end.
 CHILD_SECONDS = 240.0
@@ -73,12 +74,13 @@ def run(  # noqa: PLR0913 - one for each option of the command
         LabBusyError: another verify is at work on this lab.
     """
     chosen = choose(topology, selection, also)
+    topology = chosen.topology
     rows = chosen.rows
     portions = _portions(rows, topology.patience)
     topology = _patient(topology, os.cpu_count() or 1)
     began, started = time.monotonic(), datetime.now(UTC)
     seen = _Seen(console, len(rows), every=every)
-    with _alone(topology.name), console.step(f"Verify {topology.name}", leaves=False) as step:
+    with alone(topology.name), console.step(f"Verify {topology.name}", leaves=False) as step:
         off = facts.machines(topology)
         for portion in portions:
             for event in _events(topology, portion, off, console):
@@ -108,11 +110,13 @@ class Choice:
     """The checks and tests that are run.
 
     Attributes:
+        topology: the lab as checks expect it.
         rows: of our own checks.
         tests: of the user's.
         nodes: the nodes that were named; the user's tests are limited to these, if any.
     """
 
+    topology: Topology
     rows: tuple[Row, ...]
     tests: tuple[UserTests, ...]
     nodes: tuple[str, ...]
@@ -124,11 +128,14 @@ def choose(topology: Topology, selection: Sequence[str], also: Sequence[str]) ->
     Raises:
         UsageError: a word matches nothing.
     """
+    if topology.blank:
+        topology = discovery.as_built(topology)
     files = [word for word in selection if is_path(word)]
     words = [word for word in selection if not is_path(word)]
     names = [node.name for node in topology.nodes]
     every = check_registry.rows(topology) if words or not files else ()
     return Choice(
+        topology,
         check_registry.select(every, words),
         tuple(UserTests.find(path) for path in (*files, *also)),
         tuple(word for word in words if word in names),
@@ -169,7 +176,7 @@ def _patient(topology: Topology, cores: int) -> Topology:
 
 
 @contextlib.contextmanager
-def _alone(name: str) -> Iterator[None]:
+def alone(name: str) -> Iterator[None]:
     """Two at a time would remove each other's objects."""
     lock = FileLock(paths.private_dir(paths.labs_dir()) / f".{name}.verify.lock", timeout=1)
     try:

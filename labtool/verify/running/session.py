@@ -1,7 +1,6 @@
 """One run of checks: what they act with, the looks at nodes, and the checks that run ahead.
 
-Checks that act on objects in the cluster mostly wait, so they run ahead in threads, several at a
-time, while pytest (`plugin.py`) goes through the others and then picks up how they went.
+Checks mostly wait, so they run in threads, and pytest (`plugin.py`) collects their results.
 """
 
 from __future__ import annotations
@@ -12,10 +11,10 @@ import math
 import os
 import threading
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from labtool.plan.node import Node
@@ -27,7 +26,7 @@ from labtool.verify.model import ALL_WAYS, CheckFailed, Row
 from labtool.verify.node.connect import background
 from labtool.verify.node.node_view import Lab, NodeView, Unseen
 from labtool.verify.running.failures import Failures
-from labtool.verify.waits import BUDGET
+from labtool.verify.waits import BUDGET, WaitedInVain
 
 AHEAD = 16
 AHEAD_ON_SLOW = 2
@@ -39,15 +38,20 @@ ROW_SECONDS = 150.0
 AGAIN_SECONDS = 20.0
 
 
+@dataclass(frozen=True, slots=True)
 class Order:
-    """What the parent process wants: a lab, rows, and where to report."""
+    """What to run.
 
-    def __init__(self, text: str) -> None:
-        data = json.loads(text)
-        self.topology = Topology.from_dict(data["topology"])
-        self.rows = frozenset(data["rows"])
-        self.events = int(data["events"])
-        self.off: dict[str, str] = data["off"]
+    Attributes:
+        rows: the IDs of the checks.
+        off: the state of each node that is not running.
+        events: the file descriptor on which `labtool verify` reads results, if there is one.
+    """
+
+    topology: Topology
+    rows: Collection[str]
+    off: Mapping[str, str] = field(default_factory=dict)
+    events: int = -1
 
 
 class Session:
@@ -92,7 +96,13 @@ class Session:
     def _forget(self, nodes: Iterable[Node]) -> None:
         """Nothing was seen on these nodes."""
         for node in nodes:
-            self.nodes[node.name] = NodeView(self.topology, node, peers=self.nodes)
+            if node.name in self.nodes:
+                self.nodes[node.name].close()
+            self.nodes[node.name] = (
+                Unseen(self.topology, node, set())
+                if node.name in self._off
+                else NodeView(self.topology, node, peers=self.nodes)
+            )
 
     def give(self, name: str, row: Row, nodes: Mapping[str, NodeView] | None = None) -> Any:
         """What a check's parameter of this name stands for; `nodes` in place of the real ones."""
@@ -101,6 +111,8 @@ class Session:
             return row.label
         if name == "node":
             return nodes[row.nodes[0]]
+        if name == "host":
+            return nodes[row.nodes[0]].host
         if name == "lab":
             return Lab(self.topology, nodes)
         if name == "api":
@@ -128,7 +140,12 @@ class Session:
         if row.check.uses and self._cluster is not None:
             self._cluster.require(row.check.uses)
         function = self.functions[row.id]
-        function(**{name: self.give(name, row, nodes) for name in self._takes(row)})
+        try:
+            function(**{name: self.give(name, row, nodes) for name in self._takes(row)})
+        except WaitedInVain:
+            if self._cluster is not None and row.check.uses:
+                self._cluster.expect_started(row.check.uses, row.nodes)
+            raise
         return time.monotonic() - began
 
     def _look(self, rows: list[Row]) -> None:
@@ -141,6 +158,9 @@ class Session:
         wanted = self._read_first(looking) if len(looking) <= FEW else None
         for name in {name for row in looking for name in row.nodes or self.nodes}:
             self.nodes[name].begin(wanted)
+        passive = [row for row in rows if not self.acts(row)]
+        for nodes in {row.nodes for row in passive}:
+            self._run_ahead([row for row in passive if row.nodes == nodes], threads=1)
 
     def _read_first(self, rows: list[Row]) -> set[str]:
         read: set[str] = set()
@@ -166,7 +186,7 @@ class Session:
                 view.settle()
         try:
             uses = [name for row in acting for name in row.check.uses]
-            self._cluster = Cluster(self._at_work(), self.api, uses)
+            self._cluster = Cluster(self._at_work(), self.api, uses, self._off)
             self._cluster.begin()
             if slow:
                 self._cluster.settle()
@@ -175,14 +195,18 @@ class Session:
                 self._ahead[row.id] = Future()
                 self._ahead[row.id].set_exception(error)
             return
-        self._run_ahead(acting)
+        # Cluster-wide checks, such as a rolling update, are long sequences of waits. They get
+        # their own threads, so that they neither start last nor hold up the short checks.
+        long = [] if slow else [row for row in acting if not row.label]
+        self._run_ahead(long, threads=len(long))
+        self._run_ahead([row for row in acting if slow or row.label])
 
-    def _run_ahead(self, rows: list[Row], until: float = math.inf) -> None:
-        """Begin checks that act, as many at a time as the lab carries, and none after `until`."""
+    def _run_ahead(self, rows: list[Row], until: float = math.inf, threads: int = 0) -> None:
+        """Begin checks, as many at a time as the lab carries, and none after `until`."""
         ahead: dict[str, Future[float]] = {row.id: Future() for row in rows}
         self._ahead |= ahead
         queue = iter([(row, ahead[row.id]) for row in rows])
-        for _ in range(AHEAD_ON_SLOW if self.topology.patience > 1 else AHEAD):
+        for _ in range(threads or (AHEAD_ON_SLOW if self.topology.patience > 1 else AHEAD)):
             background(self._work, queue, until)
 
     def _work(self, queue: Iterator[tuple[Row, Future[float]]], until: float) -> None:
@@ -204,10 +228,8 @@ class Session:
                 future.set_exception(told)
 
     def outcome(self, row: Row) -> float:
-        """Do a check now, or pick up how it went."""
-        future = self._ahead.get(row.id)
-        if future is None:
-            return self.run(row)
+        """Wait for a check; return its duration or raise its failure."""
+        future = self._ahead[row.id]
         allowed = ROW_SECONDS * self.topology.patience
         try:
             return future.result(timeout=allowed)
@@ -220,7 +242,8 @@ class Session:
         if off or row in self.doubted or getattr(error, "final", False):
             return False
         self.doubted.append(row)
-        self._first[row.id] = error
+        if self.acts(row):
+            self._first[row.id] = error
         return True
 
     def try_again(self) -> None:
@@ -243,6 +266,8 @@ class Session:
 
     def end(self) -> None:
         """Remove what was made, and say which of it the API changed."""
+        for view in self.nodes.values():
+            view.close()
         if self._cluster is not None and (changes := self._cluster.changes()):
             self.say("changed", sets=changes, by=admission.changers(self.api))
         if self._cluster is not None and not self._cluster.end():

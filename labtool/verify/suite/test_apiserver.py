@@ -7,24 +7,21 @@ from typing import TYPE_CHECKING, Any
 
 from labtool.plan.skew import is_patch
 from labtool.spec.networks import in_url
+from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import cluster as cluster_nodes
 from labtool.verify.model import expect, masters, with_pods
 from labtool.verify.node import cert_checks
 from labtool.verify.node.answers import expect_ok, expect_status, failing_parts, is_ok, said
+from labtool.verify.node.inspection import (
+    flags,
+)
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.probing.probe_job import KUBELET_CA
 from labtool.verify.resources.objects import HTTP, pod_on
 
 if TYPE_CHECKING:
     from labtool.verify.cluster.fixtures import Cluster
-
-
-def flags(node: NodeView) -> dict[str, str]:
-    """The flags of the running kube-apiserver."""
-    lines = node["processes"]["kube-apiserver"]
-    expect(lines, f"kube-apiserver is not running on {node.name}", tried="ps -A")
-    return dict(word.partition("=")[::2] for word in lines[0] if word.startswith("--"))
 
 
 def base_url(node: NodeView) -> str:
@@ -116,7 +113,10 @@ def test_anonymous(node: NodeView) -> None:
     # 401 says that it is not even known as system:anonymous there; 403 would mean that
     # anonymous requests are on for all paths and only RBAC stands between.
     url = f"{base_url(node)}/api/v1/namespaces/kube-system/secrets"
-    expect_status(node["api_anonymous"], {401}, url, "an anonymous client", who)
+    # kubeadm's default is the latter, and a custom configuration may be either.
+    custom = configuration.flag(node.topology, "apiserver", "authentication-config")
+    denied = {401, 403} if custom or node.topology.blank else {401}
+    expect_status(node["api_anonymous"], denied, url, "an anonymous client", who)
     expect_ok(node["api_anonymous_readyz"], f"{base_url(node)}/readyz", who)
 
 
@@ -128,7 +128,7 @@ def test_anonymous(node: NodeView) -> None:
 )
 def test_etcd(node: NodeView) -> None:
     wanted = set(node.topology.etcd_servers)
-    found = set(flags(node).get("--etcd-servers", "").split(","))
+    found = set(flags(node, "kube-apiserver").get("--etcd-servers", "").split(","))
     expect(
         # Every one is what a lab of an earlier labtool has; `etcd check` S13 warns of it.
         found in (wanted, set(node.topology.all_etcd_servers)),
@@ -289,7 +289,7 @@ def test_node_restriction(node: NodeView) -> None:
     on=masters,
 )
 def test_plugins(node: NodeView) -> None:
-    found = flags(node).get("--enable-admission-plugins", "")
+    found = flags(node, "kube-apiserver").get("--enable-admission-plugins", "")
     expect(
         "NodeRestriction" in found.split(","),
         f"kube-apiserver on {node.name} runs without NodeRestriction",

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 import json
 
+from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import expect, masters
 from labtool.verify.node.answers import said
-from labtool.verify.node.node_jobs import AUDIT_LOG, AUDIT_MARK
+from labtool.verify.node.inspection import (
+    expect_private,
+    flags,
+)
+from labtool.verify.node.node_jobs import AUDIT_MARK
 from labtool.verify.node.node_view import NodeView
-from labtool.verify.suite.test_apiserver import base_url, flags
+from labtool.verify.suite.test_apiserver import base_url
 
-ROTATION = ("--audit-log-maxage=", "--audit-log-maxbackup=", "--audit-log-maxsize=")
+ROTATION = ("audit-log-maxage", "audit-log-maxbackup", "audit-log-maxsize")
 
 
 @check(
@@ -23,7 +28,7 @@ ROTATION = ("--audit-log-maxage=", "--audit-log-maxbackup=", "--audit-log-maxsiz
 def test_audit_log(node: NodeView) -> None:
     call, search = node["own_call"]["answers"]
     mark = f"{AUDIT_MARK}-{node.name}"
-    tried = f"DELETE configmaps/{mark} at {base_url(node)}, then grep in {AUDIT_LOG}"
+    tried = f"DELETE configmaps/{mark} at {base_url(node)}, then search the audit log"
     expect(
         call.get("status") == 404,  # noqa: PLR2004
         f"kube-apiserver on {node.name} did not respond to the test request",
@@ -36,11 +41,15 @@ def test_audit_log(node: NodeView) -> None:
         tried=tried,
         got=search["err"] or "no matching entry",
     )
+    if configuration.flag(node.topology, "apiserver", "audit-log-format") == "legacy":
+        return
     entry = json.loads(search["out"].splitlines()[-1])
     found = (entry.get("verb"), entry.get("user", {}).get("username"), entry.get("stage"))
-    wanted = ("delete", "kubernetes-admin", "ResponseComplete")
+    wanted = [
+        ("delete", f"kubernetes-{user}", "ResponseComplete") for user in ("admin", "super-admin")
+    ]
     expect(
-        found == wanted,
+        found in wanted,
         "the audit log entry has the wrong verb, user or stage",
         tried=tried,
         got=found,
@@ -54,20 +63,18 @@ def test_audit_log(node: NodeView) -> None:
     on=masters,
 )
 def test_audit_file(node: NodeView) -> None:
-    info = node["files"].get(AUDIT_LOG)
-    expect(info, f"{AUDIT_LOG} is missing on {node.name}", tried=f"stat {AUDIT_LOG}")
-    expect(
-        info["mode"] == "0600" and info["uid"] == 0,
-        f"{AUDIT_LOG} on {node.name} has mode {info['mode']}",
-        tried=f"stat {AUDIT_LOG}",
-        got=info,
-    )
-    found = flags(node)
-    for flag in ROTATION:
-        value = found.get(flag.rstrip("="), "")
+    found = flags(node, "kube-apiserver")
+    path = configuration.audit_log(node.topology)
+    if configuration.flag(node.topology, "apiserver", "audit-log-path"):
+        # A custom path need not be mounted from the node.
+        path = f"/proc/{node.host.process.filter(comm='kube-apiserver')[0].pid}/root{path}"
+    expect_private(node, path)
+    for flag in () if node.topology.blank else ROTATION:
+        value = found.get(f"--{flag}", "")
         expect(
-            value.isdigit() and int(value) > 0,
-            f"kube-apiserver on {node.name} runs without {flag.rstrip('=')}",
+            value.isdigit()
+            and (int(value) > 0 or configuration.flag(node.topology, "apiserver", flag)),
+            f"kube-apiserver on {node.name} runs without --{flag}",
             tried="read the process arguments",
             got=value or "the flag is not set",
         )

@@ -12,6 +12,7 @@ from cryptography.x509.oid import NameOID
 
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.pod_state import is_gone, is_ready
+from labtool.verify.configuration import flag
 from labtool.verify.model import CheckFailed, expect, masters, once, with_pods
 from labtool.verify.node import cert_checks
 from labtool.verify.node.answers import expect_ok, expect_status
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
 )
 def test_healthz(node: NodeView) -> None:
     who = f"kube-controller-manager on {node.name}"
-    expect_ok(node["kcm_healthz"], f"https://{node.loopback}:10257/healthz", who)
+    expect_ok(node["kcm_healthz"], f"{node.url(10257)}/healthz", who)
 
 
 @check(
@@ -43,7 +44,7 @@ def test_healthz(node: NodeView) -> None:
     on=masters,
 )
 def test_metrics(node: NodeView) -> None:
-    who, url = f"kube-controller-manager on {node.name}", f"https://{node.loopback}:10257/metrics"
+    who, url = f"kube-controller-manager on {node.name}", f"{node.url(10257)}/metrics"
     expect_status(node["kcm_metrics"], {401, 403}, url, "an anonymous client", who)
 
 
@@ -53,7 +54,8 @@ def test_metrics(node: NodeView) -> None:
     component="kube-controller-manager",
 )
 def test_leader(lab: Lab, api: Api) -> None:
-    expect_leader(lab, api, "kube-controller-manager")
+    name = flag(lab.topology, "controller_manager", "leader-elect-resource-name")
+    expect_leader(lab, api, name or "kube-controller-manager")
 
 
 def _of(cluster: Cluster, app: str) -> list[Json]:
@@ -137,7 +139,9 @@ def test_csr(cluster: Cluster, lab: Lab) -> None:
     finally:
         api.delete(f"{CSRS}/{name}")
     certificate = cert_checks.load(base64.b64decode(signed).decode())
-    ca = cert_checks.load(lab.masters[0].text("/etc/kubernetes/pki/ca.crt"))
+    ca = cert_checks.load(
+        lab.nodes[cluster.topology.masters[0].name].text("/etc/kubernetes/pki/ca.crt")
+    )
     expect(
         cert_checks.signed_by(certificate, ca)
         and cert_checks.common_name(certificate) == NAMESPACE,

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING
 
 from labtool.spec import networks
 from labtool.spec.networks import IPV4, IPV6
+from labtool.verify import configuration
 from labtool.verify.check_registry import check
-from labtool.verify.cluster.pod_state import should_run
+from labtool.verify.cluster.pod_state import is_ready, should_run
 from labtool.verify.model import cluster, expect, family_of, once, per_family, with_pods
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import NAMESPACE, pod_on
@@ -38,6 +39,14 @@ def lookup(name: str, family: str, server: str = "") -> str:
     return f"nslookup -type={record} {shlex.quote(name)} {server}".strip()
 
 
+def expect_live_endpoints(cluster: Cluster) -> None:
+    """Fail at once, rather than by timeouts, while queries are still sent to a stopped node."""
+    for pod in filter(is_ready, _replicas(cluster.api) if cluster.off else ()):
+        node = pod["spec"]["nodeName"]
+        what = f"the DNS Service still routes to a pod on {node}, which is off"
+        expect(node not in cluster.off, what, got=pod["metadata"]["name"], node=node)
+
+
 def _lookup(cluster: Cluster, pod: str, name: str, family: str, server: str = "") -> str:
     line = lookup(name, family, server)
     out, error = cluster.shell(pod, line)
@@ -45,6 +54,7 @@ def _lookup(cluster: Cluster, pod: str, name: str, family: str, server: str = ""
 
 
 def _expect_answer(cluster: Cluster, pod: str, name: str, wanted: str, server: str = "") -> None:
+    expect_live_endpoints(cluster)
     last: list[str] = []
 
     def found() -> list[str]:
@@ -111,6 +121,7 @@ def test_api(node: NodeView, cluster: Cluster) -> None:
     uses=["probes"],
 )
 def test_node(node: NodeView, cluster: Cluster) -> None:
+    expect_live_endpoints(cluster)
     answer = cluster.reach(node.name)["dns"]
     first = cluster.topology.cluster_nodes[0].name
     expect(
@@ -161,9 +172,11 @@ def test_unknown(node: NodeView, cluster: Cluster) -> None:
 def test_resolv(node: NodeView, cluster: Cluster) -> None:
     out, error = cluster.shell(pod_on("probe", node.name), "cat /etc/resolv.conf")
     topology = cluster.topology
+    servers = configuration.flag(topology, "kubelet", "cluster-dns", topology.dns_address)
+    domain = configuration.flag(topology, "kubelet", "cluster-domain", topology.domain)
     for wanted in (
-        f"nameserver {topology.dns_address}",
-        f"{NAMESPACE}.svc.{topology.domain} svc.{topology.domain} {topology.domain}",
+        *(f"nameserver {server}" for server in servers.split(",")),
+        f"{NAMESPACE}.svc.{domain} svc.{domain} {domain}",
     ):
         expect(
             wanted in out,
@@ -180,7 +193,7 @@ def test_resolv(node: NodeView, cluster: Cluster) -> None:
     on=with_pods(once),
     uses=["probes"],
 )
-def test_replica(cluster: Cluster, lab: Lab) -> None:
+def test_replica(cluster: Cluster) -> None:
     pods = _replicas(cluster.api)
     names = [p["metadata"]["name"] for p in pods]
     expect(
@@ -191,19 +204,18 @@ def test_replica(cluster: Cluster, lab: Lab) -> None:
     )
     nodes = {p["spec"].get("nodeName") for p in pods}
     expect(
-        len(nodes) > 1 or len(cluster.topology.cluster_nodes) == 1,
+        # kubeadm starts both replicas on the first node.
+        len(nodes) > 1 or cluster.topology.blank or len(cluster.topology.cluster_nodes) == 1,
         f"all CoreDNS pods are on {', '.join(map(str, nodes))}",
         tried="GET pods k8s-app=kube-dns",
         got=names,
     )
     client = pod_on("probe", cluster.topology.cluster_nodes[0].name)
     name = f"kubernetes.default.svc.{cluster.topology.domain}."
-    # Not those that are no machines of the lab: people join their own.
-    off = {n.name for n in lab.topology.cluster_nodes if n not in cluster.topology.cluster_nodes}
     for pod in pods:
         node, address = pod["spec"].get("nodeName", ""), pod["status"].get("podIP", "")
         gone = f"pod {pod['metadata']['name']} is on {node}, which is off"
-        expect(node not in off, gone, got=pod["status"].get("phase"), node=node)
+        expect(node not in cluster.off, gone, got=pod["status"].get("phase"), node=node)
         expect(address, f"pod {pod['metadata']['name']} has no IP address", got=pod["status"])
         _expect_answer(cluster, client, name, cluster.topology.api_service_address, address)
 

@@ -9,10 +9,13 @@ from typing import TYPE_CHECKING
 
 from labtool.verify.check_registry import check
 from labtool.verify.model import etcd_members, expect
+from labtool.verify.node.inspection import (
+    expect_private,
+    flags,
+)
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.probing.etcd_jobs import etcdctl
 from labtool.verify.resources.objects import NAMESPACE, SECRET_TEXT
-from labtool.verify.suite.test_apiserver import flags
 
 if TYPE_CHECKING:
     from labtool.verify.cluster.fixtures import Cluster
@@ -50,19 +53,12 @@ def test_at_rest(node: NodeView, cluster: Cluster) -> None:
 def test_same_key(lab: Lab) -> None:
     digests = {}
     for node in lab.masters:
-        path = flags(node).get("--encryption-provider-config", "")
+        path = flags(node, "kube-apiserver").get("--encryption-provider-config", "")
         expect(
             path, f"kube-apiserver on {node.name} runs without encryption at rest", node=node.name
         )
-        info = node["files"].get(path)
-        expect(info, f"{path} is missing on {node.name}", tried=f"stat {path}", node=node.name)
-        expect(
-            info["mode"] == "0600",
-            f"{path} on {node.name} has mode {info['mode']}, but contains an encryption key",
-            tried=f"stat {path}",
-            node=node.name,
-        )
-        digests[node.name] = info["sha256"]
+        expect_private(node, path)
+        digests[node.name] = node.host.file(path).sha256sum
     usual = Counter(digests.values()).most_common(1)[0][0]
     odd = [name for name, digest in digests.items() if digest != usual]
     expect(

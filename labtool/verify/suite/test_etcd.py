@@ -166,7 +166,9 @@ def test_alarm(lab: Lab) -> None:
     on=once,
     uses=["secret"],
 )
-def test_hash(cluster: Cluster) -> None:
+def test_hash(cluster: Cluster, lab: Lab) -> None:
+    for name in (member.name for member in lab.topology.etcd_members):
+        expect(name not in cluster.off, f"the etcd member on {name} is off", node=name)
     # One revision for all members, so that writes meanwhile don't matter.
     revision = "etcdctl endpoint status -w fields | sed -n 's/^\"Revision\" : //p'"
     line = f'etcdctl endpoint hashkv --cluster --rev "$({revision})" -w json'

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import etcd_members, etcd_nodes, expect
 from labtool.verify.node import cert_checks
 from labtool.verify.node.answers import expect_ok, expect_refused, is_ok, said
+from labtool.verify.node.inspection import (
+    expect_private,
+    expect_service,
+)
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.probing.etcd_jobs import members_tried_from
 from labtool.verify.probing.probe_job import ETCD_PKI
 
 DATA = "/var/lib/etcd"
-UNIT = "etcd.service"
 STRANGERS = {
     "front_proxy": "a client certificate from the front-proxy CA",
     "kubernetes": "a client certificate from the Kubernetes CA",
@@ -103,10 +107,12 @@ def _served(node: NodeView, key: str, port: int, wanted: tuple[str, ...]) -> Non
     on=etcd_members,
 )
 def test_metrics(node: NodeView) -> None:
-    url = f"http://{node.loopback}:2381/metrics"
+    url = f"{node.url(2381)}/metrics"
     expect_ok(node["etcd_metrics"], url, f"etcd on {node.name}")
     body = node["etcd_metrics"]["body"]
     expect("etcd_server_has_leader 1" in body, f"etcd on {node.name} has no leader", tried=url)
+    if configuration.flag(node.topology, "etcd", "listen-metrics-urls"):
+        return  # PORTS-OPEN compares the listeners with the flag
     outside = f"http://{node.url_host}:2381/metrics"
     expect(
         not is_ok(node["etcd_metrics_outside"]),
@@ -123,14 +129,7 @@ def test_metrics(node: NodeView) -> None:
     on=etcd_members,
 )
 def test_data(node: NodeView) -> None:
-    info = node["files"].get(DATA)
-    expect(info, f"{DATA} is missing on {node.name}", tried=f"stat {DATA}")
-    expect(
-        info["mode"] == "0700" and info["uid"] == 0,
-        f"{DATA} on {node.name} has mode {info['mode']} and owner {info['uid']}",
-        tried=f"stat {DATA}",
-        got=info,
-    )
+    expect_private(node, configuration.flag(node.topology, "etcd", "data-dir", DATA), 0o700)
 
 
 @check(
@@ -140,11 +139,4 @@ def test_data(node: NodeView) -> None:
     on=etcd_nodes,
 )
 def test_unit(node: NodeView) -> None:
-    unit = dict(line.partition("=")[::2] for line in node.output("units").splitlines())
-    for key, wanted in (("ActiveState", "active"), ("UnitFileState", "enabled")):
-        expect(
-            unit.get(key) == wanted,
-            f"{UNIT} on {node.name} is {unit.get(key)}, not {wanted}",
-            tried=f"systemctl show {UNIT}",
-            got=unit,
-        )
+    expect_service(node, "etcd")

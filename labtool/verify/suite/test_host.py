@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import ipaddress
 
-import yaml
+from testinfra.host import Host
 
 from labtool.spec.networks import IPV4, IPV6
+from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import CheckFailed, cluster, expect, machines
+from labtool.verify.node.inspection import (
+    kubelet_config,
+)
 from labtool.verify.node.node_view import Lab, NodeView
 
 # etcd warns from there on (server/etcdserver/api/rafthttp/probing_status.go).
 CLOCK_SECONDS = 1.0
-PROC = "/proc/sys/"
-FORWARD = {IPV4: "net/ipv4/ip_forward", IPV6: "net/ipv6/conf/all/forwarding"}
-BRIDGE = {
-    IPV4: "net/bridge/bridge-nf-call-iptables",
-    IPV6: "net/bridge/bridge-nf-call-ip6tables",
-}
+FORWARD = {IPV4: "net.ipv4.ip_forward", IPV6: "net.ipv6.conf.all.forwarding"}
+BRIDGE = {IPV4: "net.bridge.bridge-nf-call-iptables", IPV6: "net.bridge.bridge-nf-call-ip6tables"}
 RESOLV = "/etc/kubernetes/resolv.conf"
 
 
@@ -28,13 +28,13 @@ RESOLV = "/etc/kubernetes/resolv.conf"
     component="kubelet",
     on=machines,
 )
-def test_hostname(node: NodeView) -> None:
-    name = node.output("hostname").strip()
+def test_hostname(host: Host, node: NodeView) -> None:
+    name = host.check_output("hostname")
     # kubeadm lowers the letters of a host name, and an inventory may give the node another one.
     wanted = node.node.own_name
     expect(name == wanted, f"the hostname is {name}, not {wanted}", tried="hostname", got=name)
     for family, address in zip(node.topology.families, node.node.addresses, strict=True):
-        found = node.output(f"own_address:{family}").split()
+        found = host.run("getent %s %s", f"ahostsv{family[-1]}", node.name).stdout.split()
         expect(
             address in found,
             f"{node.name} does not resolve its own name to {address}",
@@ -49,8 +49,9 @@ def test_hostname(node: NodeView) -> None:
     component="kubelet",
     on=machines,
 )
-def test_units(node: NodeView) -> None:
-    failed = [line.split()[0] for line in node.output("failed_units").splitlines() if line.strip()]
+def test_units(host: Host, node: NodeView) -> None:
+    listed = host.check_output("systemctl --failed --plain --no-legend --no-pager")
+    failed = [line.split()[0] for line in listed.splitlines() if line.strip()]
     expect(
         not failed,
         f"failed units on {node.name}: {', '.join(failed)}",
@@ -106,8 +107,8 @@ def test_time(node: NodeView) -> None:
     on=cluster,
 )
 def test_forwarding(node: NodeView) -> None:
-    for path in (FORWARD[family] for family in node.topology.families):
-        _expect_on(node, path, "the kernel has no IP forwarding sysctl")
+    for name in (FORWARD[family] for family in node.topology.families):
+        _expect_on(node.host, name, "the kernel has no IP forwarding sysctl")
 
 
 @check(
@@ -117,17 +118,15 @@ def test_forwarding(node: NodeView) -> None:
     on=cluster,
 )
 def test_bridge(node: NodeView) -> None:
-    for path in (BRIDGE[family] for family in node.topology.families):
-        _expect_on(node, path, "br_netfilter is not loaded")
+    for name in (BRIDGE[family] for family in node.topology.families):
+        _expect_on(node.host, name, "br_netfilter is not loaded")
 
 
-def _expect_on(node: NodeView, path: str, absent: str) -> None:
-    """Fail unless a kernel setting is 1."""
-    value, tried = node["text"].get(PROC + path), f"cat {PROC}{path}"
-    expect(value is not None, absent, tried=tried, got="no such file")
-    value = str(value).strip()
-    name = path.replace("/", ".")
-    expect(value == "1", f"{name} is {value}, not 1", tried=tried, got=value)
+def _expect_on(host: Host, name: str, absent: str) -> None:
+    """Fail unless a sysctl is 1."""
+    tried = f"sysctl {name}"
+    expect(host.file(f"/proc/sys/{name.replace('.', '/')}").exists, absent, tried=tried)
+    expect(host.sysctl(name) == 1, f"{name} is {host.sysctl(name)}, not 1", tried=tried)
 
 
 @check(
@@ -137,7 +136,8 @@ def _expect_on(node: NodeView, path: str, absent: str) -> None:
     on=lambda topology: machines(topology) if topology.families == (IPV6,) else (),
 )
 def test_ipv6(node: NodeView) -> None:
-    found = node.output("ipv4_connections").strip()
+    # Docker connects to the published API port over IPv4.
+    found = node.host.check_output("ss -Hntp4 state established not sport = :6443")
     expect(
         not found,
         f"{node.name} has IPv4 connections",
@@ -154,7 +154,7 @@ def test_ipv6(node: NodeView) -> None:
 )
 def test_swap(node: NodeView) -> None:
     swaps = node.text("/proc/swaps").splitlines()[1:]
-    config = yaml.safe_load(node.text("/var/lib/kubelet/config.yaml"))
+    config = kubelet_config(node)
     expect(
         not swaps or config.get("failSwapOn") is False,
         "swap is on and failSwapOn is not false, so the kubelet would fail to restart",
@@ -170,17 +170,18 @@ def test_swap(node: NodeView) -> None:
     on=cluster,
 )
 def test_resolv(node: NodeView) -> None:
-    config = yaml.safe_load(node.text("/var/lib/kubelet/config.yaml"))
+    config = kubelet_config(node)
     path = str(config.get("resolvConf", "/etc/resolv.conf"))
+    wanted = configuration.flag(node.topology, "kubelet", "resolv-conf", RESOLV)
     expect(
-        path == RESOLV,
-        f"the kubelet's resolvConf is {path}, not {RESOLV}",
+        path == wanted,
+        f"the kubelet's resolvConf is {path}, not {wanted}",
         tried="resolvConf in /var/lib/kubelet/config.yaml",
         got=path,
     )
     servers = [
         words[1]
-        for line in node.text(RESOLV).splitlines()
+        for line in node.text(path).splitlines()
         if len(words := line.split()) > 1 and words[0] == "nameserver"
     ]
     for server in servers:
@@ -188,11 +189,11 @@ def test_resolv(node: NodeView) -> None:
             loopback = ipaddress.ip_address(server).is_loopback
         except ValueError as error:
             raise CheckFailed(
-                f"nameserver {server!r} in {RESOLV} is not an IP address", got=server
+                f"nameserver {server!r} in {path} is not an IP address", got=server
             ) from error
         expect(
             not loopback,
-            f"{RESOLV} lists nameserver {server}, which causes a CoreDNS forwarding loop",
-            tried=f"cat {RESOLV}",
+            f"{path} lists nameserver {server}, which causes a CoreDNS forwarding loop",
+            tried=f"cat {path}",
             got=server,
         )

@@ -6,6 +6,7 @@ import base64
 import datetime as dt
 import hashlib
 import hmac
+import re
 import secrets
 from typing import TYPE_CHECKING, Any
 
@@ -14,6 +15,10 @@ import yaml
 from labtool.verify.check_registry import check
 from labtool.verify.model import expect, masters, once
 from labtool.verify.node.answers import said
+from labtool.verify.node.inspection import (
+    KUBELET_CONFIG,
+    read_yaml,
+)
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.probing.probe_job import web
 from labtool.verify.resources.objects import meta
@@ -33,6 +38,7 @@ ETCD_CERTIFICATES = (
 REVIEW = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 # Nodes that labtool made have their serving certificate from the start.
 JOINING_ALONE = ("serverTLSBootstrap",)
+_SWITCHED_CONTEXT = re.compile(r"file (\S*admin\.conf) does not have an embedded client")
 
 
 @check(
@@ -42,7 +48,14 @@ JOINING_ALONE = ("serverTLSBootstrap",)
     on=masters,
 )
 def test_certs(node: NodeView) -> None:
+    # kubeadm stops at a current context that uses a token or a certificate file. That is no
+    # fault if the original certificate is still there, and PKI-EXPIRY checks the same dates.
+    switched = _SWITCHED_CONTEXT.search(node["kubeadm_certs"]["err"])
+    if switched and node["kubeconfigs"].get(switched[1], {}).get("client-certificate-data"):
+        return
     text = node.output("kubeadm_certs")
+    if node.topology.blank:  # `kubeadm join` does not create this file
+        text = text.replace("!MISSING! super-admin.conf", "super-admin.conf")
     names = (
         "admin.conf", "super-admin.conf", "controller-manager.conf", "scheduler.conf",
         "apiserver", "apiserver-kubelet-client", "front-proxy-client", "ca", "front-proxy-ca",
@@ -71,7 +84,8 @@ def test_config(api: Api, lab: Lab) -> None:
     topology = lab.topology
     wanted = {
         "kubernetesVersion": topology.versions.kubernetes,
-        "controlPlaneEndpoint": topology.endpoint,
+        # In a blank lab it is optional, and so is its port.
+        **({} if topology.blank else {"controlPlaneEndpoint": topology.endpoint}),
     }
     networking = {
         "podSubnet": topology.pod_cidr,
@@ -114,7 +128,9 @@ def test_kubelet_config(api: Api, lab: Lab) -> None:
     data = api.get(f"{SYSTEM}/configmaps/kubelet-config")["data"]
     shared = yaml.safe_load(data["kubelet"])
     for node in lab.cluster:
-        own = yaml.safe_load(node.text("/var/lib/kubelet/config.yaml"))
+        own = read_yaml(node, KUBELET_CONFIG)
+        if lab.topology.blank:  # kubeadm sets this for each node
+            shared.pop("containerRuntimeEndpoint", None)
         odd = [key for key in shared if key not in JOINING_ALONE and own.get(key) != shared[key]]
         expect(
             not odd,
@@ -134,7 +150,7 @@ def test_kubelet_config(api: Api, lab: Lab) -> None:
     uses=["namespace"],
 )
 def test_cluster_info(lab: Lab, cluster: Cluster) -> None:
-    first = lab.topology.masters[0]
+    first = cluster.topology.masters[0]
     answer = cluster.look_from(first, "info", web(f"https://{first.url_host}:6443{PUBLIC}"))
     expect(
         answer.get("status") == 200,  # noqa: PLR2004
@@ -150,7 +166,7 @@ def test_cluster_info(lab: Lab, cluster: Cluster) -> None:
     )
     ca = base64.b64decode(found["certificate-authority-data"]).decode().strip()
     expect(
-        ca == lab.masters[0].text("/etc/kubernetes/pki/ca.crt").strip(),
+        ca == lab.nodes[first.name].text("/etc/kubernetes/pki/ca.crt").strip(),
         "cluster-info does not contain the cluster CA",
         tried=f"GET {PUBLIC}",
     )

@@ -4,17 +4,24 @@ from __future__ import annotations
 
 import datetime as dt
 import json
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
-import yaml
+from testinfra.host import Host
 
 from labtool.plan.components import RunsAs
 from labtool.plan.skew import is_patch
+from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import cluster, expect, has_pod_network, masters
 from labtool.verify.node import cert_checks
 from labtool.verify.node.answers import expect_ok, expect_status, is_ok, said
+from labtool.verify.node.inspection import (
+    expect_service,
+    flags,
+    kubelet_config,
+)
 from labtool.verify.node.node_jobs import KUBELET_CERT
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.probing.probe_job import KUBELET_CA
@@ -23,19 +30,8 @@ from labtool.verify.waits import wait
 if TYPE_CHECKING:
     from labtool.verify.cluster.api import Api
 
-UNIT = "/etc/systemd/system/kubelet.service"
-DROP_IN = f"{UNIT}.d/10-kubeadm.conf"
 LEASE_MADE_SECONDS = 10.0  # a kubelet that registers again tries for it at most every 7 s
 LEASE_SECONDS = 40.0  # upstream's node-monitor-grace-period at its smallest
-
-
-def units(text: str) -> dict[str, dict[str, str]]:
-    """What `systemctl show` prints of several units, by unit."""
-    found = {}
-    for block in text.strip().split("\n\n"):
-        pairs = dict(line.partition("=")[::2] for line in block.splitlines())
-        found[pairs.get("Id", "")] = pairs
-    return found
 
 
 @check(
@@ -44,22 +40,14 @@ def units(text: str) -> dict[str, dict[str, str]]:
     component="kubelet",
     on=cluster,
 )
-def test_unit(node: NodeView) -> None:
-    unit = units(node.output("units")).get("kubelet.service", {})
-    tried = "systemctl show kubelet"
-    state = unit.get("ActiveState")
-    expect(state == "active", f"kubelet.service on {node.name} is {state}", tried=tried, got=unit)
+def test_unit(host: Host, node: NodeView) -> None:
+    expect_service(node, "kubelet")
+    drop_ins = host.service("kubelet").systemd_properties.get("DropInPaths", "")
     expect(
-        unit.get("UnitFileState") == "enabled",
-        f"kubelet.service on {node.name} is disabled",
-        tried=tried,
-        got=unit,
-    )
-    expect(
-        DROP_IN in unit.get("DropInPaths", ""),
+        "/10-kubeadm.conf" in drop_ins,
         f"kubelet.service on {node.name} has no 10-kubeadm.conf",
-        tried=tried,
-        got=unit.get("DropInPaths"),
+        tried="systemctl show kubelet",
+        got=drop_ins,
     )
 
 
@@ -70,21 +58,19 @@ def test_unit(node: NodeView) -> None:
     on=cluster,
 )
 def test_flags(node: NodeView) -> None:
-    lines = node["processes"]["kubelet"]
-    expect(lines, f"kubelet is not running on {node.name}", tried="ps -A")
+    given = [f"{name}={value}" for name, value in flags(node, "kubelet").items()]
     for flag in (
         "--config=/var/lib/kubelet/config.yaml",
         "--kubeconfig=/etc/kubernetes/kubelet.conf",
         "--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf",
     ):
         expect(
-            flag in lines[0],
+            flag in given,
             f"the kubelet on {node.name} runs without {flag}",
             tried="read the process arguments",
-            got=" ".join(lines[0]),
+            got=" ".join(given),
         )
-    path = "/var/lib/kubelet/kubeadm-flags.env"
-    expect(path in node["files"], f"{path} is missing on {node.name}", tried=f"stat {path}")
+    node.file("/var/lib/kubelet/kubeadm-flags.env")
 
 
 @check(
@@ -94,9 +80,7 @@ def test_flags(node: NodeView) -> None:
     on=cluster,
 )
 def test_healthz(node: NodeView) -> None:
-    expect_ok(
-        node["kubelet_healthz"], f"http://{node.loopback}:10248/healthz", f"kubelet on {node.name}"
-    )
+    expect_ok(node["kubelet_healthz"], f"{node.url(10248)}/healthz", f"kubelet on {node.name}")
 
 
 @check(
@@ -107,7 +91,7 @@ def test_healthz(node: NodeView) -> None:
 )
 def test_anonymous(node: NodeView) -> None:
     expect_status(
-        node["kubelet_anonymous"], {401}, f"https://{node.url_host}:10250/pods",
+        node["kubelet_anonymous"], {401}, f"{node.url(10250)}/pods",
         "an anonymous client", f"the kubelet on {node.name}",
     )  # fmt: skip
 
@@ -119,12 +103,12 @@ def test_anonymous(node: NodeView) -> None:
     on=cluster,
 )
 def test_serving_cert(node: NodeView) -> None:
-    for key, name in (("kubelet_anonymous", node.address), ("kubelet_by_name", node.name)):
+    for key, name in (("kubelet_by_address", node.address), ("kubelet_by_name", node.name)):
         answer = node[key]
         expect(
             answer.get("tls") and answer.get("certificate"),
             f"the kubelet's certificate on {node.name} is not valid for {name}",
-            tried=f"a TLS handshake with {node.url_host}:10250 as {name}, trusting {KUBELET_CA}",
+            tried=f"a TLS handshake with {node.url(10250)} as {name}, trusting {KUBELET_CA}",
             got=said(answer),
         )
 
@@ -136,18 +120,16 @@ def test_serving_cert(node: NodeView) -> None:
     on=cluster,
 )
 def test_rotation(node: NodeView) -> None:
-    config = yaml.safe_load(node.text("/var/lib/kubelet/config.yaml"))
+    config = kubelet_config(node)
     expect(
         config.get("rotateCertificates") is True,
         "rotateCertificates is not enabled",
         tried="cat /var/lib/kubelet/config.yaml",
         got=config.get("rotateCertificates"),
     )
-    info = node["files"].get(KUBELET_CERT)
     expect(
-        info and info["link"],
+        node.file(KUBELET_CERT).is_symlink,
         f"{KUBELET_CERT} is not a symlink to the current certificate",
-        got=info,
     )
     certificate = cert_checks.load(node.output("client_cert"))
     expect(
@@ -174,10 +156,11 @@ def test_rotation(node: NodeView) -> None:
 def test_config(node: NodeView, api: Api) -> None:
     config = api.get(f"/api/v1/nodes/{node.name}/proxy/configz")["kubeletconfig"]
     topology = node.topology
+    flag = partial(configuration.flag, topology, "kubelet")
     wanted: dict[str, Any] = {
-        "clusterDNS": [topology.dns_address],
-        "clusterDomain": topology.domain,
-        "resolvConf": "/etc/kubernetes/resolv.conf",
+        "clusterDNS": flag("cluster-dns", topology.dns_address).split(","),
+        "clusterDomain": flag("cluster-domain", topology.domain),
+        "resolvConf": flag("resolv-conf", "/etc/kubernetes/resolv.conf"),
         "cgroupDriver": topology.cgroup_driver,
         "staticPodPath": "/etc/kubernetes/manifests",
     }
@@ -189,7 +172,11 @@ def test_config(node: NodeView, api: Api) -> None:
             got=config.get(name),
         )
     anonymous = config["authentication"]["anonymous"]["enabled"]
-    expect(anonymous is False, "the kubelet allows anonymous requests", got=anonymous)
+    expect(
+        not anonymous or flag("anonymous-auth") == "true",
+        "the kubelet allows anonymous requests",
+        got=anonymous,
+    )
 
 
 @check(
@@ -262,9 +249,8 @@ def test_static_pods(node: NodeView, api: Api) -> None:
         if c["state"] == "CONTAINER_RUNNING"
     }
     here = node.topology.components(node.node)
-    for name in (c.name for c in here if c.runs_as is RunsAs.STATIC_POD):
-        path = f"/etc/kubernetes/manifests/{name}.yaml"
-        expect(path in node["files"], f"{path} is missing on {node.name}", tried=f"stat {path}")
+    for name, manifest in ((c.name, c.where) for c in here if c.runs_as is RunsAs.STATIC_POD):
+        node.file(manifest)
         expect(
             name in running,
             f"container {name} is not running on {node.name}",

@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING
 from labtool.verify.check_registry import check
 from labtool.verify.model import balancers, expect
 from labtool.verify.node.answers import is_ok, said
+from labtool.verify.node.inspection import (
+    expect_service,
+)
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.probing.balancer_jobs import HAPROXY
-from labtool.verify.suite.test_kubelet import units
 
 if TYPE_CHECKING:
     from labtool.verify.cluster.api import Api
@@ -57,14 +59,7 @@ def timeouts(config: str) -> dict[str, float]:
     on=balancers,
 )
 def test_unit(node: NodeView) -> None:
-    unit = units(node.output("units")).get("haproxy.service", {})
-    for name, wanted in (("ActiveState", "active"), ("UnitFileState", "enabled")):
-        expect(
-            unit.get(name) == wanted,
-            f"haproxy.service on {node.name} is {unit.get(name)}, not {wanted}",
-            tried="systemctl show haproxy",
-            got=unit,
-        )
+    expect_service(node, "haproxy")
 
 
 @check(
@@ -132,6 +127,7 @@ def test_spread(node: NodeView) -> None:
         f"{', '.join(idle)} received none of {asked} new connections",
         tried=f"open {asked} TLS connections to port 6443, then read the stats page",
         got=took,
+        node=idle[0] if idle else "",
     )
     # Any status is an answer: it was passed through to a master and back.
     failed = [a for a in node["spread"]["answers"][1:-1] if "status" not in a]
@@ -195,7 +191,9 @@ def test_timeouts(node: NodeView) -> None:
 )
 def test_check(node: NodeView) -> None:
     config = node.text(HAPROXY)
-    for words in ("option httpchk", "uri /readyz", "check-ssl", "verify required"):
+    # In a blank lab, the load balancer is configured before kubeadm creates the CA.
+    verified = () if node.topology.blank else ("verify required",)
+    for words in ("option httpchk", "uri /readyz", "check-ssl", *verified):
         expect(
             words in config,
             f"haproxy's health check is missing {words!r}",

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import base64
-import re
 import shlex
 from collections.abc import Iterable
-from typing import Any
 
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
@@ -21,10 +19,12 @@ from labtool.verify.model import (
     workers,
 )
 from labtool.verify.node import cert_checks
+from labtool.verify.node.node_jobs import KUBECONFIG_FILES
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.probing.probe_job import PKI
 
 DAYS = 30
+KUBELET_PKI = "/var/lib/kubelet/pki"
 # Each leaf, its CA and its name (cmd/kubeadm/app/phases/certs/certlist.go).
 LEAVES = {
     "apiserver": ("ca", "kube-apiserver"),
@@ -51,14 +51,19 @@ def leaves(node: NodeView) -> dict[str, tuple[str, str]]:
     return found | (MEMBER_LEAVES if node.node in node.topology.etcd_members else {})
 
 
-def _files(node: NodeView) -> dict[str, Any]:
-    return dict(node["files"])
-
-
-def _closes(node: NodeView, paths: Iterable[str]) -> str:
-    """What makes files root's alone."""
-    files = shlex.join(paths)
-    return _by_shell(node, "sh", "-c", f"chown root {files}; chmod 600 {files}")
+def _expect_private(node: NodeView, kind: str, paths: Iterable[str]) -> None:
+    files = [file for file in map(node.host.file, paths) if file.exists]
+    expect(files, f"no {kind} found on {node.name}", tried="ls -R /etc/kubernetes")
+    wrong = [file for file in files if (file.mode, file.uid) != (0o600, 0)]
+    names = [file.path for file in wrong]
+    words = shlex.join(names)
+    cure = _by_shell(node, "sh", "-c", f"chown root {words}; chmod 600 {words}")
+    expect(
+        not wrong,
+        f"{kind} must be owned by root with mode 0600: {', '.join(names)}{cure}",
+        tried=f"stat {words}",
+        got="\n".join(f"{file.mode:04o} uid {file.uid} {file.path}" for file in wrong),
+    )
 
 
 def _by_shell(node: NodeView, *argv: str) -> str:
@@ -72,20 +77,9 @@ def _by_shell(node: NodeView, *argv: str) -> str:
     on=key_holders,
 )
 def test_key_modes(node: NodeView) -> None:
-    keys = {
-        path: info
-        for path, info in _files(node).items()
-        if info["kind"] == "file" and (path.endswith((".key", ".pem")) or "encryption" in path)
-    }
-    expect(keys, f"no private keys found on {node.name}", tried=f"ls {PKI}")
-    wrong = {p: i for p, i in keys.items() if i["mode"] != "0600" or i["uid"] != 0}
-    expect(
-        not wrong,
-        "private keys must be owned by root with mode 0600: "
-        f"{', '.join(wrong)}{_closes(node, wrong)}",
-        tried="stat each private key",
-        got="\n".join(f"{i['mode']} uid {i['uid']} {p}" for p, i in wrong.items()),
-    )
+    paths = (*node.find(PKI), *node.find(KUBELET_PKI))
+    keys = (path for path in paths if path.endswith((".key", ".pem")) or "encryption" in path)
+    _expect_private(node, "private keys", keys)
 
 
 @check(
@@ -95,19 +89,7 @@ def test_key_modes(node: NodeView) -> None:
     on=cluster,
 )
 def test_kubeconfig_modes(node: NodeView) -> None:
-    found = {
-        path: info for path, info in _files(node).items()
-        if re.fullmatch(r"/etc/kubernetes/(?!resolv)[\w-]+\.conf", path)
-    }  # fmt: skip
-    expect(found, "no kubeconfig found in /etc/kubernetes", tried="ls /etc/kubernetes/*.conf")
-    wrong = {p: i for p, i in found.items() if i["mode"] != "0600" or i["uid"] != 0}
-    expect(
-        not wrong,
-        "kubeconfigs must be owned by root with mode 0600: "
-        f"{', '.join(wrong)}{_closes(node, wrong)}",
-        tried="stat /etc/kubernetes/*.conf",
-        got="\n".join(f"{i['mode']} uid {i['uid']} {p}" for p, i in wrong.items()),
-    )
+    _expect_private(node, "kubeconfigs", KUBECONFIG_FILES)
 
 
 @check(
@@ -166,10 +148,14 @@ def test_pairs(node: NodeView) -> None:
     on=key_holders,
 )
 def test_expiry(node: NodeView) -> None:
-    pems = {p: t for p, t in node["text"].items() if p.endswith(".crt")}
+    configs = node["kubeconfigs"]
+    # Only the cluster's own: users keep short-lived certificates in the same directory.
+    names = (*leaves(node), "ca", "front-proxy-ca", "etcd/ca")
+    paths = (*(f"{PKI}/{name}.crt" for name in names), f"{KUBELET_PKI}/kubelet.crt")
+    pems = {path: node.text(path) for path in paths if node.host.file(path).exists}
     if node.node in node.topology.cluster_nodes:
         pems["the kubelet's client certificate"] = node.output("client_cert")
-    for path, config in node["kubeconfigs"].items():
+    for path, config in configs.items():
         if config["client-certificate-data"]:
             pems[path] = base64.b64decode(config["client-certificate-data"]).decode()
     for path, pem in pems.items():
@@ -196,6 +182,8 @@ def test_kubeconfigs(node: NodeView) -> None:
     for name, (user, group) in KUBECONFIGS.items():
         path = f"/etc/kubernetes/{name}.conf"
         config = node["kubeconfigs"].get(path)
+        if config is None and name == "super-admin" and node.topology.blank:
+            continue  # `kubeadm join` does not create it
         if config is None:
             raise CheckFailed(f"{path} is missing on {node.name}", tried=f"cat {path}")
         pem = base64.b64decode(config["client-certificate-data"]).decode()
@@ -222,9 +210,7 @@ def test_one_ca(lab: Lab) -> None:
         ("front-proxy-ca.crt", lab.masters),
         ("etcd/ca.crt", [*lab.masters, *alone]),
     ):
-        path = f"{PKI}/{name}"
-        digests = {node.name: node["files"].get(path, {}).get("sha256", "none") for node in holders}
-        _same(digests, path)
+        _same(holders, f"{PKI}/{name}")
 
 
 @check(
@@ -234,14 +220,13 @@ def test_one_ca(lab: Lab) -> None:
 )
 def test_service_account(lab: Lab) -> None:
     for name in ("sa.key", "sa.pub"):
-        path = f"{PKI}/{name}"
-        digests = {n.name: n["files"].get(path, {}).get("sha256", "none") for n in lab.masters}
-        _same(digests, path)
+        _same(lab.masters, f"{PKI}/{name}")
 
 
-def _same(digests: dict[str, str], path: str) -> None:
+def _same(nodes: Iterable[NodeView], path: str) -> None:
+    digests = {node.name: node.file(path).sha256sum for node in nodes}
     first = next(iter(digests.values()))
-    odd = [name for name, digest in digests.items() if digest != first or digest == "none"]
+    odd = [name for name, digest in digests.items() if digest != first]
     expect(
         not odd,
         f"{path} differs on {', '.join(odd)}",
@@ -259,7 +244,7 @@ def _same(digests: dict[str, str], path: str) -> None:
 )
 def test_ca_keys(node: NodeView) -> None:
     own = {f"{PKI}/{leaf}.key" for leaf in leaves(node)}
-    found = {p for p in node["files"] if p.startswith(PKI) and p.endswith(".key")}
+    found = {p for p in node.find(PKI) if p.endswith(".key")}
     keys = sorted(found - own)
     cure = _by_shell(node, "rm", *keys)
     expect(not keys, f"{node.name} must not have {', '.join(keys)}{cure}", tried=f"ls {PKI}")

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+import fnmatch
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from typing import Any
+
+from testinfra.host import Host
 
 from labtool.plan import sockets
 from labtool.plan.components import Bind, Component, Port, RunsAs
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.spec.networks import IPV4, LOOPBACK
+from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import CheckFailed, expect, machines, node_of
 from labtool.verify.node.answers import ERRORS
 from labtool.verify.node.node_view import Lab, NodeView
-from labtool.verify.probing.probe_job import command
 
 ENGINE_RESOLVER = "127.0.0.11"
 # `ss` writes so of sockets for both families, for IPv6, and for IPv4.
@@ -23,11 +27,6 @@ _EVERY = {"*", "::"}
 # In the place of each address of a link: they follow from the MAC, or from nothing.
 _LINK_LOCAL = "link-local"
 _EVERY_IPV4 = "0.0.0.0"  # noqa: S104 - what others bind to, not we
-# The files that name a pod's cgroup: those of the processes in pods.
-_POD_PROCESSES = "grep -ls kubepods /proc/[0-9]*/cgroup || true"
-# Unless told otherwise the API server gives Services these. On a `healthCheckNodePort` kube-proxy
-# itself listens (kubernetes, pkg/proxy/healthcheck/service_health.go).
-_NODE_PORTS = range(30000, 32768)
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +63,11 @@ def parse(text: str) -> list[Listener]:
     return found
 
 
+def owners(host: Host) -> list[Listener]:
+    """Listeners with their processes, and raw sockets: `host.socket` reports neither."""
+    return parse(host.check_output("ss -Hlntuwp"))
+
+
 def table(topology: Topology, node: Node) -> list[tuple[Component, Port]]:
     """The ports that the component table has for a machine."""
     return [(c, port) for c in topology.components(node) for port in c.ports if port.number]
@@ -87,10 +91,14 @@ def in_table(listener: Listener, topology: Topology, node: Node) -> bool:
 def of_users(listener: Listener, node: NodeView) -> bool:
     """Whether it serves what the lab's users run: a pod on the host's network, or a Service."""
     if listener.process == "kube-proxy":
-        return listener.protocol == "tcp" and listener.port in _NODE_PORTS
+        # A Service's healthCheckNodePort (kubernetes, pkg/proxy/healthcheck/service_health.go).
+        return listener.protocol == "tcp" and listener.port in configuration.node_ports(
+            node.topology
+        )
     if listener.process in {c.process for c in node.topology.components(node.node)}:
         return False
-    return f"/proc/{listener.pid}/cgroup" in node.output("pod_processes").split()
+    cgroup = node.host.file(f"/proc/{listener.pid}/cgroup")
+    return bool(cgroup.exists and cgroup.contains("kubepods"))
 
 
 def matches(listener: Listener, component: Component, port: Port) -> bool:
@@ -104,6 +112,8 @@ def matches(listener: Listener, component: Component, port: Port) -> bool:
 
 def allowed(port: Port, topology: Topology, node: Node) -> set[str]:
     """The addresses that a port may listen on: none of a family that the lab is without."""
+    if port.addresses:
+        return set(port.addresses)
     every = _EVERY | {_EVERY_IPV4} if IPV4 in topology.families else _EVERY
     return {
         Bind.ANY: every,
@@ -129,10 +139,9 @@ def each_port(topology: Topology) -> tuple[str, ...]:
     "only known components and user workloads listen on the node",
     component="docker-dns",
     on=machines,
-    looks={"pod_processes": command("sh", "-c", _POD_PROCESSES)},
 )
 def test_known(node: NodeView) -> None:
-    listeners = parse(node.output("listeners"))
+    listeners = owners(node.host)
     strange = [x for x in listeners if not in_table(x, node.topology, node.node)]
     unknown = [x for x in strange if not of_users(x, node)]
     expect(
@@ -162,13 +171,13 @@ def test_open(where: str, lab: Lab) -> None:
 
 def _listens(view: NodeView, component: Component, port: Port) -> None:
     name, number = view.name, port.number
-    listeners = [
-        x for x in parse(view.output("listeners"))
-        if x.port == port.number and x.protocol == port.protocol
-    ]  # fmt: skip
+    answer = view[f"port:{number}"] if port.protocol == "tcp" else None
+    listeners = [x for x in owners(view.host) if (x.protocol, x.port) == (port.protocol, number)]
+    sockets = view.host.socket.get_listening_sockets()
+    bound = port.protocol == "raw" or fnmatch.filter(sockets, f"{port.protocol}://*:{number}")
     what = f"{component.name} ({port.purpose})"
     expect(
-        any(matches(x, component, port) for x in listeners),
+        bound and any(matches(x, component, port) for x in listeners),
         f"{what} is not listening on {port.protocol} port {number} on {name}",
         tried="ss -lntuwp",
         got=_listing(listeners) or "no listener",
@@ -177,16 +186,15 @@ def _listens(view: NodeView, component: Component, port: Port) -> None:
     expect(
         not wrong,
         f"{what} listens on the wrong address on {name}: {_listing(wrong)}",
-        tried=f"ss -lntuwp (expected: {port.bind.value})",
+        tried=f"ss -lntuwp (expected: {', '.join(port.addresses) or port.bind.value})",
         got=_listing(wrong),
     )
-    if port.protocol == "tcp":
-        _speaks(view, port, what)
+    if answer:
+        _speaks(view, port, what, answer)
 
 
-def _speaks(view: NodeView, port: Port, what: str) -> None:
+def _speaks(view: NodeView, port: Port, what: str, answer: dict[str, Any]) -> None:
     """Connect, and see TLS where the table says so and nowhere else."""
-    answer = view[f"port:{port.number}"]
     tried = f"a connection to port {port.number} on {view.name}"
     expect(
         answer["connected"],

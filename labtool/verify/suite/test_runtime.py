@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import yaml
-
 from labtool.plan.skew import not_older
 from labtool.verify.check_registry import check
 from labtool.verify.model import cluster, expect, has_pod_network, with_pods
+from labtool.verify.node.inspection import (
+    kubelet_config,
+)
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.probing.probe_job import command
 from labtool.verify.resources.objects import CORE, pause, pod_on
@@ -16,6 +17,7 @@ from labtool.verify.resources.objects import CORE, pause, pod_on
 if TYPE_CHECKING:
     from labtool.verify.cluster.fixtures import Cluster
 
+CRI_SOCKET = "unix:///run/containerd/containerd.sock"
 _POD_CGROUPS = "find /sys/fs/cgroup -maxdepth 3 -type d -name 'kubepods*' | head -3"
 
 
@@ -26,6 +28,11 @@ _POD_CGROUPS = "find /sys/fs/cgroup -maxdepth 3 -type d -name 'kubepods*' | head
     on=cluster,
 )
 def test_cri(node: NodeView) -> None:
+    expect(
+        node["cri_info"]["code"] == 0 or node.host.socket(CRI_SOCKET).is_listening,
+        f"containerd on {node.name} is not listening on {CRI_SOCKET}",
+        tried="ss --listening --unix",
+    )
     conditions = node.json("cri_info")["status"]["conditions"]
     states = {c["type"]: c for c in conditions}
     wanted = ["RuntimeReady", *(["NetworkReady"] if has_pod_network(node.topology) else [])]
@@ -62,14 +69,13 @@ def test_version(node: NodeView) -> None:
     "containerd, the kubelet and the pod cgroups use the same cgroup driver",
     component="containerd",
     on=cluster,
-    looks={"pod_cgroups": command("sh", "-c", _POD_CGROUPS)},
 )
 def test_cgroup_driver(node: NodeView) -> None:
-    kubelet = yaml.safe_load(node.text("/var/lib/kubelet/config.yaml")).get("cgroupDriver")
+    kubelet = kubelet_config(node).get("cgroupDriver")
     runtimes = node.json("cri_info")["config"]["containerd"]["runtimes"]
     systemd = bool(runtimes["runc"].get("options", {}).get("SystemdCgroup"))
     runtime = "systemd" if systemd else "cgroupfs"
-    groups = node.output("pod_cgroups").split()
+    groups = node.host.check_output(_POD_CGROUPS).split()
     expect(groups, f"there are no pod cgroups on {node.name}", tried="find /sys/fs/cgroup")
     in_use = "systemd" if groups[0].endswith(".slice") else "cgroupfs"
     expect(

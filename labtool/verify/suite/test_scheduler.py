@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from labtool.verify.check_registry import check
+from labtool.verify.configuration import flag
 from labtool.verify.model import CURE, CheckFailed, expect, masters, once, with_pods
 from labtool.verify.node.answers import expect_ok, expect_status
 from labtool.verify.node.node_view import Lab, NodeView
@@ -34,7 +35,8 @@ def expect_leader(lab: Lab, api: Api, name: str) -> None:
         last.clear()
         last.update(api.get(f"{LEASES}/{name}")["spec"])
         held_by = _machine(last)
-        fresh = bool(last.get("renewTime")) and _age(last["renewTime"]) < allowed
+        lasts = max(allowed, last.get("leaseDurationSeconds", 0))
+        fresh = bool(last.get("renewTime")) and _age(last["renewTime"]) < lasts
         return held_by if held_by in masters and fresh else ""
 
     try:
@@ -69,7 +71,7 @@ def _age(stamp: str) -> float:
 )
 def test_healthz(node: NodeView) -> None:
     who = f"kube-scheduler on {node.name}"
-    expect_ok(node["scheduler_healthz"], f"https://{node.loopback}:10259/healthz", who)
+    expect_ok(node["scheduler_healthz"], f"{node.url(10259)}/healthz", who)
 
 
 @check(
@@ -79,7 +81,7 @@ def test_healthz(node: NodeView) -> None:
     on=masters,
 )
 def test_metrics(node: NodeView) -> None:
-    who, url = f"kube-scheduler on {node.name}", f"https://{node.loopback}:10259/metrics"
+    who, url = f"kube-scheduler on {node.name}", f"{node.url(10259)}/metrics"
     expect_status(node["scheduler_metrics"], {401, 403}, url, "an anonymous client", who)
 
 
@@ -89,7 +91,8 @@ def test_metrics(node: NodeView) -> None:
     component="kube-scheduler",
 )
 def test_leader(lab: Lab, api: Api) -> None:
-    expect_leader(lab, api, "kube-scheduler")
+    name = flag(lab.topology, "scheduler", "leader-elect-resource-name", "kube-scheduler")
+    expect_leader(lab, api, name)
 
 
 def _scheduled(pod: dict[str, Any] | None) -> str:

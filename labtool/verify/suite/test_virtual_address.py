@@ -9,9 +9,11 @@ from collections.abc import Sequence
 from labtool.verify.check_registry import check
 from labtool.verify.model import balancers, cluster, expect, once, paired
 from labtool.verify.node.answers import expect_ok
+from labtool.verify.node.inspection import (
+    expect_service,
+)
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.probing.balancer_jobs import KEEPALIVED, TRACKED, TRACKED_AS
-from labtool.verify.suite.test_kubelet import units
 
 # `IP 172.30.0.6 > 172.30.0.7: VRRPv3, Advertisement, vrid 51, prio 101, ...`
 _ADVERTISEMENT = re.compile(r"^\S+ IP (\S+) > (\S+): VRRPv3, Advertisement", re.MULTILINE)
@@ -44,14 +46,7 @@ def _named(views: Sequence[NodeView]) -> str:
     on=paired(balancers),
 )
 def test_keepalived(node: NodeView) -> None:
-    unit = units(node.output("units")).get("keepalived.service", {})
-    for name, wanted in (("ActiveState", "active"), ("UnitFileState", "enabled")):
-        expect(
-            unit.get(name) == wanted,
-            f"keepalived.service on {node.name} is {unit.get(name)}, not {wanted}",
-            tried="systemctl show keepalived",
-            got=unit,
-        )
+    expect_service(node, "keepalived")
 
 
 @check(

@@ -16,7 +16,7 @@ from labtool.verify.resources.objects import (
     NAMESPACE,
     pod_on,
 )
-from labtool.verify.suite.test_dns import answers, lookup
+from labtool.verify.suite.test_dns import answers, expect_live_endpoints, lookup
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
@@ -115,6 +115,7 @@ def test_stateful_set(cluster: Cluster) -> None:
 def test_stateful_dns(cluster: Cluster) -> None:
     client = pod_on("probe", cluster.topology.cluster_nodes[0].name)
     name = f"ordered-1.ordered.{NAMESPACE}.svc.{cluster.topology.domain}."
+    expect_live_endpoints(cluster)
     cluster.ready("ordered-1")
     last: list[str] = []
 

@@ -1,0 +1,75 @@
+"""Reads the settings that a user gave kubeadm in a blank lab, so that checks expect those."""
+
+from __future__ import annotations
+
+import ipaddress
+from contextlib import closing
+from dataclasses import replace
+from typing import Any
+
+import yaml
+
+from labtool.plan.topology import Topology
+from labtool.spec import networks
+from labtool.verify.cluster.api import Api, Json
+from labtool.verify.model import CheckFailed
+
+_CONFIG_MAPS = "/api/v1/namespaces/kube-system/configmaps"
+_ENFORCER = "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-network-policies"
+
+
+def as_built(topology: Topology) -> Topology:
+    """The lab with its cluster's settings; kubeadm's defaults if the API is unreachable."""
+    try:
+        with closing(Api.of(topology)) as api:
+            cluster = _document(api, "kubeadm-config", "ClusterConfiguration")
+            proxy = _document(api, "kube-proxy", "config.conf")
+            return configured(topology, cluster, proxy, policies=bool(api.find(_ENFORCER)))
+    except (CheckFailed, yaml.YAMLError, ValueError):
+        return configured(topology, {}, {}, policies=False)  # the checks report the cause
+
+
+def configured(topology: Topology, cluster: Json, proxy: Json, *, policies: bool) -> Topology:
+    """The lab with the settings of a ClusterConfiguration and a KubeProxyConfiguration."""
+    networking = cluster.get("networking", {})
+    service_cidr = networking.get("serviceSubnet", topology.service_cidr)
+    services = ipaddress.ip_network(networks.parts(service_cidr)[0], strict=False)
+    domain = networking.get("dnsDomain", topology.domain)
+    direct = f"{topology.masters[0].url_host}:6443" if cluster else topology.endpoint
+    endpoint = cluster.get("controlPlaneEndpoint") or direct
+    if not endpoint.rpartition(":")[2].isdecimal():
+        endpoint += ":6443"
+    spec = {
+        **topology.spec,
+        "proxy_mode": proxy.get("mode") or "iptables",
+        "network_policies": topology.spec["network_policies"] if policies else "none",
+        "extra_args": {
+            **topology.spec["extra_args"],
+            "apiserver": _flags(cluster.get("apiServer")),
+            "controller_manager": _flags(cluster.get("controllerManager")),
+            "scheduler": _flags(cluster.get("scheduler")),
+            "etcd": _flags(cluster.get("etcd", {}).get("local")),
+        },
+    }
+    host = endpoint.rpartition(":")[0].strip("[]")
+    return replace(
+        topology,
+        spec=spec,
+        endpoint=endpoint,
+        domain=domain,
+        pod_cidr=networking.get("podSubnet", topology.pod_cidr),
+        service_cidr=service_cidr,
+        # Source: kubeadm, cmd/kubeadm/app/constants (GetAPIServerVirtualIP and GetDNSIP).
+        api_service_address=str(services[1]),
+        dns_address=str(services[10]),
+        api_sans=(host, str(services[1]), "kubernetes", f"kubernetes.default.svc.{domain}"),
+    )
+
+
+def _document(api: Api, name: str, key: str) -> Json:
+    data = (api.find(f"{_CONFIG_MAPS}/{name}") or {}).get("data", {})
+    return dict(yaml.safe_load(data.get(key, "")) or {})
+
+
+def _flags(section: Json | None) -> dict[str, Any]:
+    return {arg["name"]: arg["value"] for arg in (section or {}).get("extraArgs") or ()}

@@ -1,0 +1,105 @@
+"""What a lab's configuration means for checks: flags, URLs, and the checks that do not apply."""
+
+from __future__ import annotations
+
+from labtool.plan.components import Bind, Port
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.spec.networks import IPV4, LOOPBACK, in_url
+
+_AUDIT_LOG = "/var/log/kubernetes/audit/audit.log"
+_ENCRYPTION = ("APISERVER-ENCRYPTION-AT-REST", "APISERVER-ENCRYPTION-SAME")
+# The checks that need each optional admission plugin and controller.
+_PLUGINS = {
+    "NodeRestriction": ("APISERVER-ADMISSION-NODE", "APISERVER-ADMISSION-PLUGINS"),
+    "ResourceQuota": ("APISERVER-ADMISSION-QUOTA", "OBJECTS-RESOURCEQUOTA"),
+    "LimitRanger": ("APISERVER-ADMISSION-LIMITS", "OBJECTS-LIMITRANGE"),
+    "ValidatingAdmissionWebhook": ("APISERVER-ADMISSION-VALIDATING",),
+    "MutatingAdmissionWebhook": ("APISERVER-ADMISSION-MUTATING",),
+    "DefaultStorageClass": ("STORAGE-DEFAULT",),
+    "DefaultIngressClass": ("GATEWAY-CLASS",),
+}
+_CONTROLLERS = {
+    "cronjob": ("OBJECTS-CRONJOB",),
+    "job": ("OBJECTS-JOB", "OBJECTS-CRONJOB"),
+    "statefulset": ("OBJECTS-STATEFULSET", "OBJECTS-STATEFULSET-DNS", "STORAGE-KEPT"),
+    "garbagecollector": ("KCM-GC",),
+}
+
+
+def flag(topology: Topology, section: str, name: str, default: str = "") -> str:
+    """The value of `extra_args.SECTION.NAME`."""
+    return str(topology.spec["extra_args"][section].get(name, default))
+
+
+def audit_log(topology: Topology) -> str:
+    """The path of the audit log; empty if the API server does not write one to a file."""
+    path = flag(topology, "apiserver", "audit-log-path", "" if topology.blank else _AUDIT_LOG)
+    return "" if path == "-" else path
+
+
+def node_ports(topology: Topology) -> range:
+    """The NodePort range, which the flag gives as `first-last` or `first+offset`."""
+    text = flag(topology, "apiserver", "service-node-port-range", "30000-32767")
+    numbers = [int(word) for word in text.replace("+", "-").split("-")]
+    return range(numbers[0], (sum(numbers) if "+" in text else numbers[-1]) + 1)
+
+
+def port(topology: Topology, node: Node, default: int) -> Port | None:
+    """A port of a node, by its default number; None if it is disabled."""
+    ports = (p for component in topology.components(node) for p in component.ports)
+    return next((p for p in ports if (p.default or p.number) == default), None)
+
+
+def url_host(topology: Topology, node: Node, target: Port) -> str:
+    """The address at which a node reaches one of its own ports."""
+    if target.addresses:
+        return in_url(target.addresses[0])
+    if target.bind in {Bind.LOOPBACK, Bind.EACH_LOOPBACK, Bind.NODE}:
+        return in_url(topology.loopback)
+    return LOOPBACK[IPV4] if target.bind is Bind.LOOPBACK_IPV4 else node.url_host
+
+
+def url(topology: Topology, node: Node, default: int) -> str:
+    """The base URL of a port, by its default number; empty if it is disabled."""
+    found = port(topology, node, default)
+    if found is None:
+        return ""
+    return f"{'https' if found.tls else 'http'}://{url_host(topology, node, found)}:{found.number}"
+
+
+def inapplicable(topology: Topology) -> set[str]:
+    """The checks of features that the lab's configuration turns off."""
+    kubelet = topology.spec["extra_args"]["kubelet"]
+    ours = "" if topology.blank else "set by labtool"
+    rules = {
+        ("APISERVER-AUDIT-LOG", "APISERVER-AUDIT-FILE"): not audit_log(topology),
+        # A custom policy need not record the test request.
+        ("APISERVER-AUDIT-LOG",): flag(topology, "apiserver", "audit-policy-file"),
+        _ENCRYPTION: not flag(topology, "apiserver", "encryption-provider-config", ours),
+        # kubeadm's kubelets sign their own serving certificates.
+        ("KUBELET-SERVING-CERT",): topology.blank,
+        ("KUBELET-ANONYMOUS",): kubelet.get("anonymous-auth") == "true",
+        ("KUBELET-HEALTHZ",): kubelet.get("healthz-port") == "0",
+        ("KUBELET-ROTATION",): kubelet.get("rotate-certificates") == "false",
+    }
+    for area, section in (("SCHEDULER", "scheduler"), ("KCM", "controller_manager")):
+        public = flag(topology, section, "authorization-always-allow-paths").split(",")
+        rules[f"{area}-METRICS",] = bool({"/metrics", "/metrics*", "/*", "*"} & set(public))
+        rules[f"{area}-LEADER",] = flag(topology, section, "leader-elect") == "false"
+    found = {name for names, off in rules.items() if off for name in names}
+    return found | _of_plugins(topology) | _of_controllers(topology)
+
+
+def _of_plugins(topology: Topology) -> set[str]:
+    enabled = flag(topology, "apiserver", "enable-admission-plugins", "NodeRestriction")
+    disabled = flag(topology, "apiserver", "disable-admission-plugins")
+    off = {*disabled.split(","), "NodeRestriction"} - set(enabled.split(","))
+    return {name for plugin in off for name in _PLUGINS.get(plugin, ())}
+
+
+def _of_controllers(topology: Topology) -> set[str]:
+    """`-garbagecollector` and `-garbage-collector-controller` disable the same controller."""
+    words = flag(topology, "controller_manager", "controllers").split(",")
+    off = (w.removesuffix("-controller").replace("-", "") for w in words if w.startswith("-"))
+    return {name for controller in off for name in _CONTROLLERS.get(controller, ())}

@@ -1,0 +1,84 @@
+"""Assertions and lookups on testinfra's service, process and file modules."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import yaml
+
+from labtool.verify.model import CheckFailed, expect
+from labtool.verify.node.node_view import NodeView
+
+KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
+# The kubelet flags that override a setting which checks read.
+_KUBELET_FLAGS = {
+    "--cgroup-driver": "cgroupDriver",
+    "--fail-swap-on": "failSwapOn",
+    "--resolv-conf": "resolvConf",
+    "--rotate-certificates": "rotateCertificates",
+}
+
+
+def expect_service(node: NodeView, name: str) -> None:
+    """Fail unless a component's systemd unit is running and enabled."""
+    service = node.host.service(name)
+    properties = service.systemd_properties
+    who, tried = f"{name}.service on {node.name}", f"systemctl status {name}"
+    expect(service.is_running, f"{who} is {properties['ActiveState']}, not active", tried=tried)
+    state = properties.get("UnitFileState")
+    # `is_enabled` is also true of units that do not start at boot, such as `enabled-runtime`.
+    expect(state == "enabled", f"{who} is {state}, not enabled", tried=tried)
+
+
+def expect_private(node: NodeView, path: str, mode: int = 0o600) -> None:
+    """Fail unless a file or directory is owned by root and has this mode."""
+    file = node.file(path)
+    expect(
+        (file.mode, file.uid) == (mode, 0),
+        f"{path} on {node.name} has mode {file.mode:04o} and owner {file.uid}, "
+        f"expected {mode:04o} and root",
+        tried=f"stat {path}",
+        node=node.name,
+    )
+
+
+def flags(node: NodeView, process: str) -> dict[str, str]:
+    """The flags of a running process, such as `{"--v": "2"}`.
+
+    Raises:
+        CheckFailed: it is not running.
+    """
+    found = _flags(node, process)
+    expect(found, f"{process} is not running on {node.name}", tried="ps -A", node=node.name)
+    return found
+
+
+def _flags(node: NodeView, process: str) -> dict[str, str]:
+    # Not the first match: another check may be running `kubelet --version`.
+    line = max((p.args for p in node.host.process.filter(comm=process)), key=len, default="")
+    pairs = (word.replace("=", " ", 1).partition(" ") for word in line.split(" --")[1:])
+    return {f"--{name}": value or "true" for name, _, value in pairs}
+
+
+def read_yaml(node: NodeView, path: str) -> dict[str, Any]:
+    """A YAML mapping on a node.
+
+    Raises:
+        CheckFailed: the file is missing or invalid.
+    """
+    try:
+        return dict(yaml.safe_load(node.text(path)) or {})
+    except (yaml.YAMLError, TypeError, ValueError) as error:
+        what = f"{path} on {node.name} is not a valid YAML mapping"
+        raise CheckFailed(what, got=error, node=node.name) from error
+
+
+def kubelet_config(node: NodeView) -> dict[str, Any]:
+    """The kubelet's top-level settings: its file, overridden by drop-ins and then by flags."""
+    config, given = read_yaml(node, KUBELET_CONFIG), _flags(node, "kubelet")
+    for path in node.find(given["--config-dir"]) if "--config-dir" in given else ():
+        if path.endswith(".conf"):
+            config |= read_yaml(node, path)
+    for flag in given.keys() & _KUBELET_FLAGS.keys():
+        config[_KUBELET_FLAGS[flag]] = {"true": True, "false": False}.get(given[flag], given[flag])
+    return config

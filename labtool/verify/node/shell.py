@@ -1,0 +1,146 @@
+"""The testinfra backends of the built-in checks.
+
+testinfra runs one command per property, about 150 per node. A `docker exec` or SSH session for
+each would cost more than the rest of a run, so they share one shell and results are cached.
+"""
+
+from __future__ import annotations
+
+import secrets
+import shlex
+import subprocess
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, suppress
+from typing import Any
+
+from testinfra.backend.base import BaseBackend, CommandResult
+
+from labtool.errors import ProviderError
+from labtool.host import container_exec
+from labtool.machines.remote.connection import Connection
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.process import clean_environment
+from labtool.state import lab
+from labtool.verify.model import CheckFailed
+from labtool.verify.node.connect import NOT_TAKEN, background
+
+# A function that writes to a shell, and the chunks of the shell's output.
+Pipe = tuple[Callable[[bytes], object], Iterator[bytes]]
+# Prints stdout, stderr and the exit code between four marks. A login banner precedes the first.
+_SCRIPT = (
+    "printf {mark}; {{ err=$( (eval {line}) 2>&1 >&3 3>&- </dev/null ); }} 3>&1; "
+    'printf {mark}%s{mark}%d{mark} "$err" $?\n'
+)
+_MARKS = _SCRIPT.count("{mark}")
+
+
+def unreachable(node: Node, reason: object = "") -> CheckFailed:
+    """The failure of every check that needs a node on which no command can be run."""
+    what = f"{node.name} (host {node.machine}) did not respond"
+    return CheckFailed(what, tried="run a command on the node", got=reason, node=node.name)
+
+
+def node_pipe(topology: Topology, node: Node, cleanup: ExitStack) -> Pipe:
+    """Start a root shell on a node."""
+    if topology.over_ssh:
+        connection = Connection(node.machine, lab.state(topology) / "ssh_config")
+        return process_pipe(connection.command(["sh"]), cleanup)
+    running = container_exec.Exec(node.machine, ["/bin/sh"], stdin=True)
+    cleanup.callback(running.close)
+    cleanup.callback(running.end_input)
+    return running.send, (chunk for _, chunk in running.frames())
+
+
+def process_pipe(argv: list[str], cleanup: ExitStack) -> Pipe:
+    """Start a local process that runs a shell."""
+    pipe = subprocess.PIPE
+    child = subprocess.Popen(
+        argv, bufsize=0, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL, env=clean_environment()
+    )
+    cleanup.enter_context(child)
+    cleanup.callback(child.terminate)
+    stdin, stdout = child.stdin, child.stdout
+    assert stdin and stdout  # noqa: S101, PT018 - both are pipes
+    return stdin.write, iter(lambda: stdout.read(1 << 16), b"")
+
+
+class Shell(BaseBackend):  # type: ignore[misc]
+    """Runs commands one at a time in a shell that is started on first use."""
+
+    NAME = "labtool-shell"
+
+    def __init__(self, hostname: str, start: Callable[[ExitStack], Pipe]) -> None:
+        super().__init__(hostname)
+        self._encoding = "utf-8"  # or testinfra would run a command to detect it
+        self._start = start
+        self._cleanup = ExitStack()
+        self._pipe: Pipe | None = None
+
+    def run(self, command: str, *args: str, **_: Any) -> CommandResult:
+        """Run a command. As with ssh, exit code 255 means that the connection failed."""
+        line = self.get_command(command, *args)
+        try:
+            out, err, code = self._exchange(line)
+        except (OSError, ProviderError) as error:
+            return self.result(NOT_TAKEN, line.encode(), "", str(error))
+        return self.result(int(code), line.encode(), out, err)
+
+    def _exchange(self, line: str) -> list[bytes]:
+        send, chunks = self._pipe = self._pipe or self._start(self._cleanup)
+        mark, received = secrets.token_hex(16), b""
+        send(_SCRIPT.format(mark=mark, line=shlex.quote(line)).encode())
+        for chunk in chunks:
+            received += chunk
+            if received.count(mark.encode()) == _MARKS:
+                return received.split(mark.encode())[1:_MARKS]
+        raise ConnectionError(f"the shell exited: {received[-300:].decode(errors='replace')}")
+
+    def close(self) -> None:
+        """Stop the shell."""
+        with suppress(OSError):
+            self._cleanup.close()
+
+
+class Snapshot(BaseBackend):  # type: ignore[misc]
+    """Runs each distinct command once on another backend, with a timeout.
+
+    Once the node has failed to respond, new commands fail immediately.
+    """
+
+    NAME = "labtool-snapshot"
+
+    def __init__(self, node: Node, inner: BaseBackend, seconds: float) -> None:
+        super().__init__(node.machine)
+        self._node = node
+        self._inner = inner
+        self._seconds = seconds
+        self._results: dict[str, CommandResult] = {}
+        self._lost = ""
+        self._lock = threading.Lock()
+
+    def run(self, command: str, *args: str, **_: Any) -> CommandResult:
+        """Run a command, or return its earlier result.
+
+        Raises:
+            CheckFailed: the node did not respond.
+        """
+        line = self.get_command(command, *args)
+        with self._lock:
+            if line not in self._results and not self._lost:
+                self._fetch(line)
+            if line not in self._results:
+                raise unreachable(self._node, self._lost)
+            return self._results[line]
+
+    def _fetch(self, line: str) -> None:
+        try:
+            done = background(self._inner.run, line).result(self._seconds)
+        except TimeoutError:
+            self._lost = f"`{line}` timed out after {self._seconds:.0f} s"
+            return
+        if done.rc == NOT_TAKEN:
+            self._lost = done.stderr or "connection failed"
+        else:
+            self._results[line] = done

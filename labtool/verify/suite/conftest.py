@@ -1,0 +1,68 @@
+"""Runs the suite under plain pytest: `pytest --pyargs labtool.verify.suite --hosts=...`."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+
+import pytest
+import testinfra
+from testinfra.host import Host
+
+from labtool.errors import LabtoolError
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.state import lab
+from labtool.verify.node import connect
+from labtool.verify.running import plugin, runner
+from labtool.verify.running.session import Order, Session
+
+_OPTIONS = (
+    *("connection", "ssh_config", "ssh_identity_file", "sudo", "sudo_user"),
+    *("ansible_inventory", "force_ansible"),
+)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Select the checks of the given hosts. Cluster-wide checks need every node of the lab."""
+    try:
+        topology, names = _connect(config)
+        cleanup = ExitStack()
+        cleanup.enter_context(runner.alone(topology.name))
+    except LabtoolError as error:
+        pytest.exit(str(error), returncode=pytest.ExitCode.USAGE_ERROR)
+    config.add_cleanup(cleanup.close)
+    every = {node.name for node in topology.nodes}
+    chosen = runner.choose(topology, (), ())
+    rows = {row.id for row in chosen.rows if names.issuperset(row.nodes or every)}
+    config.stash[plugin.KEY] = Session(Order(chosen.topology, rows))
+    config.pluginmanager.register(plugin)
+
+
+def _connect(config: pytest.Config) -> tuple[Topology, set[str]]:
+    """Register the hosts' connections; return their lab and their node names."""
+    if hasattr(config, "workerinput"):
+        raise LabtoolError("the checks share test objects and cannot run under pytest-xdist")
+    specs = filter(None, (config.getoption("hosts", None) or "").split(","))
+    options = {name: config.getoption(name, None) for name in _OPTIONS}
+    found = [(*_identify(host), host) for host in testinfra.get_hosts(list(specs), **options)]
+    if len({topology.name for topology, _, _ in found}) != 1:
+        raise LabtoolError("--hosts must list nodes of one lab, such as docker://3-master-m1")
+    connect.GIVEN.update({node.machine: host for _, node, host in found})
+    return found[0][0], {node.name for _, node, _ in found}
+
+
+def _identify(host: Host) -> tuple[Topology, Node]:
+    """Find a host in this user's labs by its IP addresses, which works with every backend."""
+    name, done = host.backend.get_pytest_id(), host.run("id -u && hostname -I")
+    if done.failed:
+        raise LabtoolError(f"cannot run commands on {name}: {done.stderr.strip()}")
+    uid, *addresses = done.stdout.split()
+    if uid != "0":
+        raise LabtoolError(f"the checks need root on {name}; add --sudo")
+    found = [(t, node) for t in lab.known() for node in t.nodes if node.address in addresses]
+    found = [(t, node) for t, node in found if node.machine == host.backend.hostname] or found
+    if len(found) != 1:
+        raise LabtoolError(
+            f"{name} matches {len(found)} nodes of your labs", next_step="labtool list"
+        )
+    return found[0]

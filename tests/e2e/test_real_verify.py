@@ -1,0 +1,118 @@
+"""verify on labs that users have changed or configured, and under plain pytest."""
+
+import sys
+from contextlib import contextmanager
+
+import pytest
+from harness import execute
+
+pytestmark = [pytest.mark.e2e, pytest.mark.nodes]
+
+ADMIN = "/etc/kubernetes/admin.conf"
+# The user of kubernetes.io's "Issue a Certificate for a Kubernetes API Client", valid for a day.
+DEV = f"""
+cd /etc/kubernetes/pki; export KUBECONFIG={ADMIN}
+openssl req -x509 -newkey rsa:2048 -nodes -keyout dev.key -out dev.crt -subj /CN=dev -days 1 \
+  -CA ca.crt -CAkey ca.key
+kubectl config set-credentials dev --client-key dev.key --client-certificate dev.crt --embed-certs
+kubectl config set-context dev --cluster kubernetes --user dev
+"""
+EDITS = {
+    "another-user": "",
+    "another-context": "kubectl config use-context dev",
+    "token-context": "kubectl config set-credentials bot --token abc\n"
+    "kubectl config set-context bot --cluster kubernetes --user bot; kubectl config "
+    "use-context bot",
+    "another-cluster": "kubectl config set-cluster a --server https://127.0.0.1:1 "
+    "--certificate-authority dev.crt --embed-certs\n"
+    "kubectl config set-context a --cluster a --user dev; kubectl config use-context a",
+    "json": f"json=$(kubectl config view --raw -o json); echo $json >{ADMIN}",
+    "another-file": "kubectl config view --raw --minify --context dev >../dev.conf",
+    "corrupt-home": "echo '{{' >~/.kube/config",
+}
+EXTRA_ARGS = (
+    "scheduler.bind-address=0.0.0.0",
+    "scheduler.leader-elect=false",
+    "controller_manager.secure-port=11257",
+    "controller_manager.bind-address=127.0.0.2",
+    "etcd.listen-metrics-urls=http://0.0.0.0:2381",
+    "kubelet.read-only-port=10255",
+    "kubelet.healthz-port=11248",
+    "flannel.healthz-ip=0.0.0.0",
+    "apiserver.audit-log-path=/var/log/audit.log",
+    "apiserver.audit-log-maxage=0",
+    "apiserver.service-node-port-range=20000-20100",
+    "apiserver.disable-admission-plugins=MutatingAdmissionWebhook",
+)
+
+
+@contextmanager
+def changed(lab, node, do, undo):
+    """Run one script on a node before the block and the other after it."""
+    try:
+        lab.script(node, do)
+        yield
+    finally:
+        lab.script(node, undo)
+
+
+@pytest.mark.parametrize("edit", EDITS)
+def test_edited_kubeconfigs_do_not_affect_verify(worker_lab, edit):
+    """These checks read a kubeconfig on the node or authenticate with one."""
+    save = f"tar -cPf /root/kept.tar {ADMIN} ~/.kube/config"
+    undo = "tar -xPf /root/kept.tar; cd /etc/kubernetes; rm -f dev.conf pki/dev.* /root/kept.tar"
+    with changed(worker_lab, "m1", save + DEV + EDITS[edit], undo):
+        areas = ("PKI", "SKEW", "KUBEADM-CERTS", "APISERVER-AUDIT", "APISERVER-METRICS")
+        assert worker_lab.verified(*areas)
+
+
+@pytest.mark.parametrize(
+    ("binary", "checks"),
+    [
+        ("runc", ["CNI", "DNS"]),
+        ("containerd-shim-runc-v2", ["OBJECTS-DAEMONSET"]),
+        ("bridge", ["CNI-TCP"]),
+    ],
+)
+def test_a_missing_binary_is_the_first_cause(worker_lab, binary, checks):
+    """With the runtime's error, even if no check of the runtime is selected."""
+    node = worker_lab.cluster_nodes[-1]
+    path = worker_lab.script(node, f"PATH=/opt/cni/bin:$PATH; command -v {binary}").strip()
+    with changed(worker_lab, node, f"mv {path} {path}.off", f"mv {path}.off {path}"):
+        (cause,) = worker_lab.run("verify", *checks, "--json", code=1).data["causes"]
+    assert (cause["component"], cause["nodes"]) == ("containerd", [node])
+    assert binary in cause["what"].partition("Failed to create pod sandbox")[2]
+
+
+@pytest.mark.parametrize("backend", ["docker", "paramiko", "ansible"])
+def test_the_suite_runs_under_plain_pytest(worker_lab, backend, tmp_path):
+    """One check is broken; two others pass, by testinfra's modules and by the probe."""
+    lab = worker_lab
+    options = {
+        "docker": [f"--hosts=docker://{lab.machine('m1')}"],
+        "paramiko": [
+            f"--hosts=paramiko://root@{lab.addresses['m1']}",
+            f"--ssh-identity-file={lab.state}/pki/ssh/id_ed25519",
+        ],
+        "ansible": ["--hosts=ansible://bootstrap"],
+    }[backend]
+    env = {
+        **lab.cli.env,
+        "ANSIBLE_CONFIG": f"{lab.state}/ansible.cfg",
+        "PATH": f"{sys.prefix}/bin:{lab.cli.env['PATH']}",
+    }
+    argv = [sys.executable, "-m", "pytest", "--pyargs", "labtool.verify.suite", *options]
+    selected = "ETCD-DATA or KUBELET-UNIT or ETCD-HEALTH"
+    with changed(lab, "m1", "chmod 755 /var/lib/etcd", "chmod 700 /var/lib/etcd"):
+        out = execute(*argv, "-k", selected, code=1, env=env, cwd=tmp_path).out
+    assert "1 failed, 2 passed" in out
+    assert "/var/lib/etcd on m1 has mode 0755" in out
+
+
+def test_checks_follow_extra_args(labs):
+    """Moved ports are checked at their new numbers."""
+    lab = labs.create("1-node", "flags", *(f"--set=extra_args.{flag}" for flag in EXTRA_ARGS))
+    ids = {row["id"] for row in lab.verified()}
+    assert {f"V-PORTS-OPEN[m1:{port}]" for port in (11257, 11248, 10255)} <= ids
+    assert {"V-KCM-HEALTHZ[m1]", "V-APISERVER-AUDIT-LOG[m1]"} <= ids
+    lab.delete()

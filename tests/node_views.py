@@ -1,0 +1,67 @@
+"""Views of nodes in a given state. testinfra's real modules run against scripted commands."""
+
+import shlex
+
+from testinfra.backend.base import BaseBackend
+from testinfra.host import Host
+
+from labtool.verify.node.node_view import NodeView
+
+
+class Scripted(BaseBackend):
+    """Responds from `text`, `files`, `unit`, `processes`, `listeners` and `ipv4_connections`."""
+
+    NAME = "scripted"
+
+    def __init__(self, state):
+        super().__init__("node")
+        self.state = state
+        self.text = {"/etc/os-release": "", "/run/systemd/system/": "", **state.get("text", {})}
+        self.files = dict.fromkeys(self.text) | state.get("files", {})
+
+    def run(self, command, *args):
+        """A string is the command's output; a boolean is its success."""
+        line = self.get_command(command, *args)
+        name, *words = shlex.split(line)
+        last = words[-1]
+        out = {
+            "uname": lambda: "Linux",
+            "command": lambda: last,
+            "realpath": lambda: last,
+            "test": lambda: last in self.files,
+            "cat": lambda: self.text[last],
+            "grep": lambda: words[-2] in self.text[last],
+            "find": lambda: "\n".join(p for p in self.files if p.startswith(words[1])),
+            "stat": lambda: str(self.files[last]["mode" if "%a" in words else "uid"]),
+            "sha256sum": lambda: self.files[words[0]]["sha256"],
+            "sysctl": lambda: self.text[sysctl_path(last)],
+            "systemctl": lambda: "\n".join(map("=".join, self.state["unit"].items())),
+            "ps": self._ps,
+            "ss": lambda: self._ss(words),
+        }[name]()
+        if "is-active" in words:
+            return self.result(3 * (self.state["unit"]["ActiveState"] != "active"), b"", "", "")
+        return self.result(int(out is False), b"", out if isinstance(out, str) else "", "")
+
+    def _ps(self):
+        lines = (
+            f"{argv[0]} 0 7 0 Thu Jan 1 00:00:00 2026 {' '.join(argv)}"
+            for argv in self.state.get("processes", ())
+        )
+        return "\n".join(["HEADER", *lines])
+
+    def _ss(self, words):
+        out = self.state["ipv4_connections" if "established" in words else "listeners"]["out"]
+        return out if words[0].startswith("-H") else f"HEADER\n{out}"
+
+
+def sysctl_path(name):
+    """The file behind a sysctl."""
+    return f"/proc/sys/{name.replace('.', '/')}"
+
+
+def view_of(topology, node, state):
+    """A view whose probe results and commands both come from `state`."""
+    view = NodeView(topology, node, state)
+    view._host = Host(Scripted(state))
+    return view

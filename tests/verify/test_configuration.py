@@ -1,0 +1,104 @@
+"""Checks expect what the lab was configured with, by extra_args or by the user's kubeadm."""
+
+import pytest
+from node_views import view_of
+from plans import plan
+
+from labtool.errors import UsageError
+from labtool.verify import check_registry, configuration
+from labtool.verify.cluster import discovery
+from labtool.verify.model import CheckFailed
+from labtool.verify.node import inspection
+from labtool.verify.node.node_jobs import jobs
+from labtool.verify.suite import test_ports
+
+
+def names(lab):
+    """The checks that run on a lab."""
+    return {row.check.name for row in check_registry.rows(lab)}
+
+
+@pytest.mark.parametrize(
+    ("section", "flag", "process", "listener"),
+    [
+        ("scheduler", "bind-address=0.0.0.0", "kube-scheduler", "*:10259"),
+        ("scheduler", "secure-port=11259", "kube-scheduler", "127.0.0.1:11259"),
+        ("controller_manager", "bind-address=::", "kube-controller", "[::]:10257"),
+        ("kubelet", "read-only-port=10255", "kubelet", "*:10255"),
+        ("kubelet", "healthz-bind-address=127.0.0.2", "kubelet", "127.0.0.2:10248"),
+        ("etcd", "listen-metrics-urls=http://0.0.0.0:2381", "etcd", "*:2381"),
+        ("etcd", "listen-client-urls=https://0.0.0.0:2379", "etcd", "*:2379"),
+        ("flannel", "healthz-ip=0.0.0.0", "flanneld", "*:8081"),
+        ("apiserver", "service-node-port-range=8000-9000", "kube-proxy", "*:9000"),
+        ("apiserver", "service-node-port-range=8000+10", "kube-proxy", "*:8010"),
+    ],
+)
+def test_a_listener_is_expected_only_if_configured(section, flag, process, listener):
+    """The same listener is a failure on a default lab."""
+    state = {"listeners": {"out": f'tcp LISTEN 0 5 {listener} *:* users:(("{process}",pid=1))'}}
+    changed, default = plan("1-node", extra_args={section: dict([flag.split("=")])}), plan("1-node")
+    test_ports.test_known(view_of(changed, changed.nodes[0], state))
+    with pytest.raises(CheckFailed, match=f"unknown listener on m1: {process}"):
+        test_ports.test_known(view_of(default, default.nodes[0], state))
+
+
+@pytest.mark.parametrize(
+    ("section", "flag", "omitted"),
+    [
+        ("apiserver", "audit-log-path=-", "APISERVER-AUDIT-LOG APISERVER-AUDIT-FILE"),
+        ("apiserver", "audit-log-path=/tmp/audit.log", ""),
+        ("apiserver", "enable-admission-plugins=PodNodeSelector,NodeRestriction", ""),
+        (
+            "apiserver",
+            "disable-admission-plugins=LimitRanger",
+            "APISERVER-ADMISSION-LIMITS OBJECTS-LIMITRANGE",
+        ),
+        ("scheduler", "leader-elect=false", "SCHEDULER-LEADER"),
+        ("scheduler", "authorization-always-allow-paths=/healthz,/metrics", "SCHEDULER-METRICS"),
+        ("controller_manager", "controllers=*,-garbage-collector-controller", "KCM-GC"),
+        ("kubelet", "healthz-port=0", "KUBELET-HEALTHZ"),
+    ],
+)
+def test_only_the_checks_of_a_disabled_feature_are_omitted(section, flag, omitted):
+    """Selecting one of them explains why it is missing."""
+    lab = plan("1-node", extra_args={section: dict([flag.split("=")])})
+    assert names(plan("1-node")) - names(lab) == set(omitted.split())
+    for name in omitted.split():
+        with pytest.raises(UsageError, match="does not apply"):
+            check_registry.select(check_registry.rows(lab), [name])
+
+
+def test_a_default_lab_omits_nothing(three_masters):
+    """The rules cannot hide a check by accident."""
+    assert configuration.inapplicable(three_masters) == set()
+
+
+def test_a_blank_lab_follows_the_users_kubeadm_configuration():
+    """Its CIDRs, its flags, and none of labtool's additions."""
+    cluster = {
+        "controlPlaneEndpoint": "lb1",
+        "networking": {"serviceSubnet": "10.50.0.0/24", "podSubnet": "10.60.0.0/16"},
+        "scheduler": {"extraArgs": [{"name": "secure-port", "value": "11259"}]},
+    }
+    lab = discovery.configured(plan("3-master", blank=True), cluster, {"mode": ""}, policies=False)
+    assert (lab.endpoint, lab.dns_address, lab.pod_cidr) == (
+        "lb1:6443",
+        "10.50.0.10",
+        "10.60.0.0/16",
+    )
+    assert lab.spec["proxy_mode"] == "iptables"
+    assert ":11259/" in jobs(lab, lab.node("m1"))["scheduler_healthz"]["url"]
+    extras = ("NETPOL", "APISERVER-AUDIT", "APISERVER-ENCRYPTION", "KUBELET-SERVING")
+    assert names(lab) == {name for name in names(plan("3-master")) if not name.startswith(extras)}
+
+
+def test_kubelet_flags_override_drop_ins_which_override_the_file(see):
+    """Flags may be written with a space."""
+    text = {
+        inspection.KUBELET_CONFIG: "{failSwapOn: true, resolvConf: /a, maxPods: 9}",
+        "/d/10.conf": "{failSwapOn: false, resolvConf: /b}",
+        "/d/20.conf.bak": "{maxPods: 1}",
+    }
+    running = [["kubelet", "--version"], ["kubelet", "--config-dir=/d", "--resolv-conf", "/c"]]
+    found = inspection.kubelet_config(see("m1", text=text, processes=running))
+    assert found == {"failSwapOn": False, "resolvConf": "/c", "maxPods": 9}

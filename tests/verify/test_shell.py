@@ -1,0 +1,56 @@
+"""The shared shell and its cache, with a real /bin/sh."""
+
+from contextlib import closing
+from functools import partial
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from testinfra.host import Host
+
+from labtool.verify.model import CheckFailed
+from labtool.verify.node.shell import Shell, Snapshot, process_pipe
+
+TEXT = st.text(st.characters(codec="utf-8", exclude_characters="\0"))
+
+
+def start():
+    """A shell that prints a login banner first."""
+    return closing(Shell("local", partial(process_pipe, ["sh", "-c", "echo Welcome; exec sh"])))
+
+
+@settings(derandomize=True, max_examples=40, deadline=None)
+@given(TEXT, TEXT, st.integers(0, 254))
+def test_output_errors_and_exit_code_stay_apart(out, err, code):
+    """For any text."""
+    with start() as shell:
+        done = shell.run("printf %%s %s; printf %%s %s >&2; exit %s", out, err, str(code))
+    assert (done.stdout, done.stderr, done.rc) == (out, err.rstrip("\n"), code)
+
+
+@pytest.mark.parametrize("line", ["echo 'open", "cat", "exit 3", "x=1; set -e", "seq 99999"])
+def test_a_command_does_not_affect_the_next(line):
+    """Not by a syntax error, by reading stdin, or by changing the shell."""
+    with start() as shell:
+        shell.run(line)
+        assert shell.run("false; echo next$x").stdout == "next\n"
+
+
+def test_a_snapshot_reads_once(three_masters, tmp_path):
+    """A retry takes a new snapshot."""
+    with start() as shell:
+        old, new = (Host(Snapshot(three_masters.node("m1"), shell, 30)) for _ in range(2))
+        tmp_path.chmod(0o700)
+        assert old.file(str(tmp_path)).mode == 0o700
+        tmp_path.chmod(0o750)
+        assert (old.file(str(tmp_path)).mode, new.file(str(tmp_path)).mode) == (0o700, 0o750)
+
+
+@pytest.mark.parametrize("line", ["sleep 2", "kill $$"])
+def test_a_lost_node_fails_all_later_commands(three_masters, line):
+    """Whether it hangs or the connection closes."""
+    with start() as shell:
+        snapshot = Snapshot(three_masters.node("m1"), shell, 0.5)
+        for command in (line, "true"):
+            with pytest.raises(CheckFailed, match=r"m1 .* did not respond"):
+                snapshot.run(command)
