@@ -29,6 +29,7 @@ _DIRS = Unix("labtool", appauthor=False)
 _CONTROL_DIR_MAX = 48
 _PACKAGE = Path(__file__).resolve().parent
 _ASSETS = _PACKAGE / "_assets" if (_PACKAGE / "_assets").is_dir() else _PACKAGE.parent
+_COLLECTION_ASSETS: dict[str, Path] = {}
 
 
 class Named(Protocol):
@@ -128,7 +129,7 @@ def asset(name: str) -> Path:
     Raises:
         FileNotFoundError: the installation is broken.
     """
-    path = _ASSETS / name
+    path = _COLLECTION_ASSETS.get(name, _ASSETS / name)
     if not path.is_dir():
         raise FileNotFoundError(path)
     return path
@@ -142,6 +143,11 @@ def lock_file() -> Path:
 def source() -> tuple[Path, str]:
     """The directory that contains the code and assets, and its path below a sys.path entry."""
     return (_ASSETS, ".") if _PACKAGE.parent == _ASSETS else (_PACKAGE, _PACKAGE.name)
+
+
+def use_collection(root: Path) -> None:
+    """Prefer the roles and templates of an installed collection to those of this package."""
+    _COLLECTION_ASSETS.update({n: root / n for n in ("roles", "templates") if (root / n).is_dir()})
 
 
 def collections_path() -> Path:

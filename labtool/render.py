@@ -1,7 +1,8 @@
 """Renders a folder of templates into the files of a node.
 
-Runs on the controller with plain jinja2, so that each manifest can be tested
-without Ansible and without a node. A template that renders to nothing but white
+Runs on the controller with plain Jinja2, which caches compiled templates and needs neither Ansible
+nor a node. In a play, unknown variables, filters and tests are passed on to Ansible.
+A template that renders to nothing but white
 space is left out, so `{% if %}` decides whether a file exists.
 """
 
@@ -12,19 +13,24 @@ import functools
 import hashlib
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, KeysView, Mapping, ValuesView
+from contextlib import suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
 import jinja2
 import yaml
 from jinja2 import meta
+from jinja2.runtime import Context
+from jinja2.utils import missing
 
 from labtool.errors import LabtoolError
 from labtool.paths import asset, cache_dir, private_dir
 from labtool.spec.networks import in_url
 
+EXTENSION = "labtool_extension"
 _SUFFIX = ".j2"
 # A folder of this name is written once for each registry of lab.yaml.
 _EACH_REGISTRY = "{registry}"
@@ -57,6 +63,61 @@ class NodeFile:
     public: bool = False
 
 
+class Extension(Protocol):
+    """Ansible's template engine. The context holds it under the name `EXTENSION`."""
+
+    def variable(self, name: str) -> Any:
+        """The value of a variable; raises KeyError if it is undefined."""
+
+    def evaluate(self, expression: str, **values: Any) -> Any:
+        """The result of a Jinja2 expression."""
+
+
+class _Context(Context):
+    def resolve_or_missing(self, key: str) -> Any:
+        value = super().resolve_or_missing(key)
+        if value is missing and (extension := _ACTIVE.get()):
+            with suppress(KeyError):
+                return extension.variable(key)
+        return value
+
+
+class _Plugins(dict[str, Any]):
+    """Filters (operator `|`) or tests (`is`); the extension provides any that Jinja2 lacks."""
+
+    def __init__(self, known: Mapping[str, Any], operator: str) -> None:
+        super().__init__(known)
+        self._operator = operator
+
+    def get(self, name: str, _default: Any = None) -> Any:
+        return self[name]
+
+    def __missing__(self, name: str) -> Any:
+        # Taking the context keeps Jinja2 from caching a result in the compiled template.
+        @jinja2.pass_context
+        def call(_: Context, value: Any, /, *args: Any, **kwargs: Any) -> Any:
+            extension = _ACTIVE.get()
+            if not extension or not re.fullmatch(r"[\w.]+", name):
+                raise jinja2.TemplateRuntimeError(f"no filter or test named {name!r}")
+            value, *rest = (_concrete(one) for one in (value, *args))
+            expression = f"value {self._operator} {name}(*args, **kwargs)"
+            return extension.evaluate(expression, value=value, args=rest, kwargs=kwargs)
+
+        return call
+
+
+def _concrete(value: Any) -> Any:
+    """Expand Jinja2's lazy values; an undefined one raises its error."""
+    return (
+        list(value)
+        if isinstance(value, Iterator | ValuesView | KeysView | jinja2.Undefined)
+        else value
+    )
+
+
+_ACTIVE: ContextVar[Extension | None] = ContextVar("extension", default=None)
+
+
 @functools.cache
 def _environment(*folders: Path) -> jinja2.Environment:
     environment = jinja2.Environment(
@@ -69,6 +130,9 @@ def _environment(*folders: Path) -> jinja2.Environment:
         keep_trailing_newline=True,
         autoescape=False,  # noqa: S701 - YAML and configuration files, not HTML
     )
+    environment.context_class = _Context
+    environment.filters = _Plugins(environment.filters, "|")
+    environment.tests = _Plugins(environment.tests, "is")
     environment.filters["b64encode"] = lambda text: base64.b64encode(text.encode()).decode()
     environment.filters["from_yaml"] = yaml.safe_load
     # Written into a pod's template, it renews the pods when what they read once has changed.
@@ -188,6 +252,8 @@ def _instances(path: str, context: Mapping[str, Any]) -> Iterator[tuple[str, dic
 def _render(environment: jinja2.Environment, source: _Source, context: Mapping[str, Any]) -> str:
     if not source.relative.endswith(_SUFFIX):
         return source.path.read_text(encoding="utf-8")
+    # Imported macros do not see the context.
+    _ACTIVE.set(context.get(EXTENSION))
     try:
         return environment.get_template(source.relative).render(context)
     except jinja2.TemplateError as error:
@@ -208,6 +274,13 @@ def _digest_below(
     """Of a role's files at some paths: as `digest` does, for what a pod reads from its node."""
     read = [source for path, source in sorted(sources.items()) if path.startswith(places)]
     return _digest("".join(_render(environment, source, context) for source in read))
+
+
+def is_public(role: str, path: str, overrides: str) -> bool:
+    """Whether a role's file can be shown, because its templates use no secrets."""
+    roots = [*([Path(overrides)] if overrides else []), asset("templates")]
+    folders = [root / role for root in roots]
+    return _is_public(_environment(*folders, *roots), path, folders)
 
 
 def _is_public(environment: jinja2.Environment, path: str, folders: list[Path]) -> bool:

@@ -11,7 +11,7 @@
 # What is tagged `existing` only a lab needs that is there already: labtool leaves it out
 # where it has just made every machine, since each task is a process for each of them.
 - name: Find nodes that are up to date
-  hosts: all
+  hosts: cluster:etcd:load_balancers
   gather_facts: false
   tags: existing
   tasks:
@@ -63,7 +63,7 @@
         rolespec_validate: false
 
 - name: Install keys and certificates
-  hosts: all:!settled
+  hosts: cluster:etcd:load_balancers:!settled
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -173,7 +173,7 @@
         rolespec_validate: false
 
 - name: Record that the nodes are up to date
-  hosts: all:!settled
+  hosts: cluster:etcd:load_balancers:!settled
   gather_facts: false
   tasks:
     - name: Record the deployed configuration

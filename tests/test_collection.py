@@ -144,6 +144,7 @@ def run(which: ModuleType, machine: Machine, **params: Any) -> dict[str, Any]:
     machine.ran = []
     if which in {apply, wait_static_pods}:
         given = {"patience": 1, "server": "https://127.0.0.1:6443", "masters": machine.masters}
+        given["manifests"] = True
         machine.params = {**given, **params}
         with pytest.raises(Ended):
             which.main()
@@ -164,7 +165,12 @@ def run(which: ModuleType, machine: Machine, **params: Any) -> dict[str, Any]:
 def put(machine: Machine, files: list[NodeFile], **more: Any) -> dict[str, Any]:
     """Run labtool.node.deploy."""
     lists: dict[str, Any] = {"absent": [], "units": [], "first": [], "commands": []}
-    return run(deploy, machine, payload=pack(files), **{"name": "role", **lists, **more})
+    args = {"name": "role", "backups": str(deploy.RECORDS / "backups"), **lists, **more}
+    report = run(deploy, machine, payload=pack(files), **args)
+    if unmerged := report.get("unmerged"):
+        merged = deploy_action.merged(unmerged, files, keep=more.get("keep_edits", False))
+        report = run(deploy, machine, payload=pack(files), merged=merged, **args)
+    return report
 
 
 def row(path: Path, content: bytes = b"a", mode: int = 0o600, **more: Any) -> dict[str, Any]:
@@ -227,6 +233,41 @@ def test_what_somebody_changed_can_be_kept(tmp_path: Path, module: Machine) -> N
     assert not (tmp_path / "gone").exists()
     assert len(put(module, later)["changed_paths"]) == 2
     assert (tmp_path / "mine").read_text() == "later"
+
+
+def test_an_edit_survives_merges_and_is_backed_up_by_a_repair(tmp_path, module):
+    path = tmp_path / "config"
+    put(module, [NodeFile(str(path), b"a=1\nb=1\n")])
+    path.write_text("a=mine\nb=1\n")
+    for b, changed in ((1, False), (2, True), (2, False), (3, True)):
+        files = [NodeFile(str(path), f"a=1\nb={b}\n".encode())]
+        report = put(module, files, keep_edits=True)
+        assert (report["changed"], "overwritten" in report) == (changed, False)
+        assert path.read_text() == f"a=mine\nb={b}\n"
+    backup = put(module, files)["overwritten"][str(path)]
+    assert Path(backup).read_text() == "a=mine\nb=3\n"
+    assert path.read_text() == "a=1\nb=3\n"
+
+
+def test_a_conflicting_edit_is_backed_up_and_reported(tmp_path, module):
+    path = tmp_path / "config"
+    put(module, [NodeFile(str(path), b"a=1\n")])
+    path.write_text("a=mine\n")
+    report = put(module, [NodeFile(str(path), b"a=2\n")], keep_edits=True)
+    assert path.read_text() == "a=2\n"
+    assert Path(report["overwritten"][str(path)]).read_text() == "a=mine\n"
+
+
+def test_a_watched_unit_is_stale_until_it_restarts(tmp_path, module):
+    """So an interrupted handler is notified again."""
+    files, watch = [NodeFile(str(tmp_path / "config"), b"1")], {"a.service": [str(tmp_path)]}
+    module.answers = {"systemctl is-active": RUNNING, "systemctl show": (0, "first", "")}
+    for _ in range(2):
+        report = put(module, files, watch=watch)
+        assert (report["changed"], report["stale_units"]) == (True, ["a.service"])
+    module.answers["systemctl show"] = (0, "second", "")
+    report = put(module, files, watch=watch)
+    assert (report["changed"], report["stale_units"]) == (False, [])
 
 
 def test_a_link_where_a_file_must_be_is_replaced_not_followed(tmp_path: Path) -> None:
@@ -684,17 +725,17 @@ def test_what_people_put_into_a_file_of_theirs_stays(module: Machine, tmp_path: 
     path, other = tmp_path / "kubelet", tmp_path / "other"
     files = [NodeFile(str(path), b"FLAGS=\n"), NodeFile(str(other), b"a")]
     people = [str(path)]
-    put(module, files, people=people)
+    put(module, files, user_files=people)
     path.write_bytes(b"FLAGS=--v=4\n")
     other.write_bytes(b"b")
     for _ in range(2):
-        assert put(module, files, people=people)["changed_paths"] in ([str(other)], [])
+        assert put(module, files, user_files=people)["changed_paths"] in ([str(other)], [])
         assert path.read_bytes() == b"FLAGS=--v=4\n"
     assert other.read_bytes() == b"a"
     ask(module, record=True)
     assert ask(module)["unchanged"] is True
     path.unlink()
-    assert put(module, files, people=people)["changed_paths"] == [str(path)]
+    assert put(module, files, user_files=people)["changed_paths"] == [str(path)]
 
 
 @pytest.mark.parametrize("name_first", [True, False])
@@ -1127,10 +1168,10 @@ def test_permission_bits_with_and_without_quotes() -> None:
 def test_a_role_variable_may_come_from_a_vault() -> None:
     """It is no text until Ansible has decrypted it, which is what its templar does."""
     secret = EncryptedString(ciphertext="$ANSIBLE_VAULT;1.1;AES256\n6162\n")
-    action = object.__new__(deploy_action.ActionModule)
-    action._templar = mock.Mock()
+    action = object.__new__(deploy_action.Renderer)
+    action._templar, action._vars = mock.Mock(), {"kubelet_secret": secret}
     action._templar.template = lambda value: "decrypted" if value is secret else value
-    assert action._value({"kubelet_secret": secret}, "kubelet_secret") == "decrypted"
+    assert action._plain("kubelet_secret") == "decrypted"
 
 
 def test_what_a_role_reads_of_another_is_as_the_user_has_it(

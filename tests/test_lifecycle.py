@@ -182,8 +182,9 @@ class FakePlaybook:
         self.world.skipped = skip_tags
         self.world.limit = [*limit]
 
-    def start(self) -> FakePlaybook:
+    def start(self, *, overwrite: bool = False) -> FakePlaybook:
         """It runs."""
+        del overwrite
         self.world.do("playbook")
         return self
 
@@ -218,6 +219,7 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
 
     monkeypatch.setattr(decide, "DockerProvider", lambda: FakeProvider(made))
     monkeypatch.setattr(bring_up, "Playbook", FakePlaybook)
+    monkeypatch.setattr(bring_up, "_before_roles", lambda *_, **__: None)
     monkeypatch.setattr(decide, "check_host", lambda *_: made.do("host"))
     monkeypatch.setattr(inspection, "restore_settings", lambda t, _: made.settled.append(t.name))
     monkeypatch.setattr(power, "wait_ready", ready)

@@ -17,6 +17,9 @@ ROOT = Path(__file__).resolve().parent.parent
 SCENARIOS = sorted(p.parent.name for p in (ROOT / "molecule").glob("*/molecule.yml"))
 MINUTES = 20
 GROUPS = {"default": pytest.mark.nodes, "ha": pytest.mark.ha, "ssh": pytest.mark.ssh}
+# These run the installed collection on a plain inventory.
+STANDALONE = ("cluster", "etcd")
+GROUPS |= dict.fromkeys(STANDALONE, pytest.mark.ssh)
 
 
 def settings(scenario: str) -> dict[str, str]:
@@ -85,7 +88,8 @@ def test_scenarios_differ_only_in_their_lab(scenario: str) -> None:
     text = (ROOT / "molecule" / scenario / "molecule.yml").read_text(encoding="utf-8")
     lab = settings(scenario)
     assert lab["LAB_NAME"] == f"molecule-{scenario}"
-    assert f"labs/{lab['LAB_NAME']}/inventory/hosts.yml" in text
+    directory = "machines" if scenario in STANDALONE else f"labs/{lab['LAB_NAME']}/inventory"
+    assert f"{directory}/hosts.yml" in text
     content = yaml.safe_load(text)
     for playbook in content["ansible"]["playbooks"].values():
         assert (ROOT / "molecule" / scenario / playbook).exists()

@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from labtool.console import Console
 from labtool.errors import AnsibleError
 from labtool.paths import asset, private_dir
 from labtool.process import clean_environment
@@ -42,6 +43,12 @@ class Outcome:
         """The machines that got other keys or certificates than they had."""
         lines = [line.partition(": ") for line in self.changed]
         return {host for host, _, task in lines if task.endswith(KEYS_TASK)}
+
+
+def _report_overwritten(event: dict[str, Any]) -> None:
+    """Warn immediately, in every command, so that a later failure cannot hide a lost edit."""
+    for name, backup in event.get("overwritten", {}).items():
+        Console().warn(f"{event['host']}: overwrote manual changes to {name} (backup: {backup})")
 
 
 class Playbook:
@@ -72,10 +79,11 @@ class Playbook:
         self._child: subprocess.Popen[bytes] | None = None
         self._events = -1
 
-    def start(self, *, keep_changed: bool = False) -> Playbook:
+    def start(self, *, overwrite: bool = False, keep_changed: bool = False) -> Playbook:
         """Start the child; it waits by itself for machines that are still being made.
 
         Args:
+            overwrite: back up and revert manual edits instead of merging them.
             keep_changed: leave files alone that somebody changed since the last run.
         """
         read, write = os.pipe()
@@ -88,6 +96,7 @@ class Playbook:
             }
         )
         argv = [sys.executable, "-m", "ansible", "playbook", *self._chosen, str(self._path)]
+        argv += [f"--extra-vars=keep_edits={not overwrite} labtool_started={time.time():.0f}"]
         argv += ["--extra-vars=keep_changed=1"] if keep_changed else []
         with self._log.open("wb") as log:
             self._log.chmod(0o600)
@@ -123,6 +132,7 @@ class Playbook:
         try:
             for event in self._read():
                 kind = event["event"]
+                _report_overwritten(event)
                 if kind == "task":
                     now = time.monotonic()
                     if task:

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from labtool import pki
 from labtool.ansible import inventory
@@ -31,6 +32,9 @@ from labtool.spec.lab_spec import LabSpec
 from labtool.spec.versions import replaced
 from labtool.state import lab, operations
 from labtool.state.operations import Kind
+
+if TYPE_CHECKING:
+    from labtool.drift.repair import Repair
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +78,9 @@ def create(spec: LabSpec, console: Console, *, machines_only: bool = False) -> C
             with _nothing_left(provider, topology if new else None):
                 _have_add_ons(spec, topology, console)
                 image_load.pull(spec.images if new else (), console)
-        made = bring_up(topology, provider, console, new=new, machines_only=machines_only)
+        made = bring_up(
+            topology, provider, console, new=new, machines_only=machines_only, repair=True
+        )
     rebuild.replace_lost(made.topology, provider, console, made.lost)
     if machines_only or "addons" not in spec.model_fields_set:
         return made
@@ -84,15 +90,16 @@ def create(spec: LabSpec, console: Console, *, machines_only: bool = False) -> C
     return replace(made, topology=there, changed=made.changed + changed)
 
 
-def bring_up(
+def bring_up(  # noqa: PLR0913 - the options are keyword-only
     topology: Topology,
     provider: Provider,
     console: Console,
     *,
     new: bool = False,
     machines_only: bool = False,
+    repair: bool = False,
 ) -> Created:
-    """Make what a lab lacks, start what is off, and bring all of it to what the lab is."""
+    """Make what a lab lacks and start what is off; with `repair`, also revert manual changes."""
     states = provider.states(topology)
     there, lost, rebuilt = _without_lost_members(topology, provider, console)
     with _nothing_left(provider, topology if new else None):
@@ -105,7 +112,12 @@ def bring_up(
     if machines_only:
         return Created(topology, new, len(_machines(there, provider, console)))
     existing = any(state != "missing" for state in states.values())
-    outcome, made = _make(there, provider, state, console, existing=existing)
+    repairs = _before_roles(there, provider, store, console, repair=repair)
+    if repairs:
+        topology = topology if lost else repairs.topology
+        inventory.write(topology, state)
+    outcome, made = _make(there, provider, console, existing=existing, overwrite=repair)
+    repaired = repairs.after_roles() if repairs else 0
     if not new and outcome.rekeyed and not topology.blank:
         from labtool.certs import install  # noqa: PLC0415 - the Kubernetes client, only here
 
@@ -122,8 +134,25 @@ def bring_up(
     # While a machine is missing, not all can be told; the next command does it.
     told = 0 if lost else name_servers.follow(topology, console)
     (state / "logs" / "tasks.json").write_text(json.dumps(outcome.seconds, indent=1))
-    changed = len(made) + started + len(outcome.changed) + told + loaded
+    changed = len(made) + started + len(outcome.changed) + told + loaded + repaired
     return Created(topology, new, changed, lost)
+
+
+def _before_roles(
+    topology: Topology, provider: Provider, store: pki.Store, console: Console, *, repair: bool
+) -> Repair | None:
+    """Protect the keys of an existing lab and, if requested, start repairing it."""
+    if not lab.is_ready(topology):
+        return None
+    from labtool.drift import keys  # noqa: PLC0415 - a new lab does not need these
+    from labtool.drift.repair import Repair  # noqa: PLC0415 - as above
+
+    if not repair:
+        keys.collect(topology, provider, store, console)
+        return None
+    repairs = Repair(topology, provider, console)
+    repairs.before_roles()
+    return repairs
 
 
 def _without_lost_members(
@@ -197,13 +226,14 @@ def _nothing_left(provider: Provider, new: Topology | None) -> Iterator[None]:
 
 
 def _make(
-    topology: Topology, provider: Provider, state: Path, console: Console, *, existing: bool
+    topology: Topology, provider: Provider, console: Console, *, existing: bool, overwrite: bool
 ) -> tuple[Outcome, list[str]]:
     """Machines, and what the roles make of them, where any of them is existing or none."""
     made = [] if provider.overlaps else _machines(topology, provider, console)
     skip = () if existing else ("existing",)
     limit = [n.machine for n in topology.nodes]
-    playbook = Playbook("create", state, limit=limit, skip_tags=skip).start()
+    playbook = Playbook("create", lab.state(topology), limit=limit, skip_tags=skip)
+    playbook.start(overwrite=overwrite)
     try:
         if provider.overlaps:
             made = _machines(topology, provider, console)

@@ -105,29 +105,20 @@ class SshProvider:
         folder = paths.private_dir(paths.lab_dir(spec.lab_name))
         config = folder / "ssh_config"
         before = config.read_bytes() if made and config.exists() else b""
-        _require_same(made, {host.machine: () for host in there})
+        require_same(made, {host.machine: () for host in there})
         ways = {h.machine: Connection(h.machine, config) for h in there}
         self._connections[config] = ways
-        _write(config, there, accept_new=spec.ssh.accept_new)
+        write_config(config, there, accept_new=spec.ssh.accept_new)
         with console.step("Inspect the hosts") as step:
             found = facts.gather([ways[h.machine] for h in there], there)
             step.update(f"{len(found)} reached")
         try:
-            _require_same(made, {one.host.machine: _own_addresses(one) for one in found})
+            require_same(made, {one.host.machine: _own_addresses(one) for one in found})
         except UsageError:
             config.write_bytes(before)
             raise
-        _write(config, there)  # what was accepted must stay the same from now on
-        claims.refuse_anothers(found, spec.lab_name, folder / "pki")
-        if wrong := facts.mistakes(found, spec.lab_name):
-            raise PreflightError(
-                f"{len(wrong)} preflight check{'s' if len(wrong) > 1 else ''} failed; "
-                "nothing was changed",
-                cause="\n".join(wrong),
-                next_step="fix these problems and retry",
-            )
-        for warning in facts.warnings(found):
-            console.warn(warning)
+        write_config(config, there)  # what was accepted must stay the same from now on
+        preflight(found, spec.lab_name, folder, console)
         return found
 
     # -- what is done -----------------------------------------------------------------
@@ -242,11 +233,29 @@ class SshProvider:
         return made[node.machine]
 
 
+def preflight(found: Sequence[Machine], name: str, folder: Path, console: Console) -> None:
+    """Check that the hosts can run the lab with this name and state directory.
+
+    Raises:
+        PreflightError: lists every failed check.
+    """
+    claims.refuse_anothers(found, name, folder / "pki")
+    if wrong := facts.mistakes(found, name):
+        raise PreflightError(
+            f"{len(wrong)} preflight check{'s' if len(wrong) > 1 else ''} failed; "
+            "nothing was changed",
+            cause="\n".join(wrong),
+            next_step="fix these problems and retry",
+        )
+    for warning in facts.warnings(found):
+        console.warn(warning)
+
+
 def _own_addresses(machine: Machine) -> list[str]:
     return [cidr.split("/")[0] for _, cidr in machine.facts.addresses]
 
 
-def _require_same(made: Topology | None, asked: Mapping[str, Collection[str]]) -> None:
+def require_same(made: Topology | None, asked: Mapping[str, Collection[str]]) -> None:
     """Stop where an inventory is of other machines than a lab's: it would lose the way to its own.
 
     Args:
@@ -273,7 +282,7 @@ def _require_same(made: Topology | None, asked: Mapping[str, Collection[str]]) -
     )
 
 
-def _write(config: Path, there: Sequence[RemoteHost], *, accept_new: bool = False) -> None:
+def write_config(config: Path, there: Sequence[RemoteHost], *, accept_new: bool = False) -> None:
     """Write the ssh_config that reaches a lab's machines."""
     ways = [(host.machine, host.options) for host in there]
     known, own = config.with_name("known_hosts"), dict.fromkeys(p for h in there for p in h.configs)

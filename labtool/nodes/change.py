@@ -12,6 +12,7 @@ from labtool.ansible import inventory
 from labtool.ansible.playbook import Outcome, Playbook
 from labtool.certs import install as certified
 from labtool.console import Console
+from labtool.drift import keys
 from labtool.errors import LabBusyError, UsageError
 from labtool.kube import addon_change, image_load, power
 from labtool.machines import Provider
@@ -87,7 +88,9 @@ def play(work: Work, name: str, topology: Topology, nodes: Sequence[Node]) -> Ou
     inventory.write(topology, state)
     title = "Roles" if len(nodes) > 1 else f"Configure {nodes[0].name}"
     with work.console.step(title) as step:
-        playbook = Playbook(name, state, limit=[n.machine for n in nodes]).start()
+        playbook = Playbook(name, state, limit=[n.machine for n in nodes])
+        # A joining member starts from labtool's configuration, whatever its node had before.
+        playbook.start(overwrite=name == "join")
         outcome = playbook.follow(step.update)
         step.update(f"{len(outcome.changed)} changed")
     return outcome
@@ -116,6 +119,8 @@ def converge(
             f"{', '.join(down)} is not running; to update it, run the original `labtool create` "
             "command again"
         )
+    if any(node.role is Role.MASTER for node in fresh):
+        keys.collect(there, work.provider, store(topology), work.console)
     outcome = play(work, "create", topology, there.nodes)
     if outcome.rekeyed - {n.machine for n in fresh}:
         certified.use_new_keys(there, work.provider, store(topology), work.console)

@@ -128,14 +128,33 @@ class Store:
         private = new_key(self._algorithm)
         made = issue(leaf, self._cas[leaf.authority], private, expires)
         pair = Pair(certificate_pem(made), key_pem(private))
-        crt = base.with_name(base.name + ".crt")
-        # Whatever happens between these, no key stands beside another key's certificate.
-        crt.unlink(missing_ok=True)
-        write_private(base.with_name(base.name + ".key"), pair.key)
-        write_private(crt, pair.certificate)
+        self._write_leaf(node, leaf, pair)
         if not expires:
             aged.unlink(missing_ok=True)
         return pair
+
+    def adopt_leaf(self, node: str, leaf: CertSpec, pair: Pair) -> bool:
+        """Store a certificate that was renewed on a node, if it is valid and expires later."""
+        kept = self.kept(node, leaf)
+        if not kept or not fits(pair.certificate, leaf, self._cas[leaf.authority]):
+            return False
+        try:
+            new, old = (Authority.load(one.certificate, one.key) for one in (pair, kept))
+        except (ValueError, TypeError):
+            return False
+        later = new.certificate.not_valid_after_utc > old.certificate.not_valid_after_utc
+        if not later or new.certificate.public_key() != new.key.public_key():
+            return False
+        self._write_leaf(node, leaf, pair)
+        self._base(node, leaf, ".aged").unlink(missing_ok=True)
+        return True
+
+    def _write_leaf(self, node: str, leaf: CertSpec, pair: Pair) -> None:
+        crt = self._base(node, leaf, ".crt")
+        # Whatever happens between these, no key stands beside another key's certificate.
+        crt.unlink(missing_ok=True)
+        write_private(self._base(node, leaf, ".key"), pair.key)
+        write_private(crt, pair.certificate)
 
     def aged(self) -> list[str]:
         """The leaves whose end was set on purpose, as `node/file`."""

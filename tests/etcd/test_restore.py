@@ -266,7 +266,7 @@ def test_data_of_another_lab_get_its_keys_before_an_api_server_reads_them(
         def __init__(self, name: str, *_: object, **__: object) -> None:
             self.name = name
 
-        def start(self) -> Self:
+        def start(self, **_: bool) -> Self:
             return self
 
         def follow(self, _: object) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from labtool.errors import UsageError
-from labtool.machines.ssh import _require_same
+from labtool.machines.ssh import require_same
 from labtool.plan.topology import Topology
 
 
@@ -14,11 +14,11 @@ def test_an_inventory_of_other_machines_is_another_labs(three_masters: Topology)
     names = {node.machine: () for node in three_masters.nodes}
     addresses = {node.machine: ["10.9.9.9", node.address] for node in three_masters.nodes}
     for fits in (names, addresses):
-        _require_same(three_masters, fits)
-    _require_same(None, {"any": ()})
+        require_same(three_masters, fits)
+    require_same(None, {"any": ()})
     for other in ({**names, "m9": ()}, dict([*names.items()][1:]), {"a": (), "b": ()}):
         with pytest.raises(UsageError, match="already exists on different hosts") as told:
-            _require_same(three_masters, other)
+            require_same(three_masters, other)
         assert "--name ANOTHER" in told.value.next_step
 
 
@@ -29,5 +29,5 @@ def test_machines_that_were_made_anew_elsewhere_are_told_by_their_addresses(
     first = three_masters.nodes[0]
     now = {node.machine: [node.address] for node in three_masters.nodes}
     with pytest.raises(UsageError) as told:
-        _require_same(three_masters, {**now, first.machine: ["10.9.9.9"]})
+        require_same(three_masters, {**now, first.machine: ["10.9.9.9"]})
     assert f"{first.machine} has changed" in told.value.cause

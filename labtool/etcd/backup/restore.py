@@ -287,6 +287,6 @@ def _start_control_plane(topology: Topology, hands: Hands, say: Callable[[str], 
     hands.start_control_plane()
     if adopted:
         say("reapplying this lab's objects")
-        Playbook("trust", lab.state(topology)).start().follow(lambda _: None)
+        Playbook("trust", lab.state(topology)).start(overwrite=True).follow(lambda _: None)
         node_objects.forget_strangers(topology)
     readiness.wait_ready(topology, say, replace(since, pods=False))

@@ -57,11 +57,12 @@ class RemoteHost:
         return dict(self.options).get("hostname", self.machine)
 
 
-def read(path: Path) -> tuple[RemoteHost, ...]:
+def read(path: Path, *, any_shape: bool = False) -> tuple[RemoteHost, ...]:
     """The machines of an inventory, in the order of their roles.
 
     Args:
         path: a file or folder that `ansible-inventory -i` reads.
+        any_shape: do not require the hosts of a complete lab.
 
     Raises:
         UsageError: there is no such file.
@@ -80,9 +81,24 @@ def read(path: Path) -> tuple[RemoteHost, ...]:
             if host.name not in hosts:
                 hosts[host.name] = _host(host, role, path, mistakes)
     found = sorted(hosts.values(), key=lambda h: _ORDER.index(h.role))
-    if mistakes := mistakes or _shape(found):
+    if mistakes := mistakes or ([] if any_shape else _shape(found)):
         raise ansible_inventory.mistaken(path, mistakes)
     return tuple(found)
+
+
+def roles(groups: dict[str, list[str]]) -> dict[str, Role]:
+    """The role of each host in an inventory's groups, in the order of the roles.
+
+    Raises:
+        UsageError: a host is in groups that exclude each other.
+    """
+    if mistakes := _mixed(groups):
+        raise UsageError("invalid inventory", cause="\n".join(mistakes))
+    found: dict[str, Role] = {}
+    for group, role in _GROUPS.items():
+        for name in groups.get(group, ()):
+            found.setdefault(name, role)
+    return dict(sorted(found.items(), key=lambda item: _ORDER.index(item[1])))
 
 
 def _mixed(groups: dict[str, list[str]]) -> list[str]:

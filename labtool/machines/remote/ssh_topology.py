@@ -44,7 +44,7 @@ def plan(spec: LabSpec, machines: Sequence[Machine]) -> Topology:
     )
     _refuse_overlaps(spec, machines)
     by_role = {m.host.role: m for m in reversed(machines)}
-    first = by_role[Role.MASTER]
+    first = by_role.get(Role.MASTER, machines[0])  # a standalone etcd has no control plane
     front = by_role.get(Role.LOAD_BALANCER, first)
     services = ipaddress.ip_network(spec.network.services)
     subnet = network_of(first)

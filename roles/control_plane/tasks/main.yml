@@ -6,6 +6,11 @@
     modes:
       /etc/kubernetes/manifests/: "0600"
       /etc/kubernetes/pki/: "0600"
+  register: _control_plane_files
+  notify: Restart the API server
+
+- name: Apply pending restarts
+  ansible.builtin.meta: flush_handlers
 
 - name: Wait for updated static pods to be ready
   labtool.node.wait_static_pods:

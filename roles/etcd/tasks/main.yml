@@ -1,33 +1,14 @@
 ---
-# Each file of templates/etcd/ comes to its path on the node.
-- name: Write the etcd member's files
-  labtool.node.deploy:
-    role: etcd
-    modes:
-      /etc/kubernetes/manifests/: "0600"
-      /usr/local/sbin/: "0755"
-    first: "{{ [etcd_begin] if etcd_begins else [] }}"
-    commands:
-      - argv: "{{ etcd_same_data }}"
-        when_changed: /etc/kubernetes/manifests/
-        before: true
-      - argv: "{{ etcd_yield }}"
-        when_changed: /etc/
-        before: true
-      # etcd only warns where others may enter its folder (CIS benchmark 1.1.11).
-      - argv: [install, -d, -m, "0700", "{{ etcd_data_dir }}"]
-        when_changed: /etc/
-    # On a master the kubelet starts the member.
-    units: "{{ [etcd_begin_unit] + ([etcd_unit] if node.role == 'etcd' else []) }}"
-  register: _etcd_written
-  vars:
-    etcd_unit:
-      name: etcd.service
-      restart_on: [/etc/systemd/system/etcd.service]
-    etcd_begin_unit:
-      name: etcd-begin.service
-    # The scripts are in files/.
-    etcd_begin:
+# etcd only warns if other users can read it (CIS benchmark 1.1.11).
+- name: Create the data directory
+  ansible.builtin.file:
+    path: "{{ etcd_data_dir }}"
+    state: directory
+    mode: "0700"
+
+- name: Initialize a new member with an empty store
+  ansible.builtin.command:
+    argv:
       - sh
       - -euc
       - "{{ lookup('ansible.builtin.file', 'begin-empty.sh') }}"
@@ -36,19 +17,50 @@
       - "{{ node.name }}"
       - "{{ lab.etcd_initial_cluster }}"
       - "{{ lab.etcd_generation }}"
-    etcd_same_data:
-      - sh
-      - -euc
-      - "{{ lookup('ansible.builtin.file', 'require-same-data.sh') }}"
-      - data
-      - "{{ etcd_data_dir }}"
-    etcd_yield:
-      - sh
-      - -uc
-      - "{{ lookup('ansible.builtin.file', 'hand-over.sh') }}"
-      - yield
-      - "{{ node.name }}"
-      - "https://{{ lab.loopback | labtool.node.in_url }}:2379"
+    expand_argument_vars: false
+    # The next task's record. A member that loses its data later must not start empty.
+    creates: /var/lib/labtool/etcd.json
+  when: etcd_begins | bool
+
+# Each file in templates/etcd/ is written to the same path on the node.
+- name: Write the etcd member's files
+  labtool.node.deploy:
+    role: etcd
+    modes:
+      /etc/kubernetes/manifests/: "0600"
+      /usr/local/sbin/: "0755"
+    # The kubelet acts on a new manifest immediately, so these cannot be handlers.
+    commands:
+      - argv: [sh, -euc, "{{ lookup('ansible.builtin.file', 'require-same-data.sh') }}", data, "{{ etcd_data_dir }}"]
+        when_changed: /etc/kubernetes/manifests/
+        before: true
+        unless_merged: true
+      - argv:
+          - sh
+          - -uc
+          - "{{ lookup('ansible.builtin.file', 'hand-over.sh') }}"
+          - yield
+          - "{{ node.name }}"
+          - "https://{{ lab.loopback | labtool.node.in_url }}:2379"
+        when_changed: /etc/
+        before: true
+    # Its firewall rule must be in place before the kubelet starts the member.
+    units:
+      - name: etcd-begin.service
+    watch: "{{ {'etcd.service': ['/etc/systemd/system/etcd.service']} if node.role == 'etcd' else {} }}"
+  register: _etcd_files
+  notify: Restart etcd
+
+- name: Apply pending restarts
+  ansible.builtin.meta: flush_handlers
+
+- name: Enable and start an external member
+  ansible.builtin.systemd_service:
+    name: etcd.service
+    enabled: true
+    state: started
+  when: node.role == 'etcd'
+  ignore_errors: "{{ ansible_check_mode }}"  # the unit file may not exist yet
 
 - name: Wait for updated static pods to be ready
   labtool.node.wait_static_pods:
@@ -67,5 +79,5 @@
         health: "https://{{ lab.loopback | labtool.node.in_url }}:6443/readyz"
   when:
     - groups['changing'] is defined
-    - "'/etc/kubernetes/manifests/etcd.yaml' in _etcd_written.changed_paths"
+    - "'/etc/kubernetes/manifests/etcd.yaml' in _etcd_files.changed_paths"
   tags: existing

@@ -1,10 +1,10 @@
 namespace: labtool
 name: node
-version: 0.1.0
+version: 0.0.0  # `labtool collection` sets the version of the package
 readme: README.md
 authors:
   - The labtool authors
-description: What labtool's roles need on a node - files, units, objects and the way in
+description: Highly available Kubernetes and etcd clusters with the kubeadm layout
+tags: [infrastructure, kubernetes, etcd]
 license:
   - Apache-2.0
-repository: https://example.invalid/labtool

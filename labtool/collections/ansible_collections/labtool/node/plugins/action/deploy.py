@@ -8,23 +8,20 @@ import base64
 import json
 import zlib
 from collections.abc import Iterable
-from pathlib import Path
 from typing import Any
 
-import yaml
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible_collections.labtool.node.plugins.plugin_utils import options
+from ansible_collections.labtool.node.plugins.plugin_utils.templating import Renderer
 
+from labtool.drift import merge
 from labtool.errors import LabtoolError
-from labtool.paths import asset
-from labtool.pki import Store, node_files
-from labtool.render import NodeFile, render_tree
-from labtool.spec.settings import proxies_with_login, registry_secrets
+from labtool.render import NodeFile
 
 # What a task may say; the module's other arguments are made here.
 OPTIONS = frozenset(
-    {"role", "reads", "pki", "modes", "people", "absent", "units", "first", "commands"}
+    {"role", "reads", "pki", "modes", "user_files", "watch", "absent", "units", "first", "commands"}
 )
 
 
@@ -49,58 +46,38 @@ class ActionModule(ActionBase):
             "units": args.get("units", []),
             "first": args.get("first", []),
             "commands": args.get("commands", []),
-            "people": args.get("people", []),
+            "user_files": args.get("user_files", []),
+            "watch": args.get("watch", {}),
+            "backups": options.backups(task_vars),
+            "keep_edits": options.keep_edits(task_vars),
             "keep_changed": bool(task_vars.get("keep_changed")),
         }
-        result.update(
-            self._execute_module(
-                "labtool.node.deploy", module_args=module_args, task_vars=task_vars
-            )
-        )
-        return result
+        report = self._execute_module("labtool.node.deploy", dict(module_args), task_vars=task_vars)
+        if unmerged := report.get("unmerged"):
+            module_args["merged"] = merged(unmerged, files, keep=module_args["keep_edits"])
+            report = self._execute_module("labtool.node.deploy", module_args, task_vars=task_vars)
+        if report.get("unmerged"):
+            raise AnsibleActionFail("a file was edited during the run; run the command again")
+        return {**result, **report}
 
     def _files(self, args: dict[str, Any], task_vars: dict[str, Any]) -> list[NodeFile]:
-        lab, node = self._value(task_vars, "lab"), self._value(task_vars, "node")
-        store = Store(Path(lab["state_dir"]) / "pki", lab["spec"]["pki"]["algorithm"])
-        files = node_files(store, lab, node) if args.get("pki") else []
-        role = args.get("role")
-        if not role:
-            return files
-        files_of_users = {
-            "registries": registry_secrets(lab["spec"]["registries"]),
-            "proxies": proxies_with_login(lab["spec"]["proxy"]),
-        }
-        context = {"lab": lab, "node": node, "secrets": {**store.secrets, **files_of_users}}
-        overrides = lab["spec"]["overrides"]
-        if others := args.get("reads"):
-            for other in others:
-                context |= self._variables(defaults(other) | task_vars, other)
-            context["files"] = {
-                file.path: file.content.decode()
-                for other in others
-                for file in render_tree(other, context, overrides=overrides)
-            }
-        context |= self._variables(task_vars, role)
-        modes = {prefix: bits(mode) for prefix, mode in args.get("modes", {}).items()}
-        return files + render_tree(role, context, modes, overrides, diff=self._task.diff)
-
-    def _variables(self, task_vars: dict[str, Any], role: str) -> dict[str, Any]:
-        """A role's own, which its templates may use."""
-        names = [name for name in task_vars if name.startswith(f"{role}_")]
-        return {name: self._value(task_vars, name) for name in names}
-
-    def _value(self, task_vars: dict[str, Any], name: str) -> Any:
-        if name not in task_vars:
-            raise AnsibleActionFail(f"variable {name!r} is not defined in the inventory")
-        # Through JSON: the templates get plain data, not Ansible's tagged values, which
-        # are several times slower to walk.
-        return json.loads(json.dumps(self._templar.template(task_vars[name])))
+        renderer = Renderer(self._templar, task_vars)
+        files = renderer.pki() if args.get("pki") else []
+        if role := args.get("role"):
+            modes = {prefix: bits(mode) for prefix, mode in args.get("modes", {}).items()}
+            files += renderer.role(role, args.get("reads", []), modes, diff=self._task.diff)
+        return files
 
 
-def defaults(role: str) -> dict[str, Any]:
-    """What a role's variables are in a play that doesn't run it."""
-    text = (asset("roles") / role / "defaults" / "main.yml").read_text(encoding="utf-8")
-    return dict(yaml.safe_load(text))
+def merged(unmerged: dict[str, Any], files: list[NodeFile], *, keep: bool) -> dict[str, Any]:
+    """Merge the edited files that the module returned with the rendered ones."""
+    rendered, results = {file.path: file.content for file in files}, {}
+    for path, sides in unmerged.items():
+        edited = base64.b64decode(sides["edited"])
+        base = None if sides["base"] is None else base64.b64decode(sides["base"])
+        content, conflict = merge.file(path, base, edited, rendered[path], keep=keep)
+        results[path] = {"content": base64.b64encode(content).decode(), "conflict": conflict}
+    return results
 
 
 def checked(given: dict[str, Any]) -> dict[str, Any]:
@@ -109,6 +86,7 @@ def checked(given: dict[str, Any]) -> dict[str, Any]:
     Whatever the last run wrote and this one doesn't is removed: a task that names nothing to
     write would take away the machine's keys.
     """
+    given = {"user_files" if name == "people" else name: value for name, value in given.items()}
     args = options.known("labtool.node.deploy", given, OPTIONS)
     if not args.get("role") and not args.get("pki"):
         raise AnsibleActionFail("labtool.node.deploy requires role or pki: true")

@@ -6,16 +6,19 @@ from __future__ import annotations
 
 import hashlib
 import json
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 from ansible_collections.labtool.node.plugins.plugin_utils import options
+from ansible_collections.labtool.node.plugins.plugin_utils.templating import Renderer
 
 from labtool import __version__
+from labtool.errors import LabtoolError
 from labtool.paths import asset, collections_path
-from labtool.pki import Store, node_files
+from labtool.pki import encryption
 from labtool.plan.addons import ADD_ONS
 from labtool.plan.node import API_PORT
 from labtool.render import NodeFile
@@ -51,7 +54,7 @@ class ActionModule(ActionBase):
         result.update(
             self._execute_module("labtool.node.unchanged", module_args=args, task_vars=task_vars)
         )
-        first = task_vars["node"]["name"] == lab["masters"][0]["name"]
+        first = task_vars["node"]["name"] == (lab["masters"] or lab["etcd_members"])[0]["name"]
         if args["record"] and first and not self._task.check_mode and not result.get("failed"):
             # Also where nobody but Ansible ran the roles: `labtool start` asks for it.
             mark_begun(Path(lab["state_dir"]))
@@ -79,13 +82,15 @@ class ActionModule(ActionBase):
             for path in sorted(p for p in folder.rglob("*") if p.is_file() and p.suffix != ".pyc")
         ]
         # The user's own: templates that override ours, files of registries.
-        inputs += settings.files(plain(self._templar.template(task_vars["lab"]))["spec"])
+        renderer = Renderer(self._templar, task_vars)
+        inputs += settings.files(renderer.lab["spec"])
         for path in inputs:
             stat = path.stat()
             digest.update(f"{path}:{stat.st_mtime_ns}:{stat.st_size}".encode())
         # Asking for the keys renews what expires soon.
-        for file in self._keys(task_vars):
+        for file in [*renderer.pki(), *_overridden(renderer)]:
             digest.update(file.path.encode() + file.content)
+        digest.update(repr(encryption.load(renderer.store.folder)).encode())
         return digest.hexdigest()
 
     def _settings(self, task_vars: dict[str, Any], roles: list[str]) -> dict[str, Any]:
@@ -99,12 +104,13 @@ class ActionModule(ActionBase):
         except AnsibleError:
             return value  # it refers to a role's default, which only that role's tasks know
 
-    def _keys(self, task_vars: dict[str, Any]) -> list[NodeFile]:
-        lab, node = (plain(self._templar.template(task_vars[name])) for name in ("lab", "node"))
-        store = Store(Path(lab["state_dir"]) / "pki", lab["spec"]["pki"]["algorithm"])
-        return node_files(store, lab, node)
 
-
-def plain(value: Any) -> Any:
-    """Plain data instead of Ansible's tagged values."""
-    return json.loads(json.dumps(value))
+def _overridden(renderer: Renderer) -> list[NodeFile]:
+    """The files of roles with overrides, whose templates can read any variable or lookup."""
+    overrides, files = renderer.lab["spec"]["overrides"], []
+    for role in sorted(Path(overrides).glob("[!.]*")) if overrides else []:
+        reads = ["control_plane", "etcd"] if role.name == "kubeadm_objects" else []
+        # The role may not apply to this host. If it does, it reports the error itself.
+        with suppress(LabtoolError, AnsibleError):
+            files += renderer.role(role.name, reads, {})
+    return files

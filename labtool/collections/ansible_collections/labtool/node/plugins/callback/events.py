@@ -18,8 +18,9 @@ from typing import Any
 
 from ansible.plugins.callback import CallbackBase
 from ansible.plugins.loader import connection_loader
-from ansible_collections.labtool.node.plugins.plugin_utils import sessions
+from ansible_collections.labtool.node.plugins.plugin_utils import sessions, templating  # noqa: F401
 
+import labtool.drift.objects
 import labtool.pki  # noqa: F401
 
 DOCUMENTATION = """
@@ -91,6 +92,10 @@ class CallbackModule(CallbackBase):
         del is_conditional
         self._write("task", name=task.get_name().strip())
 
+    def v2_playbook_on_handler_task_start(self, task: Any) -> None:
+        """A handler starts."""
+        self._write("task", name=task.get_name().strip())
+
     def v2_runner_on_ok(self, result: Any) -> None:
         """A host has done the task."""
         if result.host.vars.get("ansible_connection") == CONTAINERS:
@@ -103,6 +108,7 @@ class CallbackModule(CallbackBase):
             task=result.task.get_name().strip(),
             changed_paths=data.get("changed_paths", []),
             changed_objects=data.get("changed_objects", []),
+            overwritten=data.get("overwritten", {}),
             reasons=data.get("reasons", []),
         )
 
@@ -117,12 +123,13 @@ class CallbackModule(CallbackBase):
 
     def _failure(self, event: str, result: Any) -> None:
         data = result.result
-        log = "\n".join(data.get("last_log_lines", []))
+        log = "\n".join(data.get("last_log_lines") or data.get("stderr_lines", []))
         trace = str(data.get("module_stderr", "") or data.get("exception", ""))
         self._write(
             event,
             host=result.host.get_name(),
             task=result.task.get_name().strip(),
+            overwritten=data.get("overwritten", {}),
             message="\n".join(part for part in (str(data.get("msg", "")), log) if part),
             output="" if trace == NO_TRACE else trace[-3000:],
         )

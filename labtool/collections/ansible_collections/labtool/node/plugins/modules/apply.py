@@ -23,6 +23,7 @@ module: apply
 short_description: Apply a directory of manifests through the local API server
 description:
   - Waits for the local API server, then runs C(kubectl apply), CustomResourceDefinitions first.
+  - Backs up and reverts manually edited objects, or keeps the edits if C(keep_edits) is true.
   - Labels and taints new control-plane nodes once, as C(kubeadm join) does.
   - Reports the objects that were created or changed. In check mode, a node without an API server
     reports a change but no objects.
@@ -32,6 +33,7 @@ options:
     description: directory of manifests on the node
     type: path
     default: /etc/kubernetes/addons
+  manifests: {description: "if false, only wait and mark the Nodes", type: bool, default: true}
   server:
     description: URL of this node's own API server
     type: str
@@ -268,6 +270,7 @@ def main() -> None:
     module = AnsibleModule(
         argument_spec={
             "folder": {"type": "path", "default": "/etc/kubernetes/addons"},
+            "manifests": {"type": "bool", "default": True},
             "server": {"type": "str", "default": "https://127.0.0.1:6443"},
             "timeout": {"type": "int", "default": 120},
             "patience": {"type": "int", "default": 1},
@@ -281,7 +284,8 @@ def main() -> None:
     server = wait_until_ready(module)
     marked = mark_masters(module, server)
     server.close()
-    changed = {**dict.fromkeys(marked), **apply(module, module.params["folder"])}
+    applied = apply(module, module.params["folder"]) if module.params["manifests"] else {}
+    changed = {**dict.fromkeys(marked), **applied}
     module.exit_json(changed=bool(changed), changed_objects=list(changed))
 
 

@@ -24,65 +24,75 @@ ARGUMENTS = r"""<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>"""
 
 DOCUMENTATION = """
 module: deploy
-short_description: write a role's files to a node and bring its units to the asked state
+short_description: Render a role's templates and write them to a node in one call
 description:
-  - Renders C(templates/<role>/) on the controller, where the path below the folder is the
-    path on the node, and writes what differs, whole or not at all.
-  - A unit is restarted only when a file below one of its C(restart_on) prefixes changed.
-  - A file that the last run of this role wrote and this one doesn't is removed, unless another
-    role writes it as well.
-  - With C(--diff) it shows what changes in each file that holds no secret.
+  - Renders C(templates/<role>/) on the controller. A template's relative path is its path on the
+    node. Files that differ are written atomically.
+  - Removes files that the role no longer renders, unless another role also writes them.
+  - Backs up manually edited files in C(/var/lib/labtool/backups) before overwriting them. If the
+    variable C(keep_edits) is true, merges the edits instead.
+  - With C(--diff), shows the changes to files that contain no secrets.
 author: the labtool authors
 options:
-  role: {description: "folder below templates/, and prefix of its variables", type: str}
+  role: {description: "directory in templates/", type: str}
   reads:
-    description: other roles whose variables the templates have, and whose files, as C(files[path])
+    description: other roles whose variables and rendered C(files[path]) the templates can use
     type: list
     elements: str
     default: []
   pki: {description: "also write this node's keys and certificates", type: bool, default: false}
-  modes: {description: "permission bits by path prefix, as 0600", type: dict, default: {}}
-  people:
-    description: files that people may change; then they are left as they are
+  modes: {description: "file modes by path prefix, such as 0600", type: dict, default: {}}
+  user_files:
+    description: files that are never overwritten after a user has edited them
+    aliases: [people]
     type: list
     elements: str
     default: []
-  name: {description: "set by the action plugin", type: str}
-  payload: {description: "set by the action plugin", type: str}
-  absent: {description: "paths that must not exist", type: list, elements: str, default: []}
+  absent: {description: "paths to remove", type: list, elements: str, default: []}
+  watch:
+    description:
+      - The role's systemd units, each with the path prefixes of the files that it reads at startup.
+      - The module returns them in C(stale_units) until they restart, so a handler that was
+        interrupted runs again in the next play.
+    type: dict
+    default: {}
   units:
     description:
-      - systemd units with C(name), C(restart_on), C(wait_for) (a path that must appear)
-      - with C(reloads), one that reads its files again without a restart
-      - with C(adopts), a kubelet; after a restart it is waited for until it knows its pods
+      - systemd units that the module itself enables, starts and restarts, which saves a task.
+      - Each has C(name), C(restart_on) (path prefixes) and C(wait_for) (a path that must appear).
+      - C(reloads) reloads instead of restarting. C(adopts) waits for a kubelet to sync its pods.
     type: list
     elements: dict
     default: []
   first:
-    description: commands to run before any file, where this role was never deployed whole
+    description: commands to run before the role's first deployment
     type: list
     elements: list
     default: []
   commands:
     description:
-      - commands with C(argv) and C(when_changed), a path prefix
-      - with C(before), one that is run before files of an earlier run are replaced
-      - with C(takes_files), one that takes the changed files as its last arguments
+      - Commands (C(argv)) to run if a file with the prefix C(when_changed) changes.
+      - C(before) runs one before the files are replaced, which a handler cannot do.
+      - C(takes_files) appends the changed paths. C(unless_merged) skips it if all edits are kept.
     type: list
     elements: dict
     default: []
-  keep_changed:
-    description: "set by the action plugin; leave alone what was changed since the last run"
-    type: bool
+  name: {description: "set by the action plugin", type: str}
+  payload: {description: "set by the action plugin", type: str}
+  backups: {description: "set by the action plugin; the backup directory", type: str}
+  merged: {description: "set by the action plugin; merge results by path", type: dict}
+  keep_edits: {description: "set by the action plugin; merge manual edits", type: bool}
+  keep_changed: {description: "set by the action plugin; skip edited or deleted files", type: bool}
 """
 
 EXAMPLES = """
-- name: Configure the kubelet and start it
+- name: Write the kubelet configuration
   labtool.node.deploy:
     role: kubelet
-    units:
-      - name: kubelet.service
-        restart_on: [/etc/systemd/system/kubelet.service, /var/lib/kubelet/config.yaml]
+    watch:
+      kubelet.service: [/etc/systemd/system/kubelet.service, /var/lib/kubelet/config.yaml]
+  register: _kubelet_files
+  notify: Restart the kubelet
 """
 
 RETURN = """
@@ -94,6 +104,14 @@ changed_units:
   description: the units that were enabled, started or restarted
   type: list
   returned: always
+stale_units:
+  description: the watched units that still run with outdated files
+  type: list
+  returned: if there are watched units
+overwritten:
+  description: the backup path of each file that lost a manual edit
+  type: dict
+  returned: if an edit was lost
 """
 
 UNITS = Path("/etc/systemd/system")
@@ -107,6 +125,8 @@ MANIFESTS = Path("/etc/kubernetes/manifests")
 CGROUPS = Path("/sys/fs/cgroup")
 PROC = Path("/proc")
 RETIRE_SECONDS = 20
+# Even a repair keeps the credentials and keys that users add to these files.
+ALWAYS_MERGED = ("admin.conf", "/encryption-config.yaml")
 
 
 def write(row: dict[str, Any], *, check_mode: bool) -> bool:
@@ -207,13 +227,17 @@ def kept(row: dict[str, Any]) -> dict[str, Any]:
     return {**{k: row[k] for k in ("path", "mode", "link", "once")}, "sha256": digest}
 
 
+def last_record(name: str) -> dict[str, Any]:
+    """The record of a role's last completed run."""
+    try:
+        return dict(json.loads((RECORDS / f"{name}.json").read_text(encoding="utf-8")))
+    except (OSError, ValueError):
+        return {"files": []}
+
+
 def last_written(name: str) -> list[dict[str, Any]]:
     """What the last finished run noted of its files."""
-    try:
-        files = json.loads((RECORDS / f"{name}.json").read_text(encoding="utf-8"))["files"]
-    except (OSError, ValueError):
-        return []
-    return list(files)
+    return list(last_record(name)["files"])
 
 
 def unfinished(rows: list[dict[str, Any]], last: list[dict[str, Any]]) -> list[str]:
@@ -222,7 +246,8 @@ def unfinished(rows: list[dict[str, Any]], last: list[dict[str, Any]]) -> list[s
     A run that was interrupted may have written a file and not restarted its unit; the
     next one finds the file in order and must restart the unit all the same.
     """
-    return [row["path"] for row in rows if kept(row) not in last]
+    known = {row["path"]: row for row in last}
+    return [r["path"] for r in rows if not kept(r).items() <= known.get(r["path"], {}).items()]
 
 
 def no_longer_written(
@@ -272,9 +297,95 @@ def changed_since(row: dict[str, Any]) -> bool:
         return True
 
 
-def record(name: str, files: list[dict[str, Any]], units: list[dict[str, Any]]) -> None:
-    """Record what was written here, for labtool.node.unchanged."""
-    content = json.dumps({"files": files, "units": [unit["name"] for unit in units]})
+def back_up(path: Path, directory: str) -> str:
+    """Copy a file into the backup directory; a directory in its place is moved there."""
+    import shutil  # noqa: PLC0415 - edits are rare, and imports are slow
+
+    Path(directory).mkdir(mode=0o700, parents=True, exist_ok=True)
+    target = Path(f"{directory}{path}")
+    target.parent.mkdir(parents=True, exist_ok=True)
+    if path.is_file():
+        shutil.copy2(path, target)
+    else:
+        shutil.move(path, target)
+    return str(target)
+
+
+class Edits:
+    """Decides what happens to a role's manually edited files (docs/manual-changes.md).
+
+    Attributes:
+        rows: the files to write.
+        records: what to record. This is the rendered file, so that an edit remains a difference.
+        unmerged: the files that the controller must merge first; nodes have no YAML parser.
+        lost: the paths that lose an edit if they are written or removed.
+        preserved: the paths whose edits were all merged.
+    """
+
+    def __init__(
+        self, wanted: dict[str, Any], rows: list[dict[str, Any]], last: list[dict[str, Any]]
+    ) -> None:
+        self._wanted = wanted
+        self.rows: list[dict[str, Any]] = []
+        self.records: list[dict[str, Any]] = []
+        self.unmerged: dict[str, dict[str, str | None]] = {}
+        self.preserved: set[str] = set()
+        edited = {row["path"]: row for row in last if changed_since(row)}
+        self.lost = {path for path in edited if os.path.lexists(path)}
+        for path, old in edited.items():
+            users = path in wanted.get("user_files", []) and Path(path).exists()
+            if users or wanted.get("keep_changed"):
+                self.records.append({**old, "people": users})
+        skipped = {row["path"] for row in self.records}
+        for row in (row for row in rows if row["path"] not in skipped):
+            self._add(row, edited.get(row["path"]))
+
+    def _add(self, row: dict[str, Any], old: dict[str, Any] | None) -> None:
+        path, keep = row["path"], self._wanted.get("keep_edits")
+        # The content is the base of later merges. Private keys are never merged.
+        entry = kept(row) | ({} if self._wanted["name"] == "pki" else {"content": row["content"]})
+        self.records.append(entry)
+        if not old or not Path(path).is_file():
+            self.rows.append(row)
+        elif keep and entry["sha256"] == old["sha256"]:
+            entry.update(old)
+        elif not changed_since(entry):
+            self.lost.discard(path)
+            self.rows.append(row)
+        elif result := self._wanted.get("merged", {}).get(path):
+            self.rows.append(row | {"content": result["content"]})
+            if not keep:
+                entry["accepted"] = kept(self.rows[-1])["sha256"]
+            if not result["conflict"]:
+                self.lost.discard(path)
+                self.preserved.add(path)
+        elif keep or path.endswith(ALWAYS_MERGED):
+            content = base64.b64encode(Path(path).read_bytes()).decode()
+            self.unmerged[path] = {"base": old.get("content"), "edited": content}
+        else:
+            self.rows.append(row)
+
+    def back_up(self, paths: list[str]) -> dict[str, str]:
+        """Back up the edited files among these; return the backups of those that lose an edit."""
+        edited = sorted((self.lost | self.preserved) & {*paths})
+        saved = {path: back_up(Path(path), self._wanted["backups"]) for path in edited}
+        return {path: backup for path, backup in saved.items() if path in self.lost}
+
+
+def stale_units(name: str, watch: dict[str, list[str]], changed: list[str]) -> dict[str, str]:
+    """The running units that started before their files changed, with their invocation IDs."""
+    before, stale = last_record(name).get("stale", {}), {}
+    for unit, prefixes in watch.items():
+        if (below(changed, prefixes) or unit in before) and is_active(unit):
+            invocation = run("systemctl", "show", "-P", "InvocationID", unit).stdout
+            if below(changed, prefixes) or before[unit] == invocation:
+                stale[unit] = invocation
+    return stale
+
+
+def record(name: str, files: list[dict[str, Any]], units: list[str], stale: dict[str, str]) -> None:
+    """Record what was written here, for labtool.node.unchanged and `labtool diff`."""
+    content = json.dumps({"files": files, "units": units, "stale": stale})
     path = RECORDS / f"{name}.json"
     if not same(path, content.encode(), 0o600):
         replace(path, content.encode(), 0o600)
@@ -467,51 +578,48 @@ def differences(rows: list[dict[str, Any]]) -> list[dict[str, str]]:
     return [difference(row) for row in public if write(row, check_mode=True)]
 
 
+def prepare(wanted: dict[str, Any], edits: Edits, gone: list[str]) -> tuple[dict[str, str], bool]:
+    """Get ready to replace deployed files; return the backups and whether the kubelet stopped."""
+    replaced = [row["path"] for row in edits.rows if write(row, check_mode=True)]
+    for command in wanted["commands"]:
+        exempt = edits.preserved if command.get("unless_merged") else set()
+        follow([p for p in replaced if p not in exempt], [command], before=True, check_mode=False)
+    overwritten = edits.back_up([*replaced, *gone])
+    return overwritten, retire([Path(p) for p in replaced if Path(p).parent == MANIFESTS])
+
+
 def deploy(wanted: dict[str, Any], *, check_mode: bool, diff: bool = False) -> dict[str, Any]:
     """Do all that the arguments ask for, in their order; return the report."""
-    rows = json.loads(zlib.decompress(base64.b64decode(wanted["payload"])))
-    last = last_written(wanted["name"])
-    people = wanted.get("people", [])
-    left = [
-        {**row, "people": row["path"] in people}
-        for row in last
-        if changed_since(row)
-        and (wanted.get("keep_changed") or (row["path"] in people and Path(row["path"]).exists()))
-    ]
-    theirs = {row["path"] for row in left}
-    rows = [row for row in rows if row["path"] not in theirs]
-    shown = {"diff": differences(rows)} if diff else {}
-    for argv in wanted["first"]:
-        if not last and not check_mode:
-            require(*argv)
-    stopped = False
-    if last:
-        replaced = [row["path"] for row in rows if write(row, check_mode=True)]
-        follow(replaced, wanted["commands"], before=True, check_mode=check_mode)
-        if not check_mode:
-            stopped = retire([Path(p) for p in replaced if Path(p).parent == MANIFESTS])
+    name, watch = wanted["name"], wanted.get("watch", {})
+    last = last_written(name)
+    edits = Edits(wanted, json.loads(zlib.decompress(base64.b64decode(wanted["payload"]))), last)
+    if edits.unmerged:
+        return {"changed": False, "unmerged": edits.unmerged}
+    rows, stopped = edits.rows, False
+    report: dict[str, Any] = {"diff": differences(rows)} if diff else {}
+    gone = [*wanted["absent"], *no_longer_written(name, edits.records, last)]
     if not check_mode:
+        for argv in [] if last else wanted["first"]:
+            require(*argv)
+        if last:
+            overwritten, stopped = prepare(wanted, edits, gone)
+            report |= {"overwritten": overwritten} if overwritten else {}
         keep_owners(rows)
-    pending = unfinished(rows, last)
     changed = [row["path"] for row in rows if write(row, check_mode=check_mode)]
-    gone = [*wanted["absent"], *no_longer_written(wanted["name"], [*rows, *left], last)]
     changed += [path for path in gone if remove(Path(path), check_mode=check_mode)]
-    pending += changed
+    pending = unfinished(rows, last) + changed
     if below(pending, ["/etc/systemd/system/"]) and not check_mode:
         systemctl("daemon-reload")
     follow(pending, wanted["commands"], before=False, check_mode=check_mode)
     if stopped:
         systemctl("start", "kubelet.service")
     moved = [u["name"] for u in wanted["units"] if ensure(u, pending, check_mode=check_mode)]
+    stale = stale_units(name, watch, pending)
     if not check_mode:
-        # What was left alone differs from its record as before: the next run makes it good.
-        record(wanted["name"], [*map(kept, rows), *left], wanted["units"])
-    return {
-        "changed": bool(changed or moved),
-        "changed_paths": changed,
-        "changed_units": moved,
-        **shown,
-    }
+        record(name, edits.records, [*(unit["name"] for unit in wanted["units"]), *watch], stale)
+    report |= {"stale_units": list(stale)} if watch else {}
+    report |= {"changed_paths": changed, "changed_units": moved}
+    return {"changed": bool(changed or moved or stale), **report}
 
 
 def main() -> None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import re
 import subprocess
 import sys
@@ -50,6 +51,8 @@ reasons: {description: "the differences found", type: list, returned: always}
 
 RECORDS = Path("/var/lib/labtool")
 MARK = RECORDS / "settled"
+# Written by labtool.drift.repair for changes that this module does not detect.
+DRIFTED = RECORDS / "drifted"
 UNITS = Path("/etc/systemd/system")
 ADDONS = "/etc/kubernetes/addons"
 API_SERVER = Path("/etc/kubernetes/manifests/kube-apiserver.yaml")
@@ -63,7 +66,7 @@ OBJECTS_SECONDS = 10
 CACHE = "/run/labtool-kubectl"
 
 
-def file_differs(row: dict[str, Any]) -> str:
+def file_differs(row: dict[str, Any]) -> str:  # noqa: PLR0911 - one per reason
     """Why a file is not as it was written, or an empty string."""
     path = Path(row["path"])
     try:
@@ -75,9 +78,13 @@ def file_differs(row: dict[str, Any]) -> str:
     if row["link"]:
         good = path.is_symlink() and path.readlink() == Path(row["link"])
         return "" if good else f"{path} is not a symlink to {row['link']}"
+    if not path.is_file():
+        return f"{path} is not a file"
     if mode != row["mode"]:
         return f"{path} has mode {mode:04o} instead of {row['mode']:04o}"
-    same = hashlib.sha256(path.read_bytes()).hexdigest() == row["sha256"]
+    if path.stat().st_uid != os.geteuid():
+        return f"{path} has a different owner"
+    same = hashlib.sha256(path.read_bytes()).hexdigest() in {row["sha256"], row.get("accepted")}
     return "" if same else f"{path} was modified"
 
 
@@ -123,7 +130,14 @@ def differences(wanted: dict[str, Any]) -> list[str]:
         data = json.loads(record.read_text(encoding="utf-8"))
         found += [reason for reason in map(file_differs, data["files"]) if reason]
         units += data["units"]
+        found += [
+            f"{unit} needs a restart"
+            for unit, invocation in data.get("stale", {}).items()
+            if run("systemctl", "show", "-P", "InvocationID", unit).stdout == invocation
+        ]
     found += idle_units(units)
+    if DRIFTED.exists():
+        found.append("labtool found manual changes")
     # To a machine over SSH they come as a file, which labtool.node.images removes.
     if (RECORDS / "images.tar").exists():
         found.append("images have not been imported")
@@ -152,6 +166,7 @@ def remember(digest: str, *, check_mode: bool) -> list[str]:
     if not check_mode:
         RECORDS.mkdir(mode=0o700, parents=True, exist_ok=True)
         MARK.write_text(digest, encoding="ascii")
+        DRIFTED.unlink(missing_ok=True)
     return []
 
 

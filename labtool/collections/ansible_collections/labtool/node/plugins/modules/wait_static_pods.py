@@ -78,7 +78,7 @@ def runs_as_written(module: AnsibleModule, there: list[dict[str, Any]], name: st
     A change that was taken back before the kubelet saw it leaves an older container, rightly.
     """
     text = (MANIFESTS / f"{name}.yaml").read_text(encoding="utf-8")
-    listed = re.search(r"^    command:\n((?:    - .+\n)+)", text, re.MULTILINE)
+    listed = re.search(r"^  [ -] command:\n((?:    - .+\n)+)", text, re.MULTILINE)
     wanted = [line[6:] for line in listed[1].splitlines()] if listed else []
     image = re.search(r"^    image: (\S+)$", text, re.MULTILINE)
     for container in there:

@@ -1,13 +1,26 @@
 # Copyright: the labtool authors
 # SPDX-License-Identifier: Apache-2.0
-"""Refuses what a task says and no one reads: a misspelt option, above all."""
+"""Task options and variables that several action plugins share."""
 
 from __future__ import annotations
 
+import time
 from collections.abc import Collection, Mapping
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
+from ansible.module_utils.parsing.convert_bool import boolean
+
+
+def keep_edits(task_vars: Mapping[str, Any]) -> bool:
+    """Whether this run merges manual edits instead of overwriting them."""
+    return bool(boolean(task_vars.get("keep_edits", False)))
+
+
+def backups(task_vars: Mapping[str, Any]) -> str:
+    """This run's backup directory on the nodes."""
+    started = time.gmtime(int(task_vars.get("labtool_started", time.time())))
+    return time.strftime("/var/lib/labtool/backups/%Y%m%dT%H%M%SZ", started)
 
 
 def known(module: str, given: Mapping[str, Any], options: Collection[str]) -> dict[str, Any]:

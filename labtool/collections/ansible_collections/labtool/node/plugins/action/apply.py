@@ -1,0 +1,73 @@
+# Copyright: the labtool authors
+# SPDX-License-Identifier: Apache-2.0
+"""Reverts or merges manual edits of managed objects, then runs the apply module."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+from ansible_collections.labtool.node.plugins.plugin_utils import options
+
+from labtool.drift import objects
+from labtool.errors import LabtoolError
+from labtool.process import Executed
+from labtool.state.lab import has_begun
+
+_PENDING = "/run/labtool-kubectl/pending"
+# Separates a command's output from anything that the login shell prints.
+_MARK = "labtool-output"
+
+
+class ActionModule(ActionBase):
+    """The controller's half of labtool.node.apply."""
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Only the default directory is tracked; any other is applied as it is."""
+        result = super().run(tmp, task_vars)
+        task_vars = task_vars or {}
+        if self._task.check_mode or "folder" in self._task.args or "lab" not in task_vars:
+            return {**result, **self._apply(task_vars)}
+        state = Path(self._templar.template(task_vars["lab"])["state_dir"])
+        server = self._task.args.get("server", "https://127.0.0.1:6443")
+        cluster = objects.Cluster(self._command, server, state)
+        try:
+            report = (
+                self._update(cluster, task_vars) if has_begun(state) else self._apply(task_vars)
+            )
+            if not report.get("failed"):
+                cluster.record()
+        except LabtoolError as error:
+            raise AnsibleActionFail(str(error)) from error
+        return {**result, **report}
+
+    def _update(self, cluster: objects.Cluster, task_vars: dict[str, Any]) -> dict[str, Any]:
+        ready = self._apply(task_vars, manifests=False)
+        if ready.get("failed"):
+            return ready
+        if options.keep_edits(task_vars):
+            overwritten, pending = cluster.merge(options.backups(task_vars), _PENDING)
+            report = self._apply(task_vars, folder=_PENDING) if pending else {}
+        else:
+            overwritten = cluster.revert(options.backups(task_vars))
+            report = self._apply(task_vars)
+        names = [*ready["changed_objects"], *cluster.replaced, *report.get("changed_objects", [])]
+        return report | {
+            "changed": bool(names),
+            "changed_objects": names,
+            "overwritten": overwritten,
+        }
+
+    def _apply(self, task_vars: dict[str, Any], **args: Any) -> dict[str, Any]:
+        args = {**self._task.args, **args}
+        return dict(self._execute_module("labtool.node.apply", args, task_vars=task_vars))
+
+    def _command(self, argv: Sequence[str], stdin: bytes) -> Executed:
+        # Without input, the SSH connection allocates a terminal, which alters the output.
+        line = f"echo {_MARK}; {shlex.join(argv)}"
+        done = self._low_level_execute_command(line, in_data=stdin or b"\n")
+        return Executed(done["rc"], done["stdout"].partition(f"{_MARK}\n")[2], done["stderr"])

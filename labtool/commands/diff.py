@@ -1,0 +1,59 @@
+"""labtool diff: Show how a lab differs from what labtool deployed."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import asdict
+
+import click
+from rich.text import Text
+
+from labtool.commands import _labs
+from labtool.console import Console
+from labtool.drift import scan
+from labtool.state import lab
+
+_CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
+_STYLES = {"+": "green", "-": "red", "@": "dim"}
+
+
+@click.command(epilog="\b\nExamples:\n  labtool diff\n  labtool diff 3-master --json")
+@click.argument("name", metavar="[LAB]", required=False)
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+@click.pass_obj
+def command(console: Console, name: str | None, *, as_json: bool) -> None:
+    """Show how a lab differs from what labtool deployed.
+
+    Compares files, certificates, units, kernel parameters, binaries, images, etcd members, Nodes
+    and managed API objects. The contents of keys and Secrets are never shown.
+
+    Exits with 1 if there is a difference that is not marked as kept, or if part of the lab could
+    not be checked.
+    """
+    topology, provider = _labs.find(name)
+    lab.require_keys(topology)
+    with console.step(f"Compare {topology.name}", leaves=False):
+        found = scan.scan(topology, provider)
+    repairable = any(not one.kept for one in found.differences)
+    if as_json:
+        rows = [asdict(one) for one in found.differences]
+        console.data({"lab": topology.name, "differences": rows, "unchecked": found.unchecked})
+    else:
+        for one in found.differences:
+            console.show(_text(one))
+        for reason in found.unchecked:
+            console.warn(reason)
+        if repairable:
+            console.say("To repair the lab, run the labtool create command that created it.")
+        elif not found.differences and not found.unchecked:
+            console.say(f"Lab {topology.name} has no manual changes.")
+    click.get_current_context().exit(1 if repairable or found.unchecked else 0)
+
+
+def _text(one: scan.Difference) -> Text:
+    notes = "; ".join(filter(None, [one.detail, "kept by create" if one.kept else ""]))
+    title = f"{one.node or 'cluster'}: {one.kind} {one.name}: {one.change}"
+    text = Text().append(_CONTROL.sub("?", f"{title} ({notes})" if notes else title), "bold")
+    for line in _CONTROL.sub("?", one.diff).splitlines():
+        text.append(f"\n    {line}", _STYLES.get(line[:1]))
+    return text

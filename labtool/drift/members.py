@@ -1,0 +1,75 @@
+"""Rejoins etcd members that lost their data, for example through `kubeadm reset`."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+
+from labtool.drift.scan import ETCD_DATA, Scan
+from labtool.errors import LabtoolError
+from labtool.etcd.replace import listing_all, remove_member
+from labtool.nodes.add import promote
+from labtool.nodes.change import Work, play
+from labtool.nodes.etcd_members import ELECTION_SECONDS, Etcd
+from labtool.plan.node import Node, peer_url
+from labtool.plan.topology import Topology
+from labtool.state import lab
+from labtool.wait import poll
+
+
+def rejoin(topology: Topology, work: Work, found: Scan) -> Topology:
+    """Add each member without data as a learner and promote it; return the updated lab.
+
+    Raises:
+        LabtoolError: the repair could lose data. The error names the command to run.
+    """
+    changes = {(d.node, d.name): d.change for d in found.differences if d.kind == "etcd"}
+    joining = []
+    for node in topology.etcd_members:
+        membership = changes.get((node.name, "member"))
+        if (node.name, ETCD_DATA) in changes or membership == "learner":
+            joining.append(node)
+        elif membership == "missing" and node in found.reports:
+            raise LabtoolError(
+                f"{node.name} is no longer an etcd member, and rejoining deletes its etcd data",
+                next_step=f"labtool etcd replace {topology.name} {node.name}",
+            )
+    if not joining:
+        return topology
+    etcd = _healthy(topology, work, joining)
+    # etcd accepts no new member while another one is unreachable.
+    for node in joining:
+        with work.console.step(f"Reset etcd member {node.name}"):
+            remove_member(work, topology, node, etcd)
+    while joining:
+        node = joining.pop(0)
+        node = listing_all(_without(topology, joining), node).node(node.name)
+        nodes = tuple(node if one.name == node.name else one for one in topology.nodes)
+        topology = replace(topology, nodes=nodes)
+        lab.save(topology)
+        etcd.add_learner(node)
+        play(work, "join", topology, [node])
+        promote(work, etcd, topology, node)
+    return topology
+
+
+def _without(topology: Topology, nodes: list[Node]) -> Topology:
+    return replace(topology, nodes=tuple(node for node in topology.nodes if node not in nodes))
+
+
+def _healthy(topology: Topology, work: Work, joining: list[Node]) -> Etcd:
+    """The remaining members, if they form one cluster with a quorum."""
+    others = {peer_url(node) for node in topology.etcd_members if node not in joining}
+    etcd = Etcd(work.provider, _without(topology, joining))
+    for _ in poll(ELECTION_SECONDS * topology.patience, every=1) if others else ():
+        with suppress(LabtoolError):
+            if others <= {member.peer for member in etcd.members()}:
+                return etcd
+    name = topology.name
+    raise LabtoolError(
+        f"the etcd data on {', '.join(node.name for node in joining)} is missing, and "
+        + ("the other members have no quorum" if others else "no other member has a copy"),
+        next_step=f"fix the other members (labtool diff {name}), or run labtool etcd recover {name}"
+        if others
+        else f"labtool etcd restore {name} SNAPSHOT, labtool load {name}, or labtool delete {name}",
+    )

@@ -1,0 +1,159 @@
+"""Three-way merges.
+
+`base` is what labtool deployed, `edited` is what the user made of it, and `new` is what labtool
+needs now. If both changed the same value, `new` wins and the merge reports a conflict.
+"""
+
+from __future__ import annotations
+
+import difflib
+import json
+from collections.abc import Sequence
+from typing import Any
+
+import yaml
+
+from labtool.pki import encryption
+
+ABSENT: Any = object()
+_KUBECONFIGS = ("/etc/kubernetes/admin.conf", "/etc/kubernetes/super-admin.conf")
+_Edit = tuple[int, int, Sequence[Any]]
+_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+
+
+class Merge:
+    """One merge. `conflict` is set if an edit was lost."""
+
+    def __init__(self) -> None:
+        self.conflict = False
+
+    def values(self, base: Any, edited: Any, new: Any) -> Any:
+        """Merge JSON-like values."""
+        if edited in (base, new):
+            return new
+        if new == base:
+            return edited
+        if base is ABSENT and isinstance(new, dict):
+            base = {}
+        sides = (base, edited, new)
+        if all(isinstance(side, dict) for side in sides):
+            merged = {k: self.values(*(s.get(k, ABSENT) for s in sides)) for k in edited | new}
+            return {key: value for key, value in merged.items() if value is not ABSENT}
+        if all(isinstance(side, list) for side in sides):
+            named = [by_name(side) for side in sides]
+            return list(self.values(*named).values()) if all(named) else self._sequences(*sides)
+        if all(isinstance(side, str) and "\n" in side for side in sides):
+            return self.text(*sides)
+        self.conflict = True
+        return new
+
+    def text(self, base: str, edited: str, new: str) -> str:
+        """Merge YAML by structure, because tools reformat it, and other text by line."""
+        sides = [side.removeprefix("\ufeff").replace("\r\n", "\n") for side in (base, edited, new)]
+        by_line = Merge()
+        lines = by_line._sequences(*(side.removesuffix("\n").split("\n") for side in sides))
+        text = "\n".join(lines) + "\n"
+        parsed = [documents(side) for side in sides]
+        if not all(parsed):
+            self.conflict |= by_line.conflict
+            return text
+        merged = self.values(*parsed)
+        # The line merge preserves comments, so prefer it if it means the same.
+        if documents(text) == merged:
+            return text
+        return yaml.safe_dump_all(merged, sort_keys=False, width=1000)
+
+    def _sequences(self, base: list[Any], edited: list[Any], new: list[Any]) -> list[Any]:
+        ours = _edits(base, new)
+        theirs = [edit for edit in _edits(base, edited) if edit not in ours]
+        kept = [e for e in theirs if not any(e[0] < end and start < e[1] for start, end, _ in ours)]
+        self.conflict |= kept != theirs
+        merged = list(base)
+        for start, end, items in sorted([*kept, *ours], key=lambda e: e[:2], reverse=True):
+            merged[start:end] = items
+        return merged
+
+
+def _edits(base: list[Any], other: list[Any]) -> list[_Edit]:
+    """The slices of `base` to replace, split up so that neighbouring edits do not conflict."""
+    a, b = ([json.dumps(x, sort_keys=True, default=str) for x in side] for side in (base, other))
+    edits: list[_Edit] = []
+    for tag, i, j, k, m in difflib.SequenceMatcher(None, a, b, autojunk=False).get_opcodes():
+        if tag == "replace" and j - i == m - k:
+            edits += [(i + n, i + n + 1, [other[k + n]]) for n in range(j - i)]
+        elif tag != "equal":
+            edits.append((i, j, other[k:m]))
+    return edits
+
+
+def by_name(items: list[Any]) -> dict[str, Any]:
+    """Index objects, named entries or command-line flags; empty unless the names are unique."""
+    named = {_name(item): item for item in items}
+    return named if len(named) == len(items) and "" not in named else {}
+
+
+def _name(item: Any) -> str:
+    if isinstance(item, str):
+        return item.partition("=")[0]
+    if not isinstance(item, dict):
+        return ""
+    metadata = item.get("metadata")
+    named = metadata if isinstance(metadata, dict) else item
+    parts = (str(item.get("kind", "")).lower(), named.get("namespace"), named.get("name"))
+    return "/".join(str(part) for part in parts if part)
+
+
+def documents(text: str | bytes) -> list[dict[str, Any]]:
+    """Parse Kubernetes-style YAML documents; empty for any other text."""
+    try:
+        found = [one for one in yaml.load_all(text, _LOADER) if one is not None]
+    except (yaml.YAMLError, ValueError):
+        return []
+    return found if all(isinstance(one, dict) and "kind" in one for one in found) else []
+
+
+def file(
+    path: str, base: bytes | None, edited: bytes, new: bytes, *, keep: bool
+) -> tuple[bytes, bool]:
+    """The content to write over an edited file, and whether an edit is lost.
+
+    Without `keep`, only credentials and encryption keys are preserved.
+    """
+    if path in _KUBECONFIGS:
+        content, replaced = _kubeconfig(edited, new, keep_context=keep)
+        # A renewal is meant to replace labtool's own entries.
+        return content, replaced and not keep
+    if path == encryption.PATH:
+        # Provider order matters, so this file is either kept or replaced.
+        old, theirs, ours = (set(encryption.parse(one).keys) for one in (base or new, edited, new))
+        stays = ours - old <= theirs if keep else bool(theirs - ours)
+        return (edited, False) if stays else (new, True)
+    if base is None or not keep:
+        return new, True
+    merge = Merge()
+    try:
+        text = merge.text(base.decode(), edited.decode(), new.decode())
+    except UnicodeDecodeError:
+        return new, True
+    return text.encode(), merge.conflict
+
+
+def _kubeconfig(edited: bytes, new: bytes, *, keep_context: bool) -> tuple[bytes, bool]:
+    """Restore labtool's entries and keep the user's; also return whether anything was replaced."""
+    parsed = documents(edited)
+    if len(parsed) != 1:
+        return new, True
+    theirs, (merged,) = parsed[0], documents(new)
+    replaced = False
+    for section in ("clusters", "contexts", "users"):
+        entries = theirs.get(section)
+        found = {_name(e): e for e in entries if _name(e)} if isinstance(entries, list) else {}
+        restored = found | by_name(merged[section])
+        replaced |= restored != found
+        merged[section] = list(restored.values())
+    context = theirs.get("current-context")
+    if keep_context and context:
+        merged["current-context"] = context
+    if not replaced and context == merged["current-context"]:
+        return edited, False
+    return yaml.safe_dump(merged, sort_keys=False).encode(), True

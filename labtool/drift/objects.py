@@ -1,0 +1,284 @@
+"""Compares, merges and reverts the API objects that labtool manages.
+
+The baseline is the text of the last applied manifests, in the state directory. kubectl's
+last-applied annotation cannot serve, because the user's own `kubectl apply` replaces it.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from labtool.drift.merge import ABSENT, Merge, by_name, documents
+from labtool.errors import LabtoolError
+from labtool.paths import write_private
+from labtool.process import Executed
+
+Object = dict[str, Any]
+# Runs a command with the given standard input on a control-plane node.
+Run = Callable[[Sequence[str], bytes], Executed]
+
+MANIFESTS = "/etc/kubernetes/addons"
+_BASELINE = "applied.yaml"
+_READ = (
+    rf"find {MANIFESTS} -type f -regex '.*\.\(ya?ml\|json\)' "
+    """-exec awk 'FNR == 1 {print "---"} 1' {} +"""
+)
+_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+# Written by controllers or by `kubectl rollout restart`.
+_GENERATED = re.compile(r"caBundle|jws-kubeconfig-.*|.*/restartedAt")
+_WORKLOADS = frozenset({"Deployment", "DaemonSet"})
+# Kinds with immutable fields that can be deleted without deleting user data.
+_RECREATABLE = _WORKLOADS | {
+    "ClusterRoleBinding",
+    "RoleBinding",
+    "Service",
+    "StorageClass",
+    "ConfigMap",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Managed:
+    """A managed object.
+
+    Attributes:
+        applied: its manifest, as last applied.
+        live: the object in the API; empty if it was deleted.
+        expected: the compared fields of `applied`, with the server's defaults.
+        actual: the same fields of `live`.
+    """
+
+    applied: Object
+    live: Object
+    expected: Object
+    actual: Object
+
+    @property
+    def edited(self) -> bool:
+        """Whether the object exists and differs from its manifest."""
+        return bool(self.live) and self.expected != self.actual
+
+
+class Cluster:
+    """The managed objects of a lab, accessed with kubectl on one control-plane node."""
+
+    def __init__(self, run: Run, server: str, state: Path) -> None:
+        self.replaced: list[str] = []
+        self._run = run
+        self._server = server
+        self._baseline = state / _BASELINE
+
+    def kubectl(self, *words: str, objects: Iterable[Object] = ()) -> Executed:
+        """Run kubectl, with the objects on its standard input."""
+        argv = ["kubectl", "--kubeconfig=/etc/kubernetes/super-admin.conf"]
+        argv += [f"--server={self._server}", "--cache-dir=/run/labtool-kubectl", *words]
+        return self._run(argv, _stream(objects))
+
+    def record(self) -> None:
+        """Make the node's manifests the baseline."""
+        write_private(self._baseline, self._manifests().encode())
+
+    def compare(self) -> dict[str, Managed]:
+        """Compare every managed object with the baseline.
+
+        Raises:
+            LabtoolError: the objects could not be read.
+        """
+        recorded = self._baseline.exists()
+        applied = _parse(self._baseline.read_text("utf-8") if recorded else self._manifests())
+        got = self.kubectl("get", "-f-", "-ojson", "--ignore-not-found", objects=applied.values())
+        if "no matches for kind" not in got.error:  # a deleted CRD takes its objects with it
+            _require(got, "read the managed objects")
+        live = {name: one for name, one in _printed(got.output).items() if name in applied}
+        if not recorded:  # the lab was created by an earlier release
+            applied |= {name: _last_applied(one) or applied[name] for name, one in live.items()}
+        # A dry run adds defaults and normalizes values, so any remaining difference is an edit.
+        dry_run = ("replace", "-f-", "-ojson", "--dry-run=server", "--validate=false")
+        defaulted = _printed(self.kubectl(*dry_run, objects=map(applied.__getitem__, live)).output)
+        return {n: _managed(one, live.get(n, {}), defaulted.get(n)) for n, one in applied.items()}
+
+    def revert(self, backups: str) -> dict[str, str]:
+        """Undo all edits; return the backup path of each reverted object."""
+        managed, saved = self.compare(), {}
+        edited = {name: one for name, one in managed.items() if one.edited}
+        for name, one in edited.items():
+            saved[name] = self._back_up(name, one.live, backups)
+            self._replace(name, _reverted(one), one.applied)
+        for one in managed.values():
+            if any(_mounts(one.live, other.live) for other in edited.values()):
+                done = self.kubectl("rollout", "restart", "-f-", objects=[one.applied])
+                _require(done, f"restart {_name(one.live)}")
+        return saved
+
+    def merge(self, backups: str, pending: str) -> tuple[dict[str, str], bool]:
+        """Merge changed manifests into edited objects.
+
+        Args:
+            backups: the backup directory on the node.
+            pending: a directory on the node that receives the manifests still to be applied.
+
+        Returns:
+            The backup path of each object with a conflict, and whether any manifest is pending.
+        """
+        managed, saved, unedited = self.compare(), {}, []
+        for name, new in _parse(self._manifests()).items():
+            one = managed.get(name)
+            if one and one.live and new == one.applied:
+                continue
+            if not one or not one.edited:
+                unedited.append(new)
+                continue
+            merge = Merge()
+            merged = merge.values(one.applied, one.live, new)
+            if merge.conflict:
+                saved[name] = self._back_up(name, one.live, backups)
+            self._replace(name, merged, new)
+        _require(self._run(["rm", "-rf", pending], b""), f"remove {pending}")
+        crds = [one for one in unedited if one["kind"] == "CustomResourceDefinition"]
+        for file, some in (("crds", crds), ("objects", [o for o in unedited if o not in crds])):
+            if some:
+                self._write(f"{pending}/{file}.json", _stream(some))
+        return saved, bool(unedited)
+
+    def _manifests(self) -> str:
+        return _require(self._run(["sh", "-c", _READ], b""), f"read {MANIFESTS}")
+
+    def _replace(self, name: str, target: Object, manifest: Object) -> None:
+        target = _portable(target)
+        annotations = target["metadata"].get("annotations", {})
+        applied = json.dumps(manifest, default=str)
+        target["metadata"]["annotations"] = annotations | {_LAST_APPLIED: applied}
+        replace = ("replace", "-f-", "--validate=false")
+        done = self.kubectl(*replace, objects=[target])
+        if done.code and " is invalid" in done.error and target["kind"] in _RECREATABLE:
+            done = self.kubectl(*replace, "--force", "--save-config", objects=[manifest])
+        _require(done, f"update {name}")
+        self.replaced.append(name)
+
+    def _back_up(self, name: str, live: Object, backups: str) -> str:
+        path = f"{backups}/objects/{name}.yaml"
+        self._write(path, yaml.safe_dump(_portable(live)).encode())
+        return path
+
+    def _write(self, path: str, content: bytes) -> None:
+        script = 'umask 077; mkdir -p "${1%/*}" && cat > "$1"'
+        _require(self._run(["sh", "-c", script, "sh", path], content), f"write {path}")
+
+
+def changed_fields(expected: Any, actual: Any, path: str = "") -> Iterator[tuple[str, Any, Any]]:
+    """The path and both values of each field that differs."""
+    if expected == actual:
+        return
+    sides = [
+        by_name(side) or side if isinstance(side, list) else side for side in (expected, actual)
+    ]
+    old, new = sides
+    if isinstance(old, dict) and isinstance(new, dict) and old != new:
+        for key in old | new:
+            yield from changed_fields(old.get(key, ABSENT), new.get(key, ABSENT), f"{path}.{key}")
+    else:
+        yield path.removeprefix("."), expected, actual
+
+
+def _managed(applied: Object, live: Object, defaulted: Object | None) -> Managed:
+    expected, actual = (_compared(one, applied) for one in (defaulted or applied, live))
+    # Controllers fill in Secrets. Without a dry run, additions cannot be told from defaults.
+    if not defaulted or applied["kind"] == "Secret":
+        actual = _restricted(actual, expected)
+    return Managed(applied, live, expected, actual)
+
+
+def _compared(one: Object, applied: Object) -> Object:
+    ignored = {"status", "rules"} if "aggregationRule" in applied else {"status"}
+    ours = {k: v for k, v in applied["metadata"].items() if k in {"labels", "annotations"} and v}
+    fields = {key: _without_generated(value) for key, value in one.items() if key not in ignored}
+    return fields | {"metadata": _restricted(one.get("metadata", {}), ours)}
+
+
+def _without_generated(value: Any) -> Any:
+    if isinstance(value, list):
+        return [_without_generated(item) for item in value]
+    if not isinstance(value, dict):
+        return value
+    kept = {k: _without_generated(v) for k, v in value.items() if not _GENERATED.fullmatch(str(k))}
+    return {k: v for k, v in kept.items() if v or k != "annotations"}
+
+
+def _restricted(value: Any, shape: Any) -> Any:
+    """The parts of a value that also exist in `shape`."""
+    if isinstance(value, dict) and isinstance(shape, dict):
+        return {key: _restricted(value[key], shape[key]) for key in shape if key in value}
+    if isinstance(value, list) and isinstance(shape, list) and len(value) == len(shape):
+        return [_restricted(*pair) for pair in zip(value, shape, strict=True)]
+    return value
+
+
+def _reverted(one: Managed) -> Object:
+    """The live object without the edits, but with the fields that are not compared."""
+    return dict(Merge().values(one.actual, one.live, one.expected))
+
+
+def _mounts(workload: Object, config: Object) -> bool:
+    if workload.get("kind") not in _WORKLOADS or config["kind"] != "ConfigMap":
+        return False
+    volumes = workload["spec"]["template"]["spec"].get("volumes", [])
+    names = {volume["configMap"]["name"] for volume in volumes if "configMap" in volume}
+    about = config["metadata"]
+    return about["name"] in names and about["namespace"] == workload["metadata"]["namespace"]
+
+
+def _portable(live: Object) -> Object:
+    """A copy that `kubectl replace` accepts at any later time."""
+    metadata = {k: v for k, v in live["metadata"].items() if k not in {"resourceVersion", "uid"}}
+    return {k: v for k, v in live.items() if k != "status"} | {"metadata": metadata}
+
+
+def _last_applied(live: Object) -> Object:
+    """The manifest in kubectl's annotation, unless it is a user's export of the live object."""
+    manifest = json.loads(live["metadata"].get("annotations", {}).get(_LAST_APPLIED, "{}"))
+    if not manifest or "uid" in manifest["metadata"]:
+        return {}
+    return {**manifest, "metadata": {k: v for k, v in manifest["metadata"].items() if v}}
+
+
+def _name(one: Object) -> str:
+    about = one["metadata"]
+    # A manifest may omit the default namespace.
+    namespace = [] if about.get("namespace", "default") == "default" else [about["namespace"]]
+    return "/".join([one["kind"].lower(), *namespace, about["name"]])
+
+
+def _index(found: Iterable[Object]) -> dict[str, Object]:
+    return {_name(item): item for one in found for item in one.get("items", [one])}
+
+
+def _parse(text: str) -> dict[str, Object]:
+    found = documents(text)
+    if text.strip() and not found:
+        raise LabtoolError(
+            f"a file in {MANIFESTS} is not a valid manifest",
+            next_step=f"find it with kubectl apply --dry-run=client -R -f {MANIFESTS}",
+        )
+    return _index(found)
+
+
+def _printed(output: str) -> dict[str, Object]:
+    """Parse the indented JSON documents that kubectl printed."""
+    return _index(map(json.loads, re.findall(r"^\{$.*?^\}$", output, re.MULTILINE | re.DOTALL)))
+
+
+def _stream(objects: Iterable[Object]) -> bytes:
+    return "\n".join(json.dumps(one, indent=1, default=str) for one in objects).encode()
+
+
+def _require(done: Executed, action: str) -> str:
+    if done.code:
+        raise LabtoolError(f"failed to {action}", cause=done.error.strip()[-2000:])
+    return done.output

@@ -1,0 +1,175 @@
+"""Repairs what the roles do not manage. The roles then restore files, units and objects."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from labtool.artifacts import earlier, missing_parts, node_archive
+from labtool.console import Console
+from labtool.drift import keys, members, scan
+from labtool.drift.reports import installed_files
+from labtool.drift.scan import Difference
+from labtool.errors import LabtoolError
+from labtool.kube import addon_change
+from labtool.machines import Provider
+from labtool.machines.archives import RECORDS
+from labtool.machines.files import put_file
+from labtool.nodes import change
+from labtool.pki.cert_specs import PKI
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.process import Executed
+from labtool.state import lab, operations
+from labtool.state.operations import Kind
+from labtool.upgrade.node_binaries import NodeBinaries
+
+# A kubelet registers its Node only at startup, and may then get another pod CIDR. A new sandbox
+# makes the CNI pod write its configuration again. Static pods keep running.
+_REREGISTER = """
+systemctl stop kubelet
+static=$(crictl pods -q --label tier=control-plane)
+for pod in $(crictl pods -q); do
+  case $static in *$pod*) ;; *) crictl rmp -f "$pod" || true ;; esac
+done
+ip link delete cni0 2>/dev/null || true
+rm -f /run/flannel/subnet.env
+systemctl start kubelet
+for _ in $(seq "$1"); do
+  ! ls /etc/cni/net.d/*.conf* >/dev/null 2>&1 || break
+  sleep 1
+done
+"""
+
+
+class Repair:
+    """One repair of an existing lab.
+
+    Attributes:
+        topology: the lab, updated if an etcd member rejoined.
+        changed: the number of repairs.
+    """
+
+    def __init__(self, topology: Topology, provider: Provider, console: Console) -> None:
+        self.topology = topology
+        self.changed = 0
+        self._provider = provider
+        self._console = console
+        self._found = scan.Scan()
+
+    def before_roles(self) -> None:
+        """Save key material, then restore everything that the roles depend on.
+
+        Raises:
+            LabtoolError: a repair failed, or could lose data.
+        """
+        topology, console = self.topology, self._console
+        with console.step("Check for manual changes", leaves=False):
+            self._found = found = scan.scan(topology, self._provider)
+        keys.adopt(topology, change.store(topology), found.reports, console)
+        todo = [one for one in found.differences if not one.kept]
+        self._announce(todo)
+        for node in found.reports:
+            self._restore(node, [one for one in todo if one.node == node.name])
+        first = topology.masters[0]
+        if first in found.reports and (found.unchecked or any(d.kind == "object" for d in todo)):
+            self._run(first, ["touch", f"{RECORDS}/drifted"])
+        if self._was_reset(todo):
+            console.warn(
+                f"every etcd member of lab {topology.name} was reset; creating an empty cluster"
+            )
+            for node in topology.etcd_members:
+                self._run(node, ["rm", "-f", f"{RECORDS}/etcd.json", f"{RECORDS}/settled"])
+            lab.begin_anew(topology)
+            found.differences += [
+                Difference(n.name, "node", n.name, "missing") for n in topology.cluster_nodes
+            ]
+        # These operations add and remove members themselves.
+        elif not any(operations.find(topology.name, kind) for kind in (Kind.NODES, Kind.REBUILD)):
+            self.topology = members.rejoin(topology, change.Work(self._provider, console), found)
+
+    def _was_reset(self, todo: list[Difference]) -> bool:
+        """Whether `kubeadm reset` ran on all members. Data that was only moved does not count."""
+        missing = {(one.node, one.name) for one in todo if one.change == "missing"}
+        signs = (scan.ETCD_DATA, f"{PKI}/etcd/ca.crt")
+        return all((n.name, sign) in missing for n in self.topology.etcd_members for sign in signs)
+
+    def after_roles(self) -> int:
+        """Restore Nodes and the CNI configuration; return the total number of repairs."""
+        found = self._found.differences
+        if self._found.unchecked and not self.topology.blank:
+            with suppress(LabtoolError):  # the readiness check reports it
+                found += scan.in_api(self.topology, self._provider, self._found.reports)
+        missing = [one for one in found if one.change == "missing"]
+        files = {scan.CNI_CONFIG, scan.KUBELET_CONF}
+        names = {one.node for one in missing if one.kind == "node" or one.name in files}
+        nodes = [node for node in self._found.reports if node.name in names]
+        seconds = 60 * self.topology.patience if self.topology.pod_network else 0
+        for node in nodes:
+            with self._console.step(f"Restart the kubelet and pods on {node.name}"):
+                self._run(node, ["sh", "-ec", _REREGISTER, "sh", str(seconds)])
+        return self.changed + len(nodes)
+
+    def _announce(self, todo: list[Difference]) -> None:
+        """List the repairs. The roles list the edits that they overwrite, with their backups."""
+        for one in todo:
+            if one.change != "modified" or one.detail:
+                where = f" on {one.node}" if one.node and one.kind != "node" else ""
+                self._console.say(
+                    f"Restoring {one.kind} {one.name}{where} ({one.detail or one.change})."
+                )
+
+    def _restore(self, node: Node, todo: list[Difference]) -> None:
+        installed = installed_files(self.topology, node)
+        for one in todo:
+            if source := installed.get(one.name):
+                self._install(node, one, source)
+            elif one.kind == "sysctl":
+                value = self._found.reports[node]["sysctls"][one.name][0]
+                self._run(node, ["sysctl", "-w", f"{one.name}={value}"])
+                self.changed += 1
+            elif one.kind == "unit":
+                self._run(node, ["systemctl", "unmask", one.name])
+        if images := {one.name for one in todo if one.kind == "image"}:
+            self._import(node, images)
+
+    def _install(self, node: Node, file: Difference, source: Path) -> None:
+        if file.change == "missing":
+            if not source.exists():
+                missing_parts.build_parts(self.topology.versions, self._console)
+                source = installed_files(self.topology, node)[file.name]
+            # Packaged binaries are symlinks to /usr/bin.
+            target = self._run(node, ["readlink", "-m", file.name]).strip()
+            self._require(node, put_file(self._provider, self.topology, node, source, target))
+        self._run(node, ["chmod", "755" if file.kind == "binary" else "644", file.name])
+        self.changed += 1
+
+    def _import(self, node: Node, images: set[str]) -> None:
+        topology, console = self.topology, self._console
+        of_add_ons = {image for one in topology.addons for image in one.images.values()}
+        if images & of_add_ons:
+            addon_change.bring_images(replace(topology, nodes=(node,)), self._provider, console)
+            self.changed += 1
+        if not images - of_add_ons or not earlier.is_offered(topology.versions):
+            return
+        if bundle := node_archive.ensure(topology.versions, node.role, console, topology.cni.name):
+            with console.step(f"Import images on {node.name}"):
+                archive = NodeBinaries(self._provider, topology, node, bundle)
+                archive.send()
+                archive.remove()
+            self.changed += 1
+
+    def _run(self, node: Node, argv: Sequence[str]) -> str:
+        done = self._provider.execute(self.topology, node, argv)
+        self._require(node, done)
+        return done.output
+
+    def _require(self, node: Node, done: Executed) -> None:
+        if done.code:
+            raise LabtoolError(
+                f"failed to repair node {node.name}",
+                cause=(done.output + done.error)[-2000:],
+                next_step=f"labtool diff {self.topology.name}",
+            )

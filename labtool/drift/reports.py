@@ -1,0 +1,53 @@
+"""Runs node_probe.py on a lab's nodes."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+from labtool import parallel, paths
+from labtool.artifacts import earlier, node_archive
+from labtool.errors import ProviderError
+from labtool.machines import Provider
+from labtool.plan.components import CLUSTER, Role
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+
+Report = dict[str, Any]
+_PROBE = Path(__file__).with_name("node_probe.py").read_text(encoding="utf-8")
+
+
+def probe(topology: Topology, provider: Provider) -> dict[Node, Report]:
+    """Run the probe on every running node that has been deployed.
+
+    Raises:
+        ProviderError: the probe failed.
+    """
+
+    def run(node: Node) -> Report:
+        argv = ["python3", "-c", _PROBE, *installed_files(topology, node)]
+        done = provider.execute(topology, node, argv)
+        if done.code:
+            raise ProviderError(
+                f"failed to check node {node.name} for manual changes",
+                cause=(done.output + done.error)[-2000:],
+                next_step=f"labtool shell {topology.name} {node.name}",
+            )
+        return dict(json.loads(done.output))
+
+    states = provider.states(topology)
+    running = [node for node in topology.nodes if states[node.name] == "running"]
+    reports = zip(running, parallel.each(run, running), strict=True)
+    return {node: report for node, report in reports if report["roles"]}
+
+
+def installed_files(topology: Topology, node: Node) -> dict[str, Path]:
+    """The files that a node gets from its image or archive, with their sources on this host."""
+    versions = topology.versions
+    if node.role is Role.LOAD_BALANCER or not earlier.is_offered(versions):
+        return {}
+    binaries = node_archive.programs(versions, node.role)
+    texts = node_archive.TEXTS if node.role in CLUSTER else ()
+    files = {f"/{one.path}": earlier.tool_path(versions, one.part, one.binary) for one in binaries}
+    return files | {f"/{path}": paths.asset("templates") / "node_image" / path for path in texts}

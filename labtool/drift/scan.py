@@ -1,0 +1,212 @@
+"""Finds the differences between a running lab and what labtool deployed. Changes nothing."""
+
+from __future__ import annotations
+
+import base64
+import difflib
+import json
+import subprocess
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from labtool import render
+from labtool.artifacts import node_archive
+from labtool.artifacts.images import images
+from labtool.drift import merge, objects
+from labtool.drift.reports import Report, installed_files, probe
+from labtool.errors import LabtoolError
+from labtool.machines import Provider
+from labtool.nodes.etcd_members import Etcd
+from labtool.plan.components import CLUSTER, Role
+from labtool.plan.node import API_PORT, Node, peer_url
+from labtool.plan.topology import Topology
+from labtool.process import Executed
+from labtool.spec.networks import host_port
+from labtool.state import lab
+
+ETCD_DATA = "data directory"
+CNI_CONFIG = "/etc/cni/net.d"
+KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
+_CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
+
+
+@dataclass(frozen=True, slots=True)
+class Difference:
+    """One difference.
+
+    Attributes:
+        node: empty for a cluster-wide object.
+        kept: whether `labtool create` leaves it as it is.
+        diff: the changed lines or fields; empty if they may contain secrets.
+    """
+
+    node: str
+    kind: str
+    name: str
+    change: str
+    detail: str = ""
+    kept: bool = False
+    diff: str = ""
+
+
+@dataclass(slots=True)
+class Scan:
+    """The differences, the nodes' raw reports, and why any part could not be checked."""
+
+    differences: list[Difference] = field(default_factory=list)
+    reports: dict[Node, Report] = field(default_factory=dict)
+    unchecked: list[str] = field(default_factory=list)
+
+
+def scan(topology: Topology, provider: Provider) -> Scan:
+    """Compare the nodes, the etcd membership and the API objects."""
+    found = Scan(reports=probe(topology, provider))
+    for node in topology.nodes:
+        if report := found.reports.get(node):
+            found.differences += _on_node(topology, node, report)
+        else:
+            found.unchecked.append(f"node {node.name} is not running or has not been deployed")
+    for part in () if topology.blank else (_etcd_members, in_api):
+        try:
+            found.differences += part(topology, provider, found.reports)
+        except LabtoolError as error:
+            found.unchecked.append(error.what)
+    return found
+
+
+def _on_node(topology: Topology, node: Node, report: Report) -> Iterator[Difference]:
+    name = node.name
+    yield from (_file(topology, node, row) for row in report["files"])
+    yield from (Difference(name, "file", path, "added", kept=True) for path in report["added"])
+    yield from (Difference(name, "unit", *unit) for unit in report["units"].items())
+    for key, values in report["sysctls"].items():
+        yield Difference(name, "sysctl", key, "modified", " -> ".join(values))
+    yield from _installed(topology, node, report)
+    if node.role in CLUSTER and report["images"] is not None:
+        wanted = [one.names[0] for one in node_archive.needed(images(topology.versions), node.role)]
+        wanted += [image for add_on in topology.addons for image in add_on.images.values()]
+        yield from (
+            Difference(name, "image", i, "missing") for i in wanted if i not in report["images"]
+        )
+    if not topology.blank:
+        expected = (
+            (node.role in CLUSTER and topology.pod_network, "cni", "file", CNI_CONFIG),
+            (node.role is Role.WORKER, "kubelet_conf", "file", KUBELET_CONF),
+            ("etcd" in report["roles"], "etcd_data", "etcd", ETCD_DATA),
+        )
+        for applies, key, kind, what in expected:
+            if applies and not report[key]:
+                yield Difference(name, kind, what, "missing")
+
+
+def _installed(topology: Topology, node: Node, report: Report) -> Iterator[Difference]:
+    for path, source in installed_files(topology, node).items():
+        kind = "file" if path.startswith("/etc/") else "binary"
+        size, mode = report["installed"].get(path, (0, 0))
+        if not size:
+            yield Difference(node.name, kind, path, "missing")
+        elif kind == "binary" and not mode & 0o100:
+            yield Difference(node.name, kind, path, "modified", "not executable")
+        elif source.exists() and size != source.stat().st_size:
+            # Possibly a manual upgrade, which must not be rolled back.
+            yield Difference(node.name, kind, path, "modified", "differs from the cache", kept=True)
+
+
+def _file(topology: Topology, node: Node, row: dict[str, Any]) -> Difference:
+    path, diff = row["path"], ""
+    comparable = "current" in row and "content" in row
+    if comparable and render.is_public(row["role"], path, topology.spec.get("overrides", "")):
+        texts = (base64.b64decode(row[k]).decode(errors="replace") for k in ("content", "current"))
+        diff = _lines(*texts)
+    kind = "certificate" if path.endswith((".crt", ".pem")) else "file"
+    detail, kept = row.get("detail", ""), row.get("kept", False)
+    return Difference(node.name, kind, path, row["change"], detail, kept, diff)
+
+
+def _lines(old: str, new: str) -> str:
+    lines = difflib.unified_diff(old.splitlines(), new.splitlines(), lineterm="", n=1)
+    return "\n".join(list(lines)[2:])
+
+
+def _etcd_members(
+    topology: Topology, provider: Provider, reports: dict[Node, Report]
+) -> Iterator[Difference]:
+    with_data = tuple(n for n in topology.etcd_members if reports.get(n, {}).get("etcd_data"))
+    if not with_data:
+        return
+    listed = {m.peer: m for m in Etcd(provider, replace(topology, nodes=with_data)).members()}
+    for node in topology.etcd_members:
+        member = listed.pop(peer_url(node), None)
+        if not member or member.learner:
+            yield Difference(node.name, "etcd", "member", "learner" if member else "missing")
+    yield from (Difference("", "etcd", peer, "added", kept=True) for peer in listed)
+
+
+def in_api(
+    topology: Topology, provider: Provider, reports: dict[Node, Report]
+) -> Iterator[Difference]:
+    """Compare the Nodes and managed objects, through the first API server that responds.
+
+    Raises:
+        LabtoolError: no API server responds.
+    """
+    for node in (node for node in topology.masters if node in reports):
+        cluster = _cluster(topology, provider, node)
+        timeout = f"--request-timeout={5 * topology.patience}s"
+        listed = cluster.kubectl("get", "--raw=/api/v1/nodes", timeout)
+        if not listed.code:
+            yield from _nodes(topology, json.loads(listed.output)["items"])
+            managed = cluster.compare().items()
+            yield from (_object(name, one) for name, one in managed if one.edited or not one.live)
+            return
+    raise LabtoolError("no API server responds, so Nodes and objects were not compared")
+
+
+def _cluster(topology: Topology, provider: Provider, node: Node) -> objects.Cluster:
+    def run(argv: Sequence[str], stdin: bytes) -> Executed:
+        command = provider.argv(topology, node, argv)
+        done = subprocess.run(command, input=stdin, capture_output=True, check=False)
+        return Executed(done.returncode, done.stdout.decode(), done.stderr.decode(errors="replace"))
+
+    server = f"https://{host_port(topology.loopback, API_PORT)}"
+    return objects.Cluster(run, server, lab.state(topology))
+
+
+def _nodes(topology: Topology, items: list[objects.Object]) -> Iterator[Difference]:
+    listed = {item["metadata"]["name"]: item for item in items}
+    for node in topology.cluster_nodes:
+        item = listed.pop(node.name, None)
+        if not item:
+            yield Difference(node.name, "node", node.name, "missing")
+            continue
+        master = node.role is Role.MASTER
+        taints = {taint["key"] for taint in item["spec"].get("taints", [])}
+        ours = {_CONTROL_PLANE} if master and topology.workers else set()
+        details = ["cordoned"] if item["spec"].get("unschedulable") else []
+        details += [f"taint {t} added" for t in sorted(taints - ours) if not t.startswith("node.")]
+        details += [f"taint {taint} removed" for taint in ours - taints]
+        if master and _CONTROL_PLANE not in item["metadata"].get("labels", {}):
+            details.append(f"label {_CONTROL_PLANE} removed")
+        if details:
+            yield Difference(
+                node.name, "node", node.name, "modified", ", ".join(details), kept=True
+            )
+    yield from (Difference("", "node", name, "added", kept=True) for name in listed)
+
+
+def _object(name: str, one: objects.Managed) -> Difference:
+    if not one.live:
+        return Difference("", "object", name, "missing")
+    lines = []
+    for path, old, new in objects.changed_fields(one.expected, one.actual):
+        if one.applied["kind"] == "Secret":
+            lines.append(f"{path}: (hidden)")
+        elif isinstance(old, str) and isinstance(new, str) and "\n" in old:
+            lines.append(f"{path}:\n{_lines(old, new)}")
+        else:
+            shown = (
+                "(unset)" if v is merge.ABSENT else json.dumps(v, default=str) for v in (old, new)
+            )
+            lines.append(f"{path}: {' -> '.join(shown)}")
+    return Difference("", "object", name, "modified", diff="\n".join(lines))

@@ -1,0 +1,132 @@
+"""Keys for encryption at rest that users added to an EncryptionConfiguration.
+
+etcd may hold data encrypted with any of them, so the store keeps them for the life of the lab.
+Format: https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import yaml
+
+from labtool.paths import write_private
+
+PATH = "/etc/kubernetes/pki/encryption-config.yaml"
+_FILE = "added-encryption-keys.json"
+_KEY_BYTES = {"aescbc": {16, 24, 32}, "aesgcm": {16, 24, 32}, "secretbox": {32}}
+_FIELD = re.compile(r"\b(aescbc|aesgcm|secretbox|name|secret)\"?:[ \t\"']*([\w+/=.-]*)")
+# The API server does not start with any other resource name.
+_RESOURCE = re.compile(
+    r"(?!apiserveripinfo|service\w+allocations|.*\.(extensions|events\.k8s\.io)$)"
+    r"(\*\.\*|\*\.[a-z0-9.-]*|[a-z][a-z0-9.-]*)"
+)
+
+
+class Key(NamedTuple):
+    """One key of a provider. The secret is in base64."""
+
+    provider: str
+    name: str
+    secret: str
+
+
+@dataclass(frozen=True, slots=True)
+class Config:
+    """The parts of a configuration that stored data depends on.
+
+    Attributes:
+        writer: the key that encrypts new Secrets.
+        kms: whether a KMS plugin holds further keys.
+    """
+
+    keys: tuple[Key, ...] = ()
+    resources: tuple[str, ...] = ()
+    writer: Key | None = None
+    kms: bool = False
+
+
+def parse(content: bytes) -> Config:
+    """Find the valid keys in a configuration, even if a typo has made the file invalid."""
+    try:
+        return _parse(yaml.safe_load(content)["resources"])
+    except (yaml.YAMLError, ValueError, LookupError, TypeError, AttributeError):
+        text = content.decode(errors="replace")
+    keys, provider, name = [], "", ""
+    for field, value in _FIELD.findall(text):
+        if field == "secret":
+            keys.append(Key(provider, name, value))
+        elif field == "name":
+            name = value
+        else:
+            provider = field
+    listed = re.findall(r"^[ \t]*- [\"']?([\w*.-]+)[\"']?\s*$", text, re.MULTILINE)
+    return Config(_valid(keys), tuple(filter(_RESOURCE.fullmatch, listed)))
+
+
+def _parse(rules: list[dict[str, Any]]) -> Config:
+    providers = [provider for rule in rules for provider in rule["providers"]]
+    for_secrets = [rule for rule in rules if {"secrets", "*.", "*.*"} & {*rule["resources"]}]
+    first = _keys(for_secrets[0]["providers"][0]) if for_secrets else ()
+    return Config(
+        keys=tuple(key for provider in providers for key in _keys(provider)),
+        resources=tuple(r for rule in rules for r in rule["resources"] if _RESOURCE.fullmatch(r)),
+        writer=first[0] if first else None,
+        kms=any("kms" in provider for provider in providers),
+    )
+
+
+def _keys(provider: dict[str, Any]) -> tuple[Key, ...]:
+    return _valid(
+        Key(kind, str(key["name"]), str(key["secret"]).strip())
+        for kind in _KEY_BYTES
+        if kind in provider
+        for key in provider[kind]["keys"]
+    )
+
+
+def _valid(keys: Iterable[Key]) -> tuple[Key, ...]:
+    return tuple(k for k in keys if k.name and _size(k.secret) in _KEY_BYTES.get(k.provider, ()))
+
+
+def _size(secret: str) -> int:
+    try:
+        return len(base64.b64decode(secret, validate=True))
+    except ValueError:
+        return 0
+
+
+def load(store: Path) -> Config:
+    """Read the added keys from a PKI store's directory."""
+    if not (store / _FILE).exists():
+        return Config()
+    data = json.loads((store / _FILE).read_bytes())
+    writer = Key(*data["writer"]) if data["writer"] else None
+    return Config(tuple(Key(*key) for key in data["keys"]), tuple(data["resources"]), writer)
+
+
+def retain(store: Path, own_secret: str, found: list[Config], writer: Key | None) -> list[Key]:
+    """Add keys and resources to the store; return the keys that are new.
+
+    Args:
+        store: the PKI store's directory.
+        own_secret: the key that labtool generated.
+        found: configurations from the nodes.
+        writer: the key that all API servers encrypt with, if they agree.
+    """
+    own, old = Key("secretbox", "key1", own_secret), load(store)
+    keys = tuple(dict.fromkeys(k for one in (old, *found) for k in one.keys if k != own))
+    resources = {r for one in (old, *found) for r in one.resources} - {"secrets"}
+    # The API server rejects a rule that an earlier wildcard masks.
+    ordered = tuple(sorted(resources, key=lambda name: (name.count("*"), name)))
+    writer = writer or old.writer
+    new = Config(keys, ordered, writer if writer in keys else None)
+    if new != old:
+        write_private(store / _FILE, json.dumps(asdict(new)).encode(), lasting=True)
+    return [key for key in keys if key not in old.keys]
