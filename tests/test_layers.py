@@ -53,6 +53,8 @@ ORDER = (
     "lifecycle",
     "collections",
     "scenarios",
+    "observe",
+    "ui",
     "commands",
     "api",
     "cli",

@@ -10,12 +10,8 @@ import click
 from labtool.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.plan.components import Component, RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.observe.logs import reader
 from labtool.state import lab
-
-_AUDIT = "audit"
 
 
 @click.command(
@@ -40,40 +36,3 @@ def command(console: Console, words: tuple[str, ...], lines: int, follow: bool) 
     argv = _labs.of(topology).argv(topology, node, wanted)
     sys.stdout.flush()
     os.execvp(argv[0], argv)  # noqa: S606 - this is the point
-
-
-def reader(topology: Topology, node: Node, name: str, lines: int, *, follow: bool) -> list[str]:
-    """The command that prints a component's log on its node.
-
-    Raises:
-        UsageError: no such component runs there.
-    """
-    more = ["-f"] if follow else []
-    here = [c for c in topology.components(node) if c.runs_as is not RunsAs.ENGINE]
-    audits = any(c.name == "kube-apiserver" for c in here)
-    if name == _AUDIT and audits:
-        return ["tail", "-n", str(lines), *more, "/var/log/kubernetes/audit/audit.log"]
-    component = next((c for c in here if c.name == name), None)
-    if component is None:
-        there = ", ".join([*(c.name for c in here), *([_AUDIT] if audits else [])])
-        raise UsageError(f"{name!r} does not run on {node.name}; available components: {there}")
-    if component.runs_as is RunsAs.SYSTEMD_UNIT:
-        return ["journalctl", "--no-pager", "-u", component.name, "-n", str(lines), *more]
-    where = f"labtool kubectl {topology.name} -- get pods -A -o wide"
-    none = f"no {name} pod has run on {node.name}; to find the pods, run: {where}"
-    # Without a file `tail` would read the terminal.
-    script = (
-        f"f=$(ls -t {_files(component)} 2>/dev/null | head -1); "
-        f'if [ -z "$f" ]; then echo "{none}" >&2; exit 1; fi; '
-        f'exec tail -n {lines} {" ".join(more)} "$f"'
-    )
-    return ["sh", "-c", script]
-
-
-def _files(component: Component) -> str:
-    """The kubelet's log folder: /var/log/pods/<namespace>_<pod>_<uid>/<container>/<n>.log."""
-    namespace = "kube-system"
-    if component.runs_as is not RunsAs.STATIC_POD:
-        namespace = component.where.split("/", maxsplit=1)[0]
-    pod = component.where.rsplit("/", maxsplit=1)[-1].removesuffix(".yaml")
-    return f"/var/log/pods/{namespace}_{pod}-*/*/*.log"

@@ -1,0 +1,45 @@
+"""labtool diagram: Show which components are connected to which."""
+
+from __future__ import annotations
+
+import click
+
+from labtool.commands import _labs
+from labtool.console import Console
+from labtool.observe.diagram_svg import as_svg
+from labtool.observe.diagram_text import as_mermaid, as_text
+from labtool.observe.monitor import observe
+
+
+@click.command(
+    epilog="""\b
+Examples:
+  labtool diagram
+  labtool diagram 3-master --format svg > lab.svg"""
+)
+@click.argument("lab", required=False)
+@click.option(
+    "--format",
+    "output",
+    type=click.Choice(["text", "mermaid", "svg"]),
+    default="text",
+    show_default=True,
+    help="Set the output format.",
+)
+@click.option("--json", "as_json", is_flag=True, help="Print JSON instead.")
+@click.pass_obj
+def command(console: Console, lab: str | None, output: str, *, as_json: bool) -> None:
+    """Draw the connections between components from the open sockets on each node.
+
+    Shows ports, client identities, watched resources and current leaders, and highlights
+    expected connections that are missing. Works while the API server is down.
+    """
+    topology, provider = _labs.find(lab)
+    with console.step("Reading sockets", leaves=False):
+        snapshot = observe(topology, provider)
+    if as_json:
+        console.data(snapshot.as_dict())
+    elif output == "text":
+        console.show(as_text(snapshot))
+    else:
+        console.raw(as_svg(snapshot) if output == "svg" else as_mermaid(snapshot))

@@ -1,0 +1,109 @@
+"""labtool trace: Follow a new pod through every component."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+from typing import IO
+
+import click
+from rich.table import Column
+from rich.text import Text
+
+from labtool.commands import _labs
+from labtool.console import Console, table
+from labtool.errors import UsageError
+from labtool.observe.trace import manifest
+from labtool.observe.trace.run import Request, Trace, trace
+from labtool.observe.trace.timeline import Step, StepState
+
+_STYLES = {StepState.OBSERVED: "bold", StepState.STUCK: "bold red", StepState.MISSING: "yellow"}
+
+
+@click.command(
+    epilog="""\b
+Examples:
+  labtool trace                   Trace a pod
+  labtool trace --deployment      Include the controllers and kube-proxy
+  labtool trace -f app.yaml       Find out where your own pod gets stuck"""
+)
+@click.argument("lab", required=False)
+@click.option(
+    "-f",
+    "--file",
+    type=click.File("rb"),
+    metavar="FILE",
+    help="Trace the first workload in a manifest (- for stdin).",
+)
+@click.option("--deployment", is_flag=True, help="Trace a built-in Deployment with a Service.")
+@click.option(
+    "-n",
+    "--namespace",
+    default="default",
+    show_default=True,
+    help="Set the namespace of objects that specify none.",
+)
+@click.option(
+    "--timeout",
+    type=click.IntRange(1, 3600),
+    default=60,
+    show_default=True,
+    metavar="SECONDS",
+    help="Set how long to wait for the pod.",
+)
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+@click.pass_obj
+def command(  # noqa: PLR0913 - one for each option
+    console: Console,
+    lab: str | None,
+    *,
+    file: IO[bytes] | None,
+    deployment: bool,
+    namespace: str,
+    timeout: int,
+    as_json: bool,
+) -> int:
+    """Create a pod, print a timeline of its start, and delete it.
+
+    Each step shows its evidence from the audit log, etcd or the node's logs. If the pod is
+    stuck, the trace stops at that step, prints the reason and exits with code 1.
+    """
+    if file and deployment:
+        raise UsageError("--file and --deployment cannot be used together")
+    objects = manifest.read(file, file.name) if file else []
+    topology, provider = _labs.find(lab)
+    objects = objects or manifest.example(topology, deployment=deployment)
+    result = trace(topology, provider, Request(objects, namespace, timeout), console)
+    if as_json:
+        console.data(asdict(result))
+    else:
+        _show(console, result)
+    return 1 if result.stuck_at else 0
+
+
+def _show(console: Console, result: Trace) -> None:
+    numeric = (Column(title, justify="right", no_wrap=True) for title in ("", "AT ms", "TOOK ms"))
+    rows = (
+        (str(number), *_times(step), _description(step))
+        for number, step in enumerate(result.steps, start=1)
+    )
+    console.show(table((*numeric, Column("STEP", overflow="fold")), rows))
+    for node, offset in result.clock_offsets_ms.items():
+        console.show(Text(f"Corrected for a clock offset of {offset:+.1f} ms on {node}", "dim"))
+    if not result.stuck_at:
+        console.show(f"Pod {result.pod} started on {result.node} in {result.total_ms:.0f} ms")
+
+
+def _times(step: Step) -> tuple[str, str]:
+    if step.start_ms is None:
+        return "", ""
+    return f"{step.start_ms:.1f}", f"{step.end_ms - step.start_ms:.1f}" if step.end_ms else ""
+
+
+def _description(step: Step) -> Text:
+    style = _STYLES.get(step.state, "dim")
+    where = f"{step.component} on {step.node}" if step.node else step.component
+    text = Text.assemble((step.title, style), (f"  {where}", "cyan"))
+    if step.state is not StepState.OBSERVED:
+        text.append(f"  [{step.state}]", style)
+    lines = [(step.reason, style), (step.call, ""), *((line, "dim") for line in step.evidence)]
+    return Text.assemble(text, *((f"\n{line}", how) for line, how in lines if line))

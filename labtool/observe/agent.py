@@ -1,0 +1,71 @@
+"""Starts node_agent.py on a node and sends it requests.
+
+The script stays running because starting Python costs as much as a hundred samples.
+"""
+
+from __future__ import annotations
+
+import json
+import socket
+import subprocess
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from labtool import process
+from labtool.errors import ProviderError
+from labtool.machines import Provider
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+
+_BOOTSTRAP = "import json,sys;exec(json.loads(sys.stdin.readline()))"
+_TIMEOUT_SECONDS = 20
+
+
+class Agent:
+    """The agent on one node. It exits when it is closed or labtool exits."""
+
+    def __init__(self, topology: Topology, provider: Provider, node: Node) -> None:
+        self.node = node
+        settings = (topology.loopback, str(topology.patience))
+        command = ["python3", "-ISc", _BOOTSTRAP, "labtool-observe", *settings]
+        self._socket, remote = socket.socketpair()
+        self._socket.settimeout(_TIMEOUT_SECONDS * topology.patience)
+        with remote:
+            self._child = subprocess.Popen(
+                provider.argv(topology, node, command),
+                stdin=remote.fileno(),
+                stdout=remote.fileno(),
+                stderr=subprocess.DEVNULL,
+                text=True,
+                start_new_session=True,
+            )
+        self._responses = self._socket.makefile("rb")
+        with suppress(OSError):  # the first request reports it
+            self._send(Path(__file__).with_name("node_agent.py").read_text(encoding="utf-8"))
+
+    def call(self, method: str, *arguments: Any) -> Any:
+        """Call a method of `node_agent.NodeAgent`.
+
+        Raises:
+            ProviderError: the node is unreachable, or the request failed there.
+        """
+        try:
+            self._send([method, arguments])
+            response = json.loads(self._responses.readline())
+        except (OSError, ValueError) as error:
+            raise ProviderError(f"node {self.node.name} does not respond") from error
+        if "error" in response:
+            raise ProviderError(f"{method} failed on {self.node.name}", cause=response["error"])
+        return response["result"]
+
+    def _send(self, value: Any) -> None:
+        self._socket.sendall(json.dumps(value).encode() + b"\n")
+
+    def close(self) -> None:
+        """Stop the agent."""
+        with suppress(OSError):
+            self._socket.shutdown(socket.SHUT_RDWR)
+        process.end_group(self._child)
+        self._responses.close()
+        self._socket.close()

@@ -1,0 +1,86 @@
+"""Kubernetes objects of any kind, as JSON and with the response headers that lightkube hides."""
+
+from __future__ import annotations
+
+from typing import Any
+from urllib.parse import quote
+
+import httpx2
+from lightkube import KubeConfig
+from lightkube.config.client_adapter import verify_cluster
+
+from labtool import __version__
+from labtool.errors import LabtoolError
+from labtool.plan.topology import Topology
+from labtool.state import lab
+
+Json = dict[str, Any]
+
+
+def resource_path(api_version: str, plural: str = "", namespace: str = "", name: str = "") -> str:
+    """The URL path of an API group, a collection or an object."""
+    parts = ["apis" if "/" in api_version else "api", *api_version.split("/", 1)]
+    parts += [*(["namespaces", namespace] if namespace else []), plural, name]
+    # Dots are encoded too: the HTTP client would resolve a segment `..`.
+    encoded = (quote(part, safe="") if part.strip(".") else "%2E" * len(part) for part in parts)
+    return "".join(f"/{part}" for part in encoded if part)
+
+
+def message_of(response: httpx2.Response) -> str:
+    """Why the API server rejected a request."""
+    try:
+        return str(response.json()["message"])
+    except (ValueError, KeyError, TypeError):
+        return f"{response.status_code} {response.reason_phrase}"
+
+
+class Api:
+    """A lab's API server, as the administrator. Requests are not retried."""
+
+    def __init__(self, topology: Topology, timeout: float = 10) -> None:
+        lab.require_keys(topology)
+        self._lab = topology.name
+        config = KubeConfig.from_file(str(lab.kubeconfig(topology))).get(topology.context)
+        if config is None or config.user is None:
+            raise LabtoolError(f"{lab.kubeconfig(topology)} has no context {topology.context}")
+        self._http = httpx2.Client(
+            base_url=topology.api_server,
+            verify=verify_cluster(config.cluster, config.user, config.abs_file, trust_env=False),
+            headers={"User-Agent": f"labtool/{__version__}"},
+            timeout=timeout * topology.patience,
+            trust_env=False,
+        )
+
+    def send(self, method: str, path: str, **options: Any) -> httpx2.Response:
+        """Send a request and return the response, whatever its status.
+
+        Raises:
+            LabtoolError: there was no response.
+        """
+        try:
+            return self._http.request(method, path, **options)
+        except httpx2.HTTPError as error:
+            raise LabtoolError(
+                f"the API server of lab {self._lab} does not respond",
+                cause=str(error),
+                next_step=f"labtool status {self._lab}",
+            ) from error
+
+    def get(self, path: str, **options: Any) -> httpx2.Response:
+        """Read a path.
+
+        Raises:
+            LabtoolError: there was no response, or an error.
+        """
+        response = self.send("GET", path, **options)
+        if response.is_error:
+            raise LabtoolError(f"failed to get {path}", cause=message_of(response))
+        return response
+
+    def items(self, api_version: str, plural: str, namespace: str = "") -> list[Json]:
+        """List a collection."""
+        return self.get(resource_path(api_version, plural, namespace)).json()["items"] or []
+
+    def close(self) -> None:
+        """Close the connections."""
+        self._http.close()

@@ -1,0 +1,57 @@
+"""A snapshot as a standalone SVG image, which the web UI also shows."""
+
+from __future__ import annotations
+
+import functools
+import math
+from pathlib import Path
+
+import jinja2
+
+from labtool.observe.diagram_text import watch_list
+from labtool.observe.layout import Layout, Point, kind_of
+from labtool.observe.snapshot import LinkState, Snapshot
+
+_CORNER_RADIUS = 7
+
+
+def as_svg(snapshot: Snapshot) -> str:
+    """Draw a snapshot."""
+    # Missing connections are drawn first: only the part that no working one shares stays red.
+    links = sorted(
+        (link for link in snapshot.connections if link.target_node or link.state != LinkState.IDLE),
+        key=lambda link: link.state is not LinkState.MISSING,
+    )
+    return _template().render(snapshot=snapshot, layout=Layout(snapshot), links=links)
+
+
+@functools.cache
+def _template() -> jinja2.Template:
+    environment = jinja2.Environment(
+        loader=jinja2.FileSystemLoader(Path(__file__).parent),
+        autoescape=True,
+        undefined=jinja2.StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+        keep_trailing_newline=True,
+    )
+    environment.filters |= {"kind": kind_of, "path": _path, "watch_list": watch_list}
+    return environment.get_template("diagram.svg.j2")
+
+
+def _path(points: list[Point]) -> str:
+    """SVG path data through the points, with rounded corners."""
+    points = list(dict.fromkeys(points))
+    commands = [f"M{_pair(points[0])}"]
+    for before, corner, after in zip(points, points[1:], points[2:], strict=False):
+        commands.append(f"L{_towards(corner, before)}Q{_pair(corner)} {_towards(corner, after)}")
+    return "".join([*commands, f"L{_pair(points[-1])}"])
+
+
+def _towards(start: Point, end: Point) -> str:
+    share = min(_CORNER_RADIUS / math.dist(start, end), 0.5)
+    return _pair((start[0] + (end[0] - start[0]) * share, start[1] + (end[1] - start[1]) * share))
+
+
+def _pair(point: Point) -> str:
+    return f"{point[0]:g},{point[1]:g}"

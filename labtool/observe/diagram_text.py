@@ -1,0 +1,155 @@
+"""A snapshot as tables or Mermaid. Instances are grouped by component, so both stay short."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+
+from rich.console import Group, RenderableType
+from rich.table import Column
+from rich.text import Text
+
+from labtool.console import table
+from labtool.observe.snapshot import RUNNING, Connection, LinkState, Snapshot
+
+_STYLES = {LinkState.ESTABLISHED: "", LinkState.IDLE: "dim", LinkState.MISSING: "bold red"}
+_WATCHES_SHOWN = 8
+_SHORTEST_RANGE = 3
+# Listed first, because they explain the most.
+_MAIN_RESOURCES = ("pods", "nodes", "services", "endpointslices", "deployments", "replicasets")
+
+
+def node_list(names: Iterable[str]) -> str:
+    """Node names with consecutive numbers as ranges, such as `m1-m3, w1`."""
+    runs: list[list[str]] = []
+    for name in sorted(set(names) - {""}, key=_numbered):
+        prefix, number = _numbered(name)
+        if runs and _numbered(runs[-1][-1]) == (prefix, number - 1):
+            runs[-1].append(name)
+        else:
+            runs.append([name])
+    return ", ".join(
+        f"{run[0]}-{run[-1]}" if len(run) >= _SHORTEST_RANGE else ", ".join(run) for run in runs
+    )
+
+
+def _numbered(name: str) -> tuple[str, int]:
+    prefix = name.rstrip("0123456789")
+    return prefix, int(name[len(prefix) :] or -2)
+
+
+@dataclass(frozen=True, slots=True)
+class Route:
+    """The connections between two components that have the same port and state."""
+
+    source: str
+    target: str
+    port: str
+    state: LinkState
+    reason: str
+    nodes: str
+    identity: str
+
+
+def routes(connections: Iterable[Connection]) -> list[Route]:
+    """Group connections by component; missing ones come first and idle ones last."""
+    groups: dict[tuple[str, str, str, LinkState, str], list[Connection]] = defaultdict(list)
+    for link in connections:
+        port = f"{link.port} {link.tls}".strip()
+        groups[link.source, link.target, port, link.state, link.reason].append(link)
+    found = [Route(*key, _nodes(links), _identity(links)) for key, links in groups.items()]
+    order = (LinkState.MISSING, LinkState.ESTABLISHED, LinkState.IDLE)
+    return sorted(found, key=lambda route: order.index(route.state))
+
+
+def _nodes(links: list[Connection]) -> str:
+    sources = node_list(link.source_node for link in links)
+    if all(link.source_node == link.target_node for link in links):
+        return sources
+    return f"{sources} → {node_list(link.target_node for link in links) or '*'}"
+
+
+def _identity(links: list[Connection]) -> str:
+    names = {link.identity for link in links}
+    if len(names) > 1:
+        names = {re.sub(rf"\b{re.escape(x.source_node)}$", "<node>", x.identity) for x in links}
+    return ", ".join(sorted(names - {""}))
+
+
+def route_table(found: Iterable[Route], t: Callable[[str], str] = str) -> RenderableType:
+    """Routes as a table; `t` translates its labels."""
+    titles = ("From", "To", "Nodes", "Port", "Client identity", "State")
+    return table(
+        (Column(t(title).upper(), overflow="fold") for title in titles),
+        (
+            [
+                Text(cell, _STYLES[route.state])
+                for cell in (
+                    *(route.source, route.target, route.nodes, route.port, route.identity),
+                    f"✗ {t(route.state)}: {t(route.reason)}" if route.reason else t(route.state),
+                )
+            ]
+            for route in found
+        ),
+    )
+
+
+def as_text(snapshot: Snapshot) -> RenderableType:
+    """Failures, leaders, connections and watches."""
+    down = {node.name: node.state for node in snapshot.nodes if node.state != RUNNING}
+    failures = [f"node {name} is {state}" for name, state in down.items()] + [
+        f"{one.component} is {one.state} on {one.node or 'any node'}"
+        for one in snapshot.instances
+        if one.state != RUNNING and one.node not in down
+    ]
+    facts = [(f"{name} leader", node or "not observed") for name, node in snapshot.leaders.items()]
+    facts += [
+        (f"{name} backends", ", ".join(map(" ".join, backends.items())) or "not observed")
+        for name, backends in snapshot.backends.items()
+    ]
+    watches: dict[str, set[str]] = defaultdict(set)
+    for instance in snapshot.instances:
+        watches[instance.component].update(instance.watches)
+    return Group(
+        *(Text(f"✗ {failure}", "bold red") for failure in failures),
+        table(("", ""), facts),
+        "",
+        route_table(routes(snapshot.connections)),
+        "",
+        table(("COMPONENT", "WATCHES"), ((k, watch_list(v)) for k, v in watches.items() if v)),
+    )
+
+
+def watch_list(resources: Iterable[str]) -> str:
+    """The most telling resources, and how many more there are."""
+    ordered = sorted(resources, key=lambda name: (name not in _MAIN_RESOURCES, name))
+    more = len(ordered) - _WATCHES_SHOWN
+    return ", ".join(ordered[:_WATCHES_SHOWN]) + (f" (+{more})" if more > 0 else "")
+
+
+def as_mermaid(snapshot: Snapshot) -> str:
+    """A flowchart with one box per component."""
+    names = dict.fromkeys(instance.component for instance in snapshot.instances)
+    ids = {name: re.sub(r"\W", "_", name) for name in names}
+    lines = ["flowchart LR", "  classDef failed stroke:#d1242f,stroke-width:3px"]
+    for name in names:
+        own = [instance for instance in snapshot.instances if instance.component == name]
+        failed = [f"{one.node} {one.state}".strip() for one in own if one.state != RUNNING]
+        running = node_list(one.node for one in own if one.state == RUNNING)
+        leader = snapshot.leaders.get(name, "")
+        label = _label(name, running, leader and f"leader: {leader}", *failed)
+        lines.append(f"  {ids[name]}[{label}]{':::failed' * bool(failed)}")
+    for number, route in enumerate(routes(snapshot.connections)):
+        arrow = "-->" if route.state is LinkState.ESTABLISHED else "-.->"
+        label = _label(route.port, route.identity, route.reason and f"MISSING: {route.nodes}")
+        lines.append(f"  {ids[route.source]} {arrow}|{label}| {ids[route.target]}")
+        if route.state is LinkState.MISSING:
+            lines.append(f"  linkStyle {number} stroke:#d1242f,color:#d1242f,stroke-width:3px")
+    return "\n".join(lines) + "\n"
+
+
+def _label(*lines: str) -> str:
+    escaped = (re.sub(r"[^\w ,./:→-]", lambda m: f"#{ord(m[0])};", line) for line in lines if line)
+    return f'"{"<br/>".join(escaped)}"'

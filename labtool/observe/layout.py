@@ -1,0 +1,130 @@
+"""Places nodes as cards in tiers, and routes connections through the gaps between them.
+
+Connections of one kind share a lane, like the lines of a metro map, so their number does not
+affect readability.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from labtool.observe.snapshot import Connection, Instance, NodeState, Snapshot
+from labtool.observe.survey import API_SERVER, BALANCER, ETCD
+from labtool.plan.components import Role
+
+Point = tuple[float, float]
+_TIERS = (Role.ETCD, Role.MASTER, Role.LOAD_BALANCER, Role.WORKER)
+_CARD_WIDTH, _HEADER, _PADDING = 304, 46, 22
+_CHIP_HEIGHT, _CHIP_GAP, _ARROW_GAP = 29, 6, 20
+_GAP, _MARGIN, _LEGEND = 52, 34, 40
+_COLUMNS, _MIN_WIDTH = 5, 1040
+# Each kind's side of the cards (-1 is left) and distance from them.
+_LANES = {
+    "raft": (1, 26),
+    "storage": (-1, 18),
+    "frontend": (-1, 13),
+    "backend": (1, 13),
+    "api": (-1, 22),
+    "other": (1, 22),
+}
+# Leaves room for the arrow to the next chip.
+_ABOVE_ARROW = {ETCD, "kubelet"}
+
+
+@dataclass(frozen=True, slots=True)
+class Box:
+    """A rectangle."""
+
+    x: float
+    y: float
+    width: float
+    height: float
+
+    @property
+    def bottom(self) -> float:
+        """The y of its lower edge."""
+        return self.y + self.height
+
+    def side(self, direction: int) -> Point:
+        """The middle of its left (-1) or right (1) edge, or its centre (0)."""
+        return self.x + self.width * (direction + 1) / 2, self.y + self.height / 2
+
+
+def kind_of(link: Connection) -> str:
+    """Which lane and colour a connection has."""
+    if link.target == ETCD and link.source in {ETCD, API_SERVER}:
+        return "raft" if link.source == ETCD else "storage"
+    if BALANCER in {link.source, link.target}:
+        return "backend" if link.source == BALANCER else "frontend"
+    direct = not link.service or link.source_node == link.target_node
+    return "api" if link.target == API_SERVER and direct else "other"
+
+
+class Layout:
+    """The boxes of a snapshot's nodes (`cards`) and instances (`chips`)."""
+
+    def __init__(self, snapshot: Snapshot) -> None:
+        self.cards: dict[str, Box] = {}
+        self.chips: dict[tuple[str, str], Box] = {}
+        tiers = [[node for node in snapshot.nodes if node.role == role] for role in _TIERS]
+        columns = max(len(tiers[0]), len(tiers[1]), min(len(tiers[-1]), _COLUMNS))
+        self.width = max(columns * (_CARD_WIDTH + _GAP) - _GAP + 2 * _MARGIN, _MIN_WIDTH)
+        y: float = _MARGIN
+        for tier in tiers:
+            left = (self.width + _GAP - min(len(tier), columns) * (_CARD_WIDTH + _GAP)) / 2
+            for start in range(0, len(tier), columns):
+                y += self._place(tier[start : start + columns], snapshot.instances, left, y) + _GAP
+        self.height = y - _GAP + _MARGIN + _LEGEND
+
+    def _place(
+        self, row: list[NodeState], instances: tuple[Instance, ...], left: float, top: float
+    ) -> float:
+        """Place one row of cards and return its height."""
+        xs = {node.name: left + column * (_CARD_WIDTH + _GAP) for column, node in enumerate(row)}
+        bottom = top
+        for node, x in xs.items():
+            y = top + _HEADER
+            names = [instance.component for instance in instances if instance.node == node]
+            for name in sorted(names, key=lambda name: name != ETCD):
+                chip = Box(x + _PADDING, y, _CARD_WIDTH - 2 * _PADDING, _CHIP_HEIGHT)
+                self.chips[name, node] = chip
+                y = chip.bottom + (_ARROW_GAP if name in _ABOVE_ARROW else _CHIP_GAP)
+                bottom = max(bottom, chip.bottom + 14)
+        self.cards |= {node: Box(x, top, _CARD_WIDTH, bottom - top) for node, x in xs.items()}
+        return bottom - top
+
+    def route(self, link: Connection) -> list[Point]:
+        """The corners of a connection's line."""
+        kind = kind_of(link)
+        side, distance = _LANES[kind]
+        source = self.chips[link.source, link.source_node]
+        target = self.chips.get((link.target, link.target_node))
+        x1, y1 = source.side(side)
+        if target is None:
+            return [(x1, y1), (x1 + side * (_PADDING + 8), y1)]
+        x2, y2 = target.side(side)
+        if link.source_node == link.target_node:
+            if abs(y1 - y2) == _CHIP_HEIGHT + _ARROW_GAP:
+                x, half = source.side(0)[0], _CHIP_HEIGHT / 2 * (1 if y2 > y1 else -1)
+                return [(x, y1 + half), (x, y2 - half)]
+            return [(x1, y1), (x1 + side * 14, y1), (x1 + side * 14, y2), (x2, y2)]
+        if kind == "raft":
+            return _between_peers(source, target)
+        start, end = self.cards[link.source_node], self.cards[link.target_node]
+        offset = side * (_PADDING + distance)
+        if kind == "other":  # beside the arrow from the load balancer
+            y2, distance = y2 + 8, 8
+        channel = end.y - distance if start.y < end.y else end.bottom + max(distance, 8) * 1.6
+        lane1, lane2 = x1 + offset, x2 + offset
+        return [(x1, y1), (lane1, y1), (lane1, channel), (lane2, channel), (lane2, y2), (x2, y2)]
+
+
+def _between_peers(source: Box, target: Box) -> list[Point]:
+    """Straight to a neighbour, and over the cards to any other member."""
+    side = 1 if target.x > source.x else -1
+    (x1, y), (x2, _) = source.side(side), target.side(-side)
+    if abs(x2 - x1) < _CARD_WIDTH:
+        return [(x1, y + 6), (x2, y + 6)]
+    offset, above, y = side * (_PADDING + 14), source.y - _HEADER - 16, y - 6
+    lane1, lane2 = x1 + offset, x2 - offset
+    return [(x1, y), (lane1, y), (lane1, above), (lane2, above), (lane2, y), (x2, y)]

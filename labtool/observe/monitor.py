@@ -1,0 +1,223 @@
+"""Samples the nodes of a lab, once or continuously."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from dataclasses import replace
+
+from cryptography import x509
+
+from labtool import parallel
+from labtool.errors import LabtoolError, ProviderError
+from labtool.etcd_client.answers import Status
+from labtool.kube import lab_status
+from labtool.machines import Provider
+from labtool.observe.agent import Agent
+from labtool.observe.api import Api
+from labtool.observe.snapshot import RUNNING, Snapshot
+from labtool.observe.survey import API_SERVER, CERTIFICATE_FLAGS, Sample, observable, survey
+from labtool.pki import x509_info
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.state import lab
+
+# Seconds between pulses and between socket samples: while nothing changes, and after a change.
+_CALM, _ALERT = (1.5, 10.0), (0.3, 2.0)
+_ALERT_SECONDS = 30
+_API_TIMEOUT_SECONDS = 2
+# A leader keeps working for this long without the API (--leader-elect-renew-deadline).
+_LEASE_SECONDS = 10
+_STATES = {"paused": "frozen", "exited": "stopped", "created": "stopped", "dead": "stopped"}
+_UNREACHABLE = Sample("unreachable")
+
+
+def node_states(topology: Topology, provider: Provider) -> dict[str, str]:
+    """Each node's state. Over SSH, only a failed request shows that a node is down."""
+    if topology.over_ssh:
+        return {node.name: RUNNING for node in topology.nodes}
+    return {name: _STATES.get(state, state) for name, state in provider.states(topology).items()}
+
+
+def lease_holders(api: Api) -> dict[str, str]:
+    """The host name of the holder of each Lease in kube-system."""
+    return {
+        lease["metadata"]["name"]: (lease["spec"].get("holderIdentity") or "").partition("_")[0]
+        for lease in api.items("coordination.k8s.io/v1", "leases", "kube-system")
+    }
+
+
+def observe(topology: Topology, provider: Provider) -> Snapshot:
+    """Take one snapshot. Nodes that do not respond are part of the result, not an error."""
+    states = node_states(topology, provider)
+
+    def sample(node: Node) -> tuple[str, Sample]:
+        if states[node.name] != RUNNING:
+            return node.name, Sample(states[node.name])
+        with suppress(ProviderError), closing(Agent(topology, provider, node)) as agent:
+            return node.name, _with_sockets(topology, agent, _pulse(topology, agent, Sample()))
+        return node.name, _UNREACHABLE
+
+    def leases() -> dict[str, str]:
+        with suppress(LabtoolError), closing(Api(topology, _API_TIMEOUT_SECONDS)) as api:
+            return lease_holders(api)
+        return {}
+
+    with ThreadPoolExecutor(1) as pool:
+        holders = pool.submit(leases)
+        return survey(topology, dict(parallel.each(sample, topology.nodes)), holders.result())
+
+
+def _pulse(topology: Topology, agent: Agent, previous: Sample) -> Sample:
+    names = [component.process for component in observable(topology, agent.node)]
+    pulse = agent.call("pulse", names)
+    member = lab_status.judged({"": Status.read(pulse["etcd"])})[""] if pulse["etcd"] else {}
+    backends = lab_status.backends(pulse["haproxy"])
+    return replace(
+        previous,
+        processes=pulse["processes"],
+        etcd_role=member.get("role", ""),
+        etcd_term=member.get("term", 0),
+        # HAProxy appends the progress of a transition, as in `UP 1/2`.
+        backends={name: status.partition(" ")[0] for name, status in backends.items()},
+        has_virtual_ip="keepalived" in names
+        and agent.call("has_address", topology.virtual_address),
+    )
+
+
+def _with_sockets(topology: Topology, agent: Agent, sample: Sample) -> Sample:
+    processes = sample.processes.values()
+    flags = {
+        path: flag
+        for process in processes
+        for flag, path in process["certificate_flags"].items()
+        if flag in CERTIFICATE_FLAGS.values()
+    }
+    names = {}
+    for path, pem in agent.call("certificates", list(flags)).items():
+        with suppress(ValueError):
+            names[flags[path]] = x509_info.common_name(x509.load_pem_x509_certificate(pem.encode()))
+    started = [process["started"] for process in processes if process["name"] == API_SERVER]
+    return replace(
+        sample,
+        sockets=agent.call("sockets", sample.processes, topology.api_service_address),
+        watches=agent.call("watches", min(started)) if started else [],
+        common_names=names,
+    )
+
+
+class Monitor:
+    """Reports each new snapshot of a lab until it is closed.
+
+    Every node has its own thread, so a node that hangs does not delay the others.
+
+    Args:
+        topology: the lab; nodes and add-ons that are added later are picked up.
+        provider: its nodes.
+        report: called from a thread with each snapshot that differs, or with an error.
+    """
+
+    def __init__(
+        self,
+        topology: Topology,
+        provider: Provider,
+        report: Callable[[Snapshot | LabtoolError], None],
+    ) -> None:
+        self._topology, self._provider, self._report = topology, provider, report
+        self._closed, self._changed = threading.Event(), threading.Event()
+        self._alert_until = 0.0
+        self._states: dict[str, str] = {}
+        self._samples: dict[str, Sample] = {}
+        self._leases: dict[str, str] | None = None
+        for loop in (self._follow_states, self._follow_leases, self._publish):
+            threading.Thread(target=loop, daemon=True).start()
+
+    def alert(self) -> None:
+        """Sample quickly for a while, because something has changed or is about to."""
+        self._alert_until = time.monotonic() + _ALERT_SECONDS
+
+    def close(self) -> None:
+        """Stop sampling."""
+        self._closed.set()
+        self._changed.set()
+
+    @property
+    def _intervals(self) -> tuple[float, float]:
+        return _ALERT if time.monotonic() < self._alert_until else _CALM
+
+    def _publish(self) -> None:
+        last = None
+        while self._changed.wait() and not self._closed.is_set():
+            self._changed.clear()
+            topology, states = self._topology, self._states
+            samples = {
+                name: sample
+                for name, state in states.items()
+                if (sample := self._samples.get(name) if state == RUNNING else Sample(state))
+            }
+            if self._leases is None or samples.keys() != {node.name for node in topology.nodes}:
+                last = None
+            elif (snapshot := survey(topology, samples, self._leases)) != last:
+                self._report(last := snapshot)
+
+    def _follow_states(self) -> None:
+        followed: set[Node] = set()
+        while not self._closed.is_set():
+            self._topology = lab.current(self._topology)
+            try:
+                states = node_states(self._topology, self._provider)
+            except OSError as error:
+                states = {}
+                self._report(ProviderError("failed to list the nodes", cause=str(error)))
+            if states != self._states:
+                if self._states:
+                    self.alert()
+                self._states = states
+                self._changed.set()
+            for node in set(self._topology.nodes) - followed:
+                followed.add(node)
+                threading.Thread(target=self._follow_node, args=(node,), daemon=True).start()
+            self._closed.wait(self._intervals[0])
+
+    def _follow_leases(self) -> None:
+        valid_until = 0.0
+        while not self._closed.is_set():
+            with suppress(LabtoolError), closing(Api(self._topology, _API_TIMEOUT_SECONDS)) as api:
+                while not self._closed.is_set():
+                    if (leases := lease_holders(api)) != self._leases:
+                        self._leases = leases
+                        self._changed.set()
+                    valid_until = time.monotonic() + _LEASE_SECONDS
+                    self._closed.wait(2 * self._intervals[0])
+            if time.monotonic() > valid_until:
+                self._leases = {}
+                self._changed.set()
+            self._closed.wait(1)
+
+    def _follow_node(self, node: Node) -> None:
+        while not self._closed.is_set():
+            if self._states.get(node.name) == RUNNING:
+                agent = Agent(self._topology, self._provider, node)
+                with suppress(ProviderError), closing(agent):
+                    self._sample(agent)
+            self._store(node, _UNREACHABLE)
+            self._closed.wait(1)
+
+    def _sample(self, agent: Agent) -> None:
+        previous, sockets_at = Sample(), None
+        while not self._closed.is_set():
+            sample, now = _pulse(self._topology, agent, previous), time.monotonic()
+            if sockets_at is not None and sample != previous:
+                self.alert()
+            if sockets_at is None or sample != previous or now > sockets_at + self._intervals[1]:
+                sample, sockets_at = _with_sockets(self._topology, agent, sample), now
+            self._store(agent.node, previous := sample)
+            self._closed.wait(self._intervals[0])
+
+    def _store(self, node: Node, sample: Sample) -> None:
+        if self._samples.get(node.name) != sample:
+            self._samples[node.name] = sample
+            self._changed.set()

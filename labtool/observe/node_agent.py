@@ -1,0 +1,323 @@
+"""Runs on a node: reads one JSON request per line and writes one response, until stdin closes.
+
+Uses only the standard library of the node's Python, and changes nothing on the node.
+"""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import functools
+import http.client
+import ipaddress
+import json
+import os
+import re
+import socket
+import ssl
+import struct
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+AUDIT_LOG = "/var/log/kubernetes/audit/audit.log"
+_ETCD_PKI = "/etc/kubernetes/pki/etcd"
+# Clients renew a watch within ten minutes, so the end of the log has all that are open.
+_AUDIT_TAIL_BYTES = 16 << 20
+_TIMEOUT_SECONDS = 4
+_POD_UID = re.compile(r"pod([0-9a-f_-]{32,36})")
+_PEM = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")
+_FAILURES = (OSError, ValueError, http.client.HTTPException, subprocess.SubprocessError)
+
+
+def _read(path: str) -> str:
+    try:
+        with open(path, "rb", buffering=0) as file:  # noqa: PTH123 - pathlib triples the cost
+            return file.read().decode(errors="replace")
+    except OSError:
+        return ""
+
+
+def _run(*argv: str) -> str:
+    try:
+        done = subprocess.run(argv, input=b"", capture_output=True, timeout=10, check=False)
+    except _FAILURES:
+        return ""
+    return done.stdout.decode(errors="replace")
+
+
+@functools.lru_cache(maxsize=4096)
+def parse_endpoint(text: str) -> tuple[str, int]:
+    """Parse an address and port of /proc/net/tcp: 32-bit words in host byte order."""
+    address, port = text.split(":")
+    words = [int(address[at : at + 8], 16) for at in range(0, len(address), 8)]
+    parsed = ipaddress.ip_address(struct.pack(f"={len(words)}I", *words))
+    return str(getattr(parsed, "ipv4_mapped", None) or parsed), int(port, 16)
+
+
+def _socket_inodes(pid: str) -> Iterator[str]:
+    with contextlib.suppress(OSError), os.scandir(f"/proc/{pid}/fd") as entries:
+        for entry in entries:
+            with contextlib.suppress(OSError):
+                link = os.readlink(entry.path)  # noqa: PTH115 - not a path
+                if link.startswith("socket:["):
+                    yield link[8:-1]
+
+
+@functools.lru_cache(maxsize=256)
+def _describe(pid: str, ticks: str) -> dict[str, Any]:
+    """What stays the same while a process runs; its start time tells reused PIDs apart."""
+    uid = _POD_UID.search(_read(f"/proc/{pid}/cgroup"))
+    logs = Path("/var/log/pods").glob(f"*_{uid[1].replace('_', '-')}") if uid else ()
+    age = time.clock_gettime(time.CLOCK_BOOTTIME) - int(ticks) / os.sysconf("SC_CLK_TCK")
+    flags = re.findall(r"--([\w-]*cert[\w-]*)=(/[^\0]+)", _read(f"/proc/{pid}/cmdline"))
+    return {
+        "pod": next(("/".join(path.name.split("_")[:2]) for path in logs), ""),
+        "started": time.time() - age,
+        "network": Path(f"/proc/{pid}/ns/net").stat().st_ino,
+        "certificate_flags": dict(flags),
+    }
+
+
+@functools.lru_cache(maxsize=256)
+def _behind_service(local: tuple[str, int], peer: tuple[str, int]) -> tuple[str, int]:
+    """The endpoint that kube-proxy's rules chose for a connection to a Service."""
+    family = "ipv6" if ":" in peer[0] else "ipv4"
+    flow = ("-s", local[0], "-d", peer[0], "-p", "tcp", "--sport", str(local[1]))
+    entry = _run("conntrack", "-L", "-f", family, *flow)
+    directions = re.findall(r"src=(\S+) dst=\S+ sport=(\d+)", entry)
+    return (directions[1][0], int(directions[1][1])) if len(directions) > 1 else peer
+
+
+@functools.lru_cache(maxsize=1)
+def _unix_peers(_inodes: frozenset[str]) -> list[tuple[str, str, str]]:
+    """Path, server inode and client inode of Unix connections; cached until `_inodes` change."""
+    return re.findall(r"(/\S+) +(\d+) +\* +(\d+)", _run("ss", "-xHn"))
+
+
+def _embedded(kubeconfig: str, key: str) -> bytes:
+    match = re.search(rf"{key}-data\"?: *\"?([\w+/=]+)", kubeconfig)
+    return base64.b64decode(match[1]) if match else b""
+
+
+class AuditTail:
+    """Reads complete new lines of the audit log, and starts over when it is rotated."""
+
+    def __init__(self, back: int = 0, path: str = AUDIT_LOG) -> None:
+        self._path, self._inode, self._offset = Path(path), 0, 0
+        with contextlib.suppress(OSError):
+            stat = self._path.stat()
+            self._inode, self._offset = stat.st_ino, max(stat.st_size - back, 0)
+
+    def events(self, containing: str) -> Iterator[dict[str, Any]]:
+        """The events since the previous call whose line contains a text."""
+        needle = containing.encode()
+        with contextlib.suppress(OSError), self._path.open("rb") as log:
+            stat = os.fstat(log.fileno())
+            if stat.st_ino != self._inode or stat.st_size < self._offset:
+                self._inode, self._offset = stat.st_ino, 0
+            log.seek(self._offset)
+            for line in log:
+                if not line.endswith(b"\n"):
+                    return
+                self._offset += len(line)
+                if needle in line:
+                    with contextlib.suppress(ValueError):
+                        yield json.loads(line)
+
+
+class NodeAgent:
+    """Each public method is a request."""
+
+    def __init__(self, loopback: str) -> None:
+        self._loopback = loopback
+        self._etcd: http.client.HTTPConnection | None = None
+        self._watch_log, self._request_log = AuditTail(_AUDIT_TAIL_BYTES), AuditTail()
+        self._watches: dict[str, dict[str, str]] = {}
+        self._writes: list[dict[str, Any]] = []
+
+    def clock(self) -> float:
+        """The node's time."""
+        return time.time()
+
+    def pulse(self, names: list[str]) -> dict[str, Any]:
+        """What is cheap enough to read every second: processes, etcd's and HAProxy's state."""
+        processes = {}
+        for pid in filter(str.isdecimal, os.listdir("/proc")):  # noqa: PTH208 - as in _read
+            name, _, rest = _read(f"/proc/{pid}/stat").partition("(")[2].rpartition(") ")
+            if name in names and not rest.startswith("Z"):
+                with contextlib.suppress(OSError):
+                    fixed = _describe(pid, rest.split()[19])
+                    processes[pid] = {"name": name, "frozen": rest.startswith("T"), **fixed}
+        return {
+            "processes": processes,
+            "etcd": self._etcd_status() if "etcd" in names else None,
+            "haproxy": self._get(8404, "/stats;csv") if "haproxy" in names else "",
+        }
+
+    def sockets(self, processes: dict[str, Any], api_service: str) -> list[dict[str, Any]]:
+        """The established connections that these processes opened."""
+        owners = {inode: pid for pid in processes for inode in _socket_inodes(pid)}
+        found: list[dict[str, Any]] = []
+        for pid in {process["network"]: pid for pid, process in processes.items()}.values():
+            tables = _read(f"/proc/{pid}/net/tcp") + _read(f"/proc/{pid}/net/tcp6")
+            rows = [row for row in map(str.split, tables.splitlines()) if row[9] in owners]
+            listening = {row[1][-4:] for row in rows if row[3] == "0A"}
+            for row in rows:
+                owner = owners.pop(row[9], None)
+                if owner and row[3] == "01" and row[1][-4:] not in listening:
+                    peer = parse_endpoint(row[2])
+                    service = peer[0] == api_service
+                    if service:
+                        peer = _behind_service(parse_endpoint(row[1]), peer)
+                    retries = int(row[6], 16)
+                    found.append(
+                        {"pid": owner, "peer": peer, "service": service, "retransmits": retries}
+                    )
+        for path, server, client in _unix_peers(frozenset(owners)):
+            if server in owners and client in owners and owners[server] != owners[client]:
+                found.append({"pid": owners[client], "server": owners[server], "path": path})
+        return found
+
+    def watches(self, since: float) -> list[dict[str, str]]:
+        """The open watches of the API server that started at this time."""
+        for event in self._watch_log.events('"verb":"watch"'):
+            if event["stage"] != "ResponseStarted":
+                self._watches.pop(event["auditID"], None)
+                continue
+            extra = event["user"].get("extra", {})
+            self._watches[event["auditID"]] = {
+                "user": event["user"].get("username", ""),
+                "pod": "".join(extra.get("authentication.kubernetes.io/pod-name", ())),
+                "agent": event.get("userAgent", "").partition("/")[0],
+                "address": event.get("sourceIPs", [""])[-1],
+                "resource": event.get("objectRef", {}).get("resource", ""),
+                "opened": event["requestReceivedTimestamp"],
+            }
+        # An API server that is killed does not log the end of its watches.
+        start = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(since))
+        return [watch for watch in self._watches.values() if watch["opened"] >= start]
+
+    def certificates(self, paths: list[str]) -> dict[str, str]:
+        """The first certificate in each PEM file or kubeconfig; never a private key."""
+        found = {}
+        for path in paths:
+            text = _read(path)
+            with contextlib.suppress(ValueError):
+                if match := _PEM.search(_embedded(text, "client-certificate").decode() or text):
+                    found[path] = match[0]
+        return found
+
+    def has_address(self, address: str) -> bool:
+        """Whether an IP address is assigned to this node."""
+        return bool(_run("ip", "-o", "address", "show", "to", address))
+
+    def watch_etcd(self) -> int:
+        """Start recording when the local member reports writes; return the current revision."""
+        key, end = (base64.b64encode(text).decode() for text in (b"/registry/", b"/registry0"))
+        request = {"create_request": {"key": key, "range_end": end, "filters": ["NODELETE"]}}
+        connection = self._connect_etcd()
+        connection.request("POST", "/v3/watch", json.dumps(request))
+        stream = connection.getresponse()
+        created = json.loads(stream.readline())
+        connection.sock.settimeout(None)
+        threading.Thread(target=self._record_writes, args=(stream,), daemon=True).start()
+        return int(created["result"]["header"]["revision"])
+
+    def _record_writes(self, stream: http.client.HTTPResponse) -> None:
+        with contextlib.suppress(*_FAILURES):
+            for line in stream:
+                now = time.time()
+                for event in json.loads(line).get("result", {}).get("events", ()):
+                    key = base64.b64decode(event["kv"]["key"]).decode(errors="replace")
+                    revision = int(event["kv"]["mod_revision"])
+                    self._writes.append({"key": key, "revision": revision, "time": now})
+
+    def writes(self) -> list[dict[str, Any]]:
+        """The etcd writes since `watch_etcd`, without their values."""
+        return list(self._writes)
+
+    def requests(self) -> list[dict[str, Any]]:
+        """The audit events of requests completed since the previous call."""
+        return list(self._request_log.events('"stage":"ResponseComplete"'))
+
+    def journal(self, unit: str, since: float) -> list[dict[str, Any]]:
+        """A unit's log since a time."""
+        text = _run("journalctl", "-u", unit, "-ao", "json", f"--since=@{int(since)}")
+        return [
+            {"time": int(entry["__REALTIME_TIMESTAMP"]) / 1e6, "line": str(entry.get("MESSAGE"))}
+            for entry in map(json.loads, text.splitlines())
+        ]
+
+    def scheduler_metrics(self) -> str:
+        """The local scheduler's metrics, read with the administrator's certificate."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        # It serves loopback with a self-signed certificate that exists only in its memory.
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        admin = _read("/etc/kubernetes/admin.conf")
+        with os.fdopen(os.memfd_create("admin"), "wb", buffering=0) as pair:
+            pair.write(_embedded(admin, "client-certificate") + _embedded(admin, "client-key"))
+            context.load_cert_chain(f"/proc/self/fd/{pair.fileno()}")
+        return self._get(10259, "/metrics", context)
+
+    def proxy_rule(self, service: str, address: str) -> dict[str, str] | None:
+        """kube-proxy's rule from a Service to a pod address, and its metrics, if it exists."""
+        family, save = ("ip6", "ip6tables-save") if ":" in address else ("ip", "iptables-save")
+        rules = _run("nft", "list", "table", family, "kube-proxy") or _run(save, "-t", "nat")
+        target = re.compile(rf"dnat .*[ \[]{re.escape(address)}(\]|:\d| )", re.IGNORECASE)
+        chain = ""
+        for line in map(str.strip, rules.splitlines()):
+            chain = line if line.startswith("chain ") else chain
+            if service in chain + line and target.search(line):
+                return {"rule": line, "metrics": self._get(10249, "/metrics")}
+        return None
+
+    def _connect_etcd(self) -> http.client.HTTPConnection:
+        context = ssl.create_default_context(cafile=f"{_ETCD_PKI}/ca.crt")
+        client = f"{_ETCD_PKI}/healthcheck-client"
+        context.load_cert_chain(f"{client}.crt", f"{client}.key")
+        return http.client.HTTPSConnection(self._loopback, 2379, context=context)
+
+    def _etcd_status(self) -> Any:
+        try:
+            self._etcd = self._etcd or self._connect_etcd()
+            self._etcd.request("POST", "/v3/maintenance/status", b"{}")
+            status = json.load(self._etcd.getresponse())
+        except _FAILURES:
+            self._etcd = None
+            return None
+        return status if "header" in status else None
+
+    def _get(self, port: int, path: str, context: ssl.SSLContext | None = None) -> str:
+        connection = (
+            http.client.HTTPSConnection(self._loopback, port, context=context)
+            if context
+            else http.client.HTTPConnection(self._loopback, port)
+        )
+        with contextlib.suppress(*_FAILURES), contextlib.closing(connection):
+            connection.request("GET", path)
+            return connection.getresponse().read().decode()
+        return ""
+
+
+def main() -> None:
+    """Serve requests."""
+    *_, loopback, patience = sys.argv
+    socket.setdefaulttimeout(_TIMEOUT_SECONDS * int(patience))
+    agent = NodeAgent(loopback)
+    for line in sys.stdin:
+        method, arguments = json.loads(line)
+        try:
+            response = {"result": getattr(agent, method)(*arguments)}
+        except (*_FAILURES, KeyError) as error:
+            response = {"error": f"{type(error).__name__}: {error}"}
+        sys.stdout.write(json.dumps(response) + "\n")
+        sys.stdout.flush()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,288 @@
+"""Compares what the nodes reported with the component table."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+
+from labtool.observe.api import Json
+from labtool.observe.logs import pod_prefix
+from labtool.observe.snapshot import (
+    LEADER,
+    RUNNING,
+    Connection,
+    Instance,
+    LinkState,
+    NodeState,
+    Snapshot,
+)
+from labtool.plan.components import ELECTED, Bind, Component, Port, RunsAs
+from labtool.plan.node import PEER_PORT, Node
+from labtool.plan.topology import Topology
+
+API_SERVER, BALANCER, ETCD = "kube-apiserver", "haproxy", "etcd"
+_API = (API_SERVER, BALANCER)
+# The flag that names the client certificate for a connection.
+CERTIFICATE_FLAGS = {
+    (API_SERVER, ETCD): "etcd-certfile",
+    (API_SERVER, "kubelet"): "kubelet-client-certificate",
+    (ETCD, ETCD): "peer-cert-file",
+}
+# Besides peers and the clients of the API, only these keep their connection open.
+_PERMANENT = {(API_SERVER, ETCD), ("kubelet", "containerd")}
+_OCCASIONAL_CLIENTS = {"keepalived", "headlamp"}
+# TCP has resent a segment this often after about 1.5 s without an acknowledgement.
+_STALLED_RETRANSMITS = 3
+_LOCAL = {Bind.LOOPBACK, Bind.EACH_LOOPBACK, Bind.LOOPBACK_IPV4}
+
+
+@dataclass(frozen=True, slots=True)
+class Sample:
+    """What one node reported; node_agent.py defines the entries.
+
+    Attributes:
+        etcd_role: empty if its member does not respond.
+        common_names: of the client certificates, by flag.
+    """
+
+    state: str = RUNNING
+    processes: dict[str, Json] = field(default_factory=dict)
+    etcd_role: str = ""
+    etcd_term: int = 0
+    backends: dict[str, str] = field(default_factory=dict)
+    has_virtual_ip: bool = False
+    sockets: list[Json] = field(default_factory=list)
+    watches: list[Json] = field(default_factory=list)
+    common_names: dict[str, str] = field(default_factory=dict)
+
+
+def observable(topology: Topology, node: Node) -> list[Component]:
+    """The components of a node that have a process."""
+    return [component for component in topology.components(node) if component.process]
+
+
+def survey(
+    topology: Topology, samples: Mapping[str, Sample], leases: Mapping[str, str]
+) -> Snapshot:
+    """Build a snapshot from each node's sample and the holder of each Lease."""
+    instances = _Instances(topology, samples, leases)
+    return Snapshot(
+        lab=topology.name,
+        nodes=tuple(
+            NodeState(node.name, node.role.value, node.address, samples[node.name].state)
+            for node in topology.nodes
+        ),
+        instances=tuple(instances.by_key.values()),
+        connections=tuple(_Connections(topology, samples, instances).all()),
+        leaders=instances.leaders(),
+        backends={node.name: samples[node.name].backends for node in topology.balancers},
+    )
+
+
+def _belongs(process: Json, component: Component) -> bool:
+    if process["name"] != component.process:
+        return False
+    if component.runs_as is RunsAs.SYSTEMD_UNIT:
+        return not process["pod"]
+    return not process["pod"] or process["pod"].startswith("/".join(pod_prefix(component)))
+
+
+class _Instances:
+    """Which component runs where, in which role and under which identity."""
+
+    def __init__(
+        self, topology: Topology, samples: Mapping[str, Sample], leases: Mapping[str, str]
+    ) -> None:
+        self._samples, self._leases = samples, leases
+        self.components: dict[str, Component] = {}
+        self.by_key: dict[tuple[str, str], Instance] = {}
+        self.by_pid: dict[tuple[str, str], Instance] = {}
+        for node in topology.nodes:
+            for component in observable(topology, node):
+                self.components[component.name] = component
+                self._add(node, component)
+        for name in sorted(self.components.keys() - {name for name, _ in self.by_key}):
+            self.by_key[name, ""] = Instance(name, "", "not running")
+
+    def of(self, component: str) -> list[Instance]:
+        return [instance for instance in self.by_key.values() if instance.component == component]
+
+    def leaders(self) -> dict[str, str]:
+        elected = {ETCD, "keepalived", *ELECTED, *self._leases}
+        return {
+            name: ", ".join(one.node for one in self.of(name) if one.role == LEADER)
+            for name in self.components
+            if name in elected
+        }
+
+    def _add(self, node: Node, component: Component) -> None:
+        sample = self._samples[node.name]
+        own = {pid: one for pid, one in sample.processes.items() if _belongs(one, component)}
+        if not own and component.runs_as is RunsAs.DEPLOYMENT:
+            return
+        port = next((p.number for p in component.ports if p.tls and p.bind not in _LOCAL), 0)
+        instance = Instance(component.name, node.name, _state(sample, component, own), port=port)
+        if instance.state == RUNNING:
+            watches = list(self._watches(node, component, own))
+            instance = replace(
+                instance,
+                role=self._role(node, component.name),
+                # The controller manager also has a service account for each controller.
+                identity=min((watch["user"] for watch in watches), default=""),
+                watches=tuple(sorted({watch["resource"] for watch in watches})),
+            )
+        self.by_key[component.name, node.name] = instance
+        self.by_pid |= {(node.name, pid): instance for pid in own}
+
+    def _role(self, node: Node, component: str) -> str:
+        sample = self._samples[node.name]
+        if component == ETCD:
+            # An isolated leader does not know at once that another has been elected.
+            outdated = sample.etcd_term < max(other.etcd_term for other in self._samples.values())
+            return "no leader" if outdated and sample.etcd_role == LEADER else sample.etcd_role
+        if component == "keepalived":
+            return LEADER if sample.has_virtual_ip else "standby"
+        if component in self._leases:
+            return LEADER if self._leases[component] == node.own_name else "standby"
+        return ""
+
+    def _watches(self, node: Node, component: Component, own: dict[str, Json]) -> Iterator[Json]:
+        pods = {process["pod"].partition("/")[2] for process in own.values()}
+        for server, sample in self._samples.items():
+            for watch in sample.watches:
+                if watch["pod"]:
+                    if watch["pod"] in pods:
+                        yield watch
+                elif watch["agent"] == component.name and (
+                    watch["user"] == f"system:node:{node.name}"
+                    or watch["address"] in node.addresses
+                    or (server == node.name and watch["address"] in {"127.0.0.1", "::1"})
+                ):
+                    yield watch
+
+
+def _state(sample: Sample, component: Component, processes: dict[str, Json]) -> str:
+    if sample.state != RUNNING:
+        return sample.state
+    if not processes:
+        return "not running"
+    if all(process["frozen"] for process in processes.values()):
+        return "frozen"
+    return "not responding" if component.name == ETCD and not sample.etcd_role else RUNNING
+
+
+class _Connections:
+    """The observed connections, and the expected ones that were not observed."""
+
+    def __init__(
+        self, topology: Topology, samples: Mapping[str, Sample], instances: _Instances
+    ) -> None:
+        self._samples, self._instances = samples, instances
+        self._nodes = {ip: node.name for node in topology.nodes for ip in node.addresses}
+        holders = (name for name, sample in samples.items() if sample.has_virtual_ip)
+        self._nodes[topology.virtual_address] = next(holders, "")
+        self._listeners = {
+            (instance.node, port.number): (instance.component, port)
+            for instance in instances.by_key.values()
+            for port in instances.components[instance.component].ports
+            if port.protocol == "tcp"
+        }
+
+    def all(self) -> list[Connection]:
+        observed: dict[tuple[str, ...], Connection] = {}
+        for node, sample in self._samples.items():
+            for socket in sample.sockets:
+                link = self._observed(node, socket)
+                if link and (_key(link) not in observed or link.state is LinkState.ESTABLISHED):
+                    observed[_key(link)] = link
+        links = list(observed.values())
+        running = [one for one in self._instances.by_key.values() if one.state == RUNNING]
+        return sorted([*links, *(x for one in running for x in self._absent(one, links))], key=_key)
+
+    def _observed(self, node: str, socket: Json) -> Connection | None:
+        source = self._instances.by_pid.get((node, socket["pid"]))
+        if source is None or source.state != RUNNING:
+            return None
+        if "path" in socket:
+            server = self._instances.by_pid.get((node, socket["server"]))
+            return self._link(source, server.component, node, socket["path"]) if server else None
+        address, number = socket["peer"]
+        peer = node if ipaddress.ip_address(address).is_loopback else self._nodes.get(address, "")
+        if (peer, number) in self._listeners:
+            target, port = self._listeners[peer, number]
+        elif socket["service"]:
+            target, port = API_SERVER, self._instances.components[API_SERVER].ports[0]
+        else:
+            return None
+        # Health probes come and go, and servers connect to themselves.
+        if port.bind in _LOCAL or (target, peer) == (source.component, node):
+            return None
+        link = replace(self._link(source, target, peer, port), service=socket["service"])
+        if socket["retransmits"] >= _STALLED_RETRANSMITS and not link.reason:
+            return replace(link, state=LinkState.MISSING, reason="packets are not acknowledged")
+        return link
+
+    def _link(self, source: Instance, target: str, node: str, port: Port | str) -> Connection:
+        """A connection that counts as established unless its target is known to be down."""
+        sample, reason = self._samples[source.node], ""
+        server = self._instances.by_key.get((target, node))
+        if server and server.state != RUNNING:
+            reason = "the target is down"
+        elif source.component == BALANCER and sample.backends.get(node) == "DOWN":
+            reason = "the health check fails"
+        flag = CERTIFICATE_FLAGS.get((source.component, target), "")
+        tls = ""
+        if isinstance(port, Port):
+            tls = "mTLS" if port.client_certificate else "TLS" * port.tls
+            port = f"{port.number}/{port.protocol}"
+        state = LinkState.MISSING if reason else LinkState.ESTABLISHED
+        identity = source.identity if target in _API else sample.common_names.get(flag, "")
+        ends = (source.component, source.node, target, node)
+        return Connection(*ends, port, tls, state, identity, reason=reason)
+
+    def _absent(self, source: Instance, links: list[Connection]) -> Iterator[Connection]:
+        me = (source.component, source.node)
+        reached = {(x.target, x.target_node) for x in links if (x.source, x.source_node) == me}
+        if source.component != ETCD:  # other peers share one connection for both directions
+            incoming = (x for x in links if (x.target, x.target_node) == me)
+            reached |= {(x.source, x.source_node) for x in incoming if x.source == x.target}
+        for target, node, permanent in self._expected(source, reached):
+            link = self._link(source, target, node, self._port(source.component, target))
+            if permanent or link.reason:
+                yield replace(link, state=LinkState.MISSING, reason=link.reason or "no connection")
+            else:
+                yield replace(link, state=LinkState.IDLE)
+
+    def _expected(
+        self, source: Instance, reached: set[tuple[str, str]]
+    ) -> Iterator[tuple[str, str, bool]]:
+        """Target and node of each call without a socket, and whether it should have one."""
+        name, components = source.component, self._instances.components
+        calls, targets = components[name].calls, {target for target, _ in reached}
+        for target in (call for call in calls if call in components):
+            nodes = [instance.node for instance in self._instances.of(target)]
+            local = source.node if source.node in nodes else ""
+            ports = components[target].ports
+            if name == BALANCER or (target == name and ports and ports[0].protocol == "tcp"):
+                absent = [n for n in nodes if n != source.node and (target, n) not in reached]
+                yield from ((target, node, target == name) for node in absent)
+            elif target in _API and API_SERVER in calls:
+                # Directly or through the load balancer: either satisfies the call.
+                if target == API_SERVER and targets.isdisjoint(_API):
+                    own = components[name].runs_as in {RunsAs.STATIC_POD, RunsAs.SYSTEMD_UNIT}
+                    yield target, local * own, name not in _OCCASIONAL_CLIENTS
+            elif target not in targets:
+                permanent = (name, target) in _PERMANENT
+                yield target, local * permanent, permanent
+
+    def _port(self, source: str, target: str) -> Port | str:
+        component = self._instances.components[target]
+        if component.health.startswith("unix://") or not component.ports:
+            return component.health.removeprefix("unix://")
+        peer = (port for port in component.ports if source == target and port.number == PEER_PORT)
+        return next(peer, component.ports[0])
+
+
+def _key(link: Connection) -> tuple[str, ...]:
+    return link.source, link.target, link.port, link.source_node, link.target_node

@@ -1,0 +1,9 @@
+"""Follows one pod from the request to the running container.
+
+manifest.py   the objects to create
+workload.py   creates and deletes them
+follow.py     waits until the pod is ready or stuck
+recorder.py   collects audit events, etcd writes and logs from the nodes
+timeline.py   joins that evidence into steps
+run.py        all of the above, in order
+"""

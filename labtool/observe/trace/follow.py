@@ -1,0 +1,198 @@
+"""Polls the API until the traced pod is ready, or stuck for a known reason."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from datetime import datetime
+
+from labtool.observe.api import Api, Json, resource_path
+from labtool.observe.trace.recorder import Recorder
+from labtool.wait import poll
+
+# How long an error must persist: a missing service account or volume often appears in a moment.
+_GRACE_SECONDS, _VOLUME_GRACE_SECONDS = 2, 20
+_STARTING = {"ContainerCreating", "PodInitializing"}
+
+
+@dataclass(frozen=True, slots=True)
+class Obstacle:
+    """The step that the pod is waiting for.
+
+    Attributes:
+        definite: the cluster reported an error, so waiting is unlikely to help.
+    """
+
+    step: str
+    reason: str
+    definite: bool = False
+
+
+@dataclass(slots=True)
+class Progress:
+    """The objects that resulted from the request so far.
+
+    Attributes:
+        chain: the submitted object, then each object that it owns, down to the pod.
+        services: the Services of the manifest that select the pod.
+    """
+
+    chain: list[Json] = field(default_factory=list)
+    events: list[Json] = field(default_factory=list)
+    services: list[Json] = field(default_factory=list)
+    endpoint_slice: Json = field(default_factory=dict)
+    proxy_rule: Json = field(default_factory=dict)
+    obstacle: Obstacle | None = None
+
+    @property
+    def pod(self) -> Json:
+        """The pod, once it exists."""
+        return next((one for one in self.chain if one["kind"] == "Pod"), {})
+
+
+class Follower:
+    """Follows the last of the created objects."""
+
+    def __init__(self, api: Api, recorder: Recorder, created: list[Json]) -> None:
+        self._api, self._recorder, self._created = api, recorder, created
+        self._namespace = created[-1]["metadata"]["namespace"]
+        self._progress = Progress(chain=created[-1:])
+
+    def follow(self, timeout: float, patience: int, report: Callable[[str], None]) -> Progress:
+        """Wait for the end of the last step, a lasting error, or the timeout."""
+        progress, failing_since = self._progress, time.monotonic()
+        for _ in poll(timeout * patience, every=0.1):
+            progress.obstacle = self._find_pod() or self._start_pod() or self._publish_pod()
+            if progress.obstacle is None:
+                break
+            reason = progress.obstacle.reason
+            report(reason)
+            grace = _VOLUME_GRACE_SECONDS if "unbound" in reason else _GRACE_SECONDS
+            if not progress.obstacle.definite:
+                failing_since = time.monotonic()
+            elif time.monotonic() - failing_since > grace * patience:
+                break
+        if progress.obstacle and not progress.obstacle.definite:
+            reason = f"timed out after {timeout * patience:g} s: {progress.obstacle.reason}"
+            progress.obstacle = Obstacle(progress.obstacle.step, reason)
+        progress.events = self._events()
+        return progress
+
+    def _events(self) -> list[Json]:
+        uid = self._progress.chain[-1]["metadata"]["uid"]
+        path = resource_path("v1", "events", self._namespace)
+        response = self._api.get(path, params={"fieldSelector": f"involvedObject.uid={uid}"})
+        return list(response.json()["items"])
+
+    def _warning(self) -> str:
+        warnings = [event for event in self._events() if event["type"] == "Warning"]
+        later = [event for event in warnings if event["reason"] != "FailedScheduling"]
+        return f"{later[-1]['reason']}: {later[-1].get('message', '')}" if later else ""
+
+    def _find_pod(self) -> Obstacle | None:
+        chain = self._progress.chain
+        while (owner := chain[-1])["kind"] != "Pod":
+            nested = owner["kind"] == "Deployment"
+            api_version, kind = ("apps/v1", "ReplicaSet") if nested else ("v1", "Pod")
+            owned = [
+                {**one, "kind": kind}
+                for one in self._api.items(api_version, f"{kind.lower()}s", self._namespace)
+                for reference in one["metadata"].get("ownerReferences", ())
+                if reference["uid"] == owner["metadata"]["uid"]
+            ]
+            if not owned:
+                step = f"{owner['kind'].lower()}-controller"
+                error = self._warning() or self._leaderless("kube-controller-manager")
+                return Obstacle(step, error or f"no {kind} has been created", bool(error))
+            chain.append(self._recorder.first_written(owned))
+        return None
+
+    def _start_pod(self) -> Obstacle | None:
+        if _is_ready(self._progress.pod):
+            return None
+        name = self._progress.pod["metadata"]["name"]
+        pod = self._api.get(resource_path("v1", "pods", self._namespace, name)).json()
+        self._progress.chain[-1] = pod
+        if not pod["spec"].get("nodeName"):
+            return self._unscheduled(pod)
+        return None if _is_ready(pod) else self._unready(pod["spec"]["nodeName"], pod["status"])
+
+    def _unscheduled(self, pod: Json) -> Obstacle:
+        for condition in pod["status"].get("conditions", ()):
+            if condition["type"] == "PodScheduled":
+                return Obstacle("binding", condition.get("message", ""), definite=True)
+        name = pod["spec"]["schedulerName"]
+        error = self._leaderless("kube-scheduler") if name == "default-scheduler" else ""
+        return Obstacle("scheduler", error or f"{name} has not picked up the pod", bool(error))
+
+    def _unready(self, node: str, status: Json) -> Obstacle:
+        containers = status.get("initContainerStatuses", []) + status.get("containerStatuses", [])
+        if status.get("reason"):
+            return Obstacle(
+                "kubelet", f"{status['reason']}: {status.get('message')}", definite=True
+            )
+        if not containers:
+            return Obstacle("kubelet", f"the kubelet on {node} has not reported the pod")
+        for container in containers:
+            waiting = container["state"].get("waiting", {})
+            exited = (container["lastState"] | container["state"]).get("terminated", {})
+            if exited.get("exitCode"):
+                reason = f"container {container['name']} exited with code {exited['exitCode']}"
+                return Obstacle("status", reason, definite=True)
+            if waiting and waiting.get("reason") not in _STARTING:
+                reason = f"{waiting.get('reason')}: {waiting.get('message', '')}"
+                return Obstacle("runtime", reason, definite=True)
+        if status["phase"] == "Pending":
+            return Obstacle("runtime", self._warning() or "the containers have not started")
+        return Obstacle("status", self._warning() or "the pod is not ready")
+
+    def _leaderless(self, component: str) -> str:
+        """Why an elected component is not working, if its Lease shows that."""
+        path = resource_path("coordination.k8s.io/v1", "leases", "kube-system", component)
+        response = self._api.send("GET", path)
+        if response.is_error:
+            return ""
+        lease = response.json()["spec"]
+        if not lease.get("holderIdentity"):
+            return f"no {component} is active: its Lease has no holder"
+        age = self._recorder.now() - datetime.fromisoformat(lease["renewTime"]).timestamp()
+        if age > lease["leaseDurationSeconds"]:
+            return f"no {component} is active: its Lease was last renewed {age:.0f} s ago"
+        return ""
+
+    def _publish_pod(self) -> Obstacle | None:
+        progress, pod = self._progress, self._progress.pod
+        services = [one for one in self._created if one["kind"] == "Service"]
+        services = [service for service in services if service["spec"].get("selector")]
+        if not services or pod["status"]["phase"] == "Succeeded":
+            return None
+        labels = pod["metadata"].get("labels", {}).items()
+        progress.services = [one for one in services if one["spec"]["selector"].items() <= labels]
+        if not progress.services:
+            reason = "no Service in the manifest has a selector that matches the pod's labels"
+            return Obstacle("endpoints", reason, definite=True)
+        service, address = progress.services[0], pod["status"].get("podIP", "")
+        name = service["metadata"]["name"]
+        progress.endpoint_slice = progress.endpoint_slice or self._slice_with(name, address)
+        if not progress.endpoint_slice:
+            return Obstacle("endpoints", f"no EndpointSlice of {name} lists {address} as ready")
+        if service["spec"].get("clusterIP") == "None":
+            return None
+        node = pod["spec"]["nodeName"]
+        rule = self._recorder.ask(node, "proxy_rule", f"{self._namespace}/{name}", address)
+        progress.proxy_rule = rule or {}
+        return None if rule else Obstacle("proxy", f"{node} has no rule for {address}")
+
+    def _slice_with(self, service: str, address: str) -> Json:
+        for one in self._api.items("discovery.k8s.io/v1", "endpointslices", self._namespace):
+            own = one["metadata"].get("labels", {}).get("kubernetes.io/service-name") == service
+            for endpoint in (one.get("endpoints") or ()) if own else ():
+                if address in endpoint["addresses"] and endpoint["conditions"].get("ready"):
+                    return {**one, "kind": "EndpointSlice"}
+        return {}
+
+
+def _is_ready(pod: Json) -> bool:
+    conditions = {(one["type"], one["status"]) for one in pod["status"].get("conditions", ())}
+    return pod["status"]["phase"] == "Succeeded" or ("Ready", "True") in conditions

@@ -1,0 +1,138 @@
+"""Collects the evidence of a trace from the nodes. A source that fails yields nothing."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Any
+
+from labtool import parallel
+from labtool.errors import ProviderError
+from labtool.etcd_client.metrics import Metrics
+from labtool.machines import Provider
+from labtool.observe.agent import Agent
+from labtool.observe.api import Json
+from labtool.observe.monitor import node_states
+from labtool.observe.snapshot import RUNNING
+from labtool.plan.topology import Topology
+
+ATTEMPT_METRIC = "scheduler_scheduling_algorithm_duration_seconds"
+
+
+def etcd_key(one: Json) -> str:
+    """Where the API server stores a workload or an EndpointSlice."""
+    metadata = one["metadata"]
+    return f"/registry/{one['kind'].lower()}s/{metadata['namespace']}/{metadata['name']}"
+
+
+@dataclass(frozen=True, slots=True)
+class Evidence:
+    """What the nodes recorded. Each entry has its `node`, and its `time` on a common clock.
+
+    Attributes:
+        requests: audit events, in order; `end` is when the response was complete.
+        writes: etcd keys and revisions.
+        logs: lines from the pod's node, by unit.
+        attempt_seconds: how long choosing a node took, if there was exactly one attempt.
+        offsets: how many seconds each node's clock is ahead; empty if they share one.
+    """
+
+    requests: list[Json] = field(default_factory=list)
+    writes: list[Json] = field(default_factory=list)
+    logs: dict[str, list[Json]] = field(default_factory=dict)
+    scheduler_node: str = ""
+    attempt_seconds: float | None = None
+    offsets: dict[str, float] = field(default_factory=dict)
+
+
+class Recorder:
+    """Agents on the nodes that take part in a trace."""
+
+    def __init__(self, topology: Topology, provider: Provider) -> None:
+        self._topology, self._provider = topology, provider
+        self._agents: dict[str, Agent] = {}
+        self._offsets: dict[str, float] = {}
+        self._member = self._scheduler = ""
+        self._attempts_before = (0.0, 0.0)
+        self._started = time.time()
+
+    def start(self, scheduler_host: str) -> None:
+        """Start recording. Workers are contacted later, and only the one that gets the pod."""
+        topology = self._topology
+        states = node_states(topology, self._provider)
+        running = [node for node in topology.masters if states[node.name] == RUNNING]
+        parallel.each(self._connect, [node.name for node in running])
+        members = (node.name for node in topology.etcd_members if states[node.name] == RUNNING)
+        self._member = next((name for name in members if self.ask(name, "watch_etcd")), "")
+        self._scheduler = next((n.name for n in running if n.own_name == scheduler_host), "")
+        self._attempts_before = self._attempts()
+
+    def _connect(self, name: str) -> None:
+        node = next((node for node in self._topology.nodes if node.name == name), None)
+        if node is None or name in self._agents:
+            return
+        agent = self._agents[name] = Agent(self._topology, self._provider, node)
+        with suppress(ProviderError):
+            agent.call("clock")  # returns once Python has started
+            before, clock, after = time.time(), agent.call("clock"), time.time()
+            self._offsets[name] = clock - (before + after) / 2
+
+    def ask(self, node: str, method: str, *arguments: Any) -> Any:
+        """A node's response to a request, or None."""
+        self._connect(node)
+        with suppress(ProviderError):
+            return self._agents[node].call(method, *arguments) if node in self._offsets else None
+        return None
+
+    def now(self) -> float:
+        """The time on the control plane."""
+        return time.time() + next(iter(self._offsets.values()), 0)
+
+    def first_written(self, objects: list[Json]) -> Json:
+        """The object that was created first; creationTimestamp has only whole seconds."""
+        by_key = {etcd_key(one): one for one in objects}
+        keys = (write["key"] for write in self.ask(self._member, "writes") or ())
+        return next((by_key[key] for key in keys if key in by_key), objects[0])
+
+    def _attempts(self) -> tuple[float, float]:
+        lines = (self.ask(self._scheduler, "scheduler_metrics") or "").splitlines()
+        metrics = Metrics.parse("\n".join(x for x in lines if x.startswith(ATTEMPT_METRIC)))
+        return metrics.count(ATTEMPT_METRIC), metrics.value(f"{ATTEMPT_METRIC}_sum") or 0
+
+    def collect(self, pod_node: str) -> Evidence:
+        """Everything that was recorded since the start."""
+        self._connect(pod_node)
+        # Containers share the kernel's clock, so a measured offset would only add noise.
+        offsets = self._offsets if self._topology.over_ssh else {}
+
+        def entries(node: str, *request: Any) -> list[Json]:
+            found = self.ask(node, *request) or ()
+            return [{**x, "node": node, "time": x["time"] - offsets.get(node, 0)} for x in found]
+
+        since = self._started + self._offsets.get(pod_node, 0)
+        logs = {u: entries(pod_node, "journal", u, since) for u in ("kubelet", "containerd")}
+        count, seconds = (
+            a - b for a, b in zip(self._attempts(), self._attempts_before, strict=True)
+        )
+        requests = [
+            event
+            | {"node": node}
+            | {"time": timestamp(event["requestReceivedTimestamp"]) - offsets.get(node, 0)}
+            | {"end": timestamp(event["stageTimestamp"]) - offsets.get(node, 0)}
+            for node in self._agents
+            for event in self.ask(node, "requests") or ()
+        ]
+        requests.sort(key=lambda event: event["time"])
+        writes, attempt = entries(self._member, "writes"), seconds if count == 1 else None
+        return Evidence(requests, writes, logs, self._scheduler, attempt, offsets)
+
+    def close(self) -> None:
+        """Stop the agents."""
+        parallel.each(Agent.close, self._agents.values())
+
+
+def timestamp(text: str) -> float:
+    """An RFC 3339 time in seconds since the epoch."""
+    return datetime.fromisoformat(text).timestamp()

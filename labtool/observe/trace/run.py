@@ -1,0 +1,104 @@
+"""Runs a trace from start to cleanup."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import ExitStack, closing
+from dataclasses import dataclass
+
+from labtool.console import Console
+from labtool.errors import LabtoolError
+from labtool.machines import Provider
+from labtool.observe.api import Api, Json, resource_path
+from labtool.observe.monitor import lease_holders
+from labtool.observe.trace.follow import Follower, Obstacle, Progress
+from labtool.observe.trace.recorder import Recorder
+from labtool.observe.trace.timeline import Step, Timeline
+from labtool.observe.trace.workload import Workload
+from labtool.plan.topology import Topology
+from labtool.wait import poll
+
+# An admission webhook may take up to 30 s.
+_REQUEST_TIMEOUT_SECONDS = 35
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """What to trace: the last of the objects. `namespace` applies to those that name none."""
+
+    objects: list[Json]
+    namespace: str
+    timeout: float
+
+
+@dataclass(frozen=True, slots=True)
+class Trace:
+    """The result.
+
+    Attributes:
+        pod: `namespace/name`; empty if none was created.
+        stuck_at: the ID of the step at which it stopped; empty if it completed.
+        clock_offsets_ms: what was subtracted from each node's times; over SSH only.
+    """
+
+    lab: str
+    pod: str
+    node: str
+    stuck_at: str
+    total_ms: float
+    steps: tuple[Step, ...]
+    clock_offsets_ms: dict[str, float]
+
+
+def trace(topology: Topology, provider: Provider, request: Request, console: Console) -> Trace:
+    """Create the objects, follow the pod, and delete the objects.
+
+    Raises:
+        UsageError: an object already exists, or its kind is unknown.
+        LabtoolError: the API is unavailable, or it rejected an object other than the traced one.
+    """
+    with console.step("Tracing", leaves=False) as step, ExitStack() as stack:
+        api = stack.enter_context(closing(Api(topology, _REQUEST_TIMEOUT_SECONDS)))
+        recorder = stack.enter_context(closing(Recorder(topology, provider)))
+        workload = Workload(api, request.namespace)
+        stack.callback(_clean_up, workload, topology.name, console.warn)
+        recorder.start(lease_holders(api).get("kube-scheduler", ""))
+        *supporting, traced = request.objects
+        created = [_create(api, workload, manifest) for manifest in supporting]
+        submission = workload.create(traced)
+        if submission.rejection:
+            stage = "etcd" if submission.rejection.startswith("etcdserver:") else "admission"
+            progress = Progress(obstacle=Obstacle(stage, submission.rejection))
+        else:
+            follower = Follower(api, recorder, [*created, submission.created])
+            progress = follower.follow(request.timeout, topology.patience, step.update)
+        node = progress.pod.get("spec", {}).get("nodeName", "")
+        evidence = recorder.collect(node)
+    steps = tuple(Timeline(submission.audit_id, progress, evidence).steps(traced))
+    return Trace(
+        lab=topology.name,
+        pod="{namespace}/{name}".format_map(progress.pod["metadata"]) if progress.pod else "",
+        node=node,
+        stuck_at=progress.obstacle.step if progress.obstacle else "",
+        total_ms=max(one.end_ms or one.start_ms or 0 for one in steps),
+        steps=steps,
+        clock_offsets_ms={name: round(s * 1000, 1) for name, s in evidence.offsets.items()},
+    )
+
+
+def _create(api: Api, workload: Workload, manifest: Json) -> Json:
+    submission = workload.create(manifest)
+    if submission.rejection:
+        raise LabtoolError(f"failed to create a {manifest['kind']}", cause=submission.rejection)
+    if manifest["kind"] == "Namespace":
+        # Pods are rejected until a controller has created the default service account.
+        name = submission.created["metadata"]["name"]
+        for _ in poll(5, every=0.05):
+            if api.send("GET", resource_path("v1", "serviceaccounts", name, "default")).is_success:
+                break
+    return submission.created
+
+
+def _clean_up(workload: Workload, lab: str, warn: Callable[[str], None]) -> None:
+    for path in workload.delete():
+        warn(f"failed to delete an object. next: labtool kubectl {lab} -- delete --raw {path}")

@@ -1,0 +1,280 @@
+"""Joins the evidence into steps. A step without evidence is missing."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from http import HTTPStatus
+
+from labtool.etcd_client.metrics import Metrics
+from labtool.observe.api import Json
+from labtool.observe.trace.follow import Progress
+from labtool.observe.trace.recorder import ATTEMPT_METRIC, Evidence, etcd_key, timestamp
+
+_KCM = "kube-controller-manager"
+_STEPS = {
+    "request": ("Request", "kube-apiserver"),
+    "admission": ("Authentication, authorization, admission", "kube-apiserver"),
+    "etcd": ("etcd write", "etcd"),
+    "deployment-controller": ("Controller creates the ReplicaSet", _KCM),
+    "scheduler": ("Scheduler sees the pod", "kube-scheduler"),
+    "binding": ("Binding", "kube-scheduler"),
+    "kubelet": ("Kubelet sees the pod", "kubelet"),
+    "runtime": ("CRI starts the sandbox and container", "containerd"),
+    "status": ("Status returns", "kubelet"),
+    "endpoints": ("EndpointSlice lists the pod", _KCM),
+    "proxy": ("kube-proxy updates its rules", "kube-proxy"),
+}
+_POD_CONTROLLER = ("Controller creates the pod", _KCM)
+_SYNC_METRIC = "kubeproxy_sync_proxy_rules_last_timestamp_seconds"
+_CRI_CALL = re.compile(
+    r'time="([^"]+)" level=\w+ msg="((RunPodSandbox|PullImage|CreateContainer|StartContainer) .*)'
+)
+_RETURNED_ID = re.compile(r"returns \w+ id \W*([0-9a-f]{64})")
+
+
+class StepState(StrEnum):
+    """What is known of a step."""
+
+    OBSERVED = "observed"
+    MISSING = "missing"
+    SKIPPED = "skipped"
+    STUCK = "stuck"
+    NOT_REACHED = "not reached"
+
+
+@dataclass(frozen=True, slots=True)
+class Span:
+    """A call within a step."""
+
+    name: str
+    start_ms: float
+    end_ms: float
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """A step. Times count from the arrival of the request, and are None if there is no record."""
+
+    id: str = ""
+    title: str = ""
+    component: str = ""
+    state: StepState = StepState.OBSERVED
+    node: str = ""
+    call: str = ""
+    start_ms: float | None = None
+    end_ms: float | None = None
+    audit_id: str = ""
+    revision: int | None = None
+    evidence: tuple[str, ...] = ()
+    spans: tuple[Span, ...] = ()
+    reason: str = ""
+
+
+class Timeline:
+    """The steps that followed the request with this audit ID."""
+
+    def __init__(self, audit_id: str, progress: Progress, evidence: Evidence) -> None:
+        self._progress, self._evidence, self._pod = progress, evidence, progress.pod
+        self._node = self._pod.get("spec", {}).get("nodeName", "")
+        self._submitted = next((x for x in evidence.requests if x["auditID"] == audit_id), {})
+        stored = self._write(progress.chain[0]) if progress.chain else {}
+        self._zero: float | None = (self._submitted or stored).get("time")
+
+    def steps(self, manifest: Json) -> Iterator[Step]:
+        """Every step that this object should go through."""
+        obstacle, stopped = self._progress.obstacle, False
+        for name, observed in self._observations(manifest):
+            step = observed or Step(state=StepState.MISSING)
+            if stopped:
+                step = Step(state=StepState.NOT_REACHED)
+            elif obstacle and obstacle.step == name:
+                step, stopped = replace(step, state=StepState.STUCK, reason=obstacle.reason), True
+            title, component = _STEPS.get(name, _POD_CONTROLLER)
+            yield replace(step, id=name, title=title, component=component)
+
+    def _observations(self, manifest: Json) -> Iterator[tuple[str, Step | None]]:
+        progress, kind = self._progress, manifest["kind"]
+        yield "request", self._api_call(self._submitted)
+        yield "admission", self._admission()
+        yield "etcd", self._stored() if progress.chain else None
+        owners = {"Pod": [], "Deployment": [kind, "ReplicaSet"]}.get(kind, [kind])
+        for depth, owner in enumerate(owners, start=1):
+            yield f"{owner.lower()}-controller", self._controller(progress.chain[depth : depth + 1])
+        spec = manifest["spec"] if self._pod else {}
+        if spec.get("template", {"spec": spec})["spec"].get("nodeName"):
+            skipped = Step(state=StepState.SKIPPED, reason="the manifest sets nodeName")
+            yield from (("scheduler", skipped), ("binding", skipped))
+        else:
+            yield "scheduler", self._scheduler()
+            yield "binding", self._binding() if self._node else None
+        yield "kubelet", self._kubelet() if self._node else None
+        yield "runtime", self._runtime() if self._node else None
+        yield "status", self._update(self._pod, self._node) if self._node else None
+        waiting_for = progress.obstacle.step if progress.obstacle else ""
+        if progress.services or waiting_for == "endpoints":
+            found = progress.endpoint_slice
+            yield "endpoints", self._update(found) if found else None
+        if progress.proxy_rule or waiting_for == "proxy":
+            yield "proxy", self._proxy() if progress.proxy_rule else None
+
+    def _ms(self, time: float, node: str = "") -> float:
+        """Milliseconds since the request; `node` is given for a time on that node's own clock."""
+        time -= self._evidence.offsets.get(node, 0)
+        self._zero = self._zero or time
+        return round((time - self._zero) * 1000, 1)
+
+    def _write(self, one: Json, revision: int = 0) -> Json:
+        own = (x for x in self._evidence.writes if x["key"] == etcd_key(one))
+        return next((write for write in own if revision in {0, write["revision"]}), {})
+
+    def _requests(self, one: Json, *verbs: str) -> Iterator[Json]:
+        """Successful requests for an object. A generated name is not in the create's event."""
+        metadata = one["metadata"]
+        for event in self._evidence.requests:
+            target = event.get("objectRef", {})
+            if (
+                event["verb"] in verbs
+                and event["time"] >= self._submitted.get("time", 0)
+                and event["responseStatus"]["code"] < HTTPStatus.BAD_REQUEST
+                and target.get("resource") == f"{one['kind'].lower()}s"
+                and target.get("namespace") == metadata["namespace"]
+                and target.get("name", metadata["name"]) == metadata["name"]
+            ):
+                yield event
+
+    def _api_call(self, event: Json, node: str = "", write: Json | None = None) -> Step | None:
+        if not event:
+            return None
+        path, user = event["requestURI"].partition("?")[0], event["user"].get("username", "")
+        evidence = [f"audit ID {event['auditID']} on {event['node']}, user {user}"]
+        return Step(
+            node=node or event["node"],
+            call=f"{event['verb']} {path} → {event['responseStatus']['code']}",
+            start_ms=self._ms(event["time"]),
+            end_ms=self._ms(event["end"]),
+            audit_id=event["auditID"],
+            revision=write["revision"] if write else None,
+            evidence=(*evidence, *([f"etcd revision {write['revision']}"] if write else [])),
+        )
+
+    def _admission(self) -> Step | None:
+        if not (event := self._submitted):
+            return None
+        user, notes = event["user"], event.get("annotations", {}).items()
+        return Step(
+            node=event["node"],
+            call=f"user {user.get('username')}, groups {', '.join(user.get('groups', ()))}",
+            audit_id=event["auditID"],
+            evidence=tuple(
+                f"{key}: {text}" for key, text in notes if text and "latency" not in key
+            ),
+        )
+
+    def _stored(self) -> Step | None:
+        if not (write := self._write(self._progress.chain[0])):
+            return None
+        return Step(
+            node=write["node"],
+            call=f"put {write['key']}",
+            start_ms=self._ms(write["time"]),
+            revision=write["revision"],
+            evidence=(f"etcd revision {write['revision']}",),
+        )
+
+    def _controller(self, created: list[Json]) -> Step | None:
+        for one in created:
+            for event in self._requests(one, "create"):
+                if "subresource" not in event["objectRef"]:
+                    return self._api_call(event, write=self._write(one))
+        return None
+
+    def _scheduler(self) -> Step | None:
+        reasons = {"Scheduled", "FailedScheduling"}
+        event = next((one for one in self._progress.events if one["reason"] in reasons), None)
+        if event is None:
+            return None
+        node, seconds = self._evidence.scheduler_node, self._evidence.attempt_seconds
+        line = f"event {event['reason']}: {event['message']}"
+        step = Step(node=node, call="watch pods; filter and score nodes", evidence=(line,))
+        binding = self._binding()
+        if seconds is None or binding is None or binding.start_ms is None:
+            return step
+        # The scheduler logs nothing at its default verbosity, and its events may have only whole
+        # seconds. It sends the binding as soon as it has chosen a node.
+        return replace(
+            step,
+            start_ms=round(binding.start_ms - seconds * 1000, 1),
+            end_ms=binding.start_ms,
+            evidence=(line, f"{ATTEMPT_METRIC} increased by {seconds:.4f}"),
+        )
+
+    def _binding(self) -> Step | None:
+        requests = self._requests(self._pod, "create")
+        event = next((x for x in requests if x["objectRef"].get("subresource") == "binding"), {})
+        return self._api_call(event, self._evidence.scheduler_node)
+
+    def _kubelet(self) -> Step | None:
+        """Its first request or log line about the pod: it does not log the watch event itself."""
+        requests = self._requests(self._pod, "get", "patch")
+        own = (x for x in requests if x["user"]["username"] == f"system:node:{self._node}")
+        event, uid = next(own, {}), self._pod["metadata"]["uid"]
+        entry = next((x for x in self._evidence.logs["kubelet"] if uid in x["line"]), {})
+        if entry and (not event or entry["time"] < event["time"]):
+            start, line = self._ms(entry["time"]), f"log: {entry['line']}"
+            return Step(node=self._node, call="watch pods", start_ms=start, evidence=(line,))
+        return self._api_call(event, self._node)
+
+    def _runtime(self) -> Step | None:
+        """The CRI calls, linked by the pod's UID, then the sandbox ID, then the container ID."""
+        spec = self._pod["spec"]
+        images = [one["image"] for one in spec["containers"] + spec.get("initContainers", [])]
+        known, started = {self._pod["metadata"]["uid"], *images}, {}
+        spans, lines = [], []
+        for entry in self._evidence.logs["containerd"]:
+            match = _CRI_CALL.search(entry["line"])
+            if not match or not any(word in match[2] for word in known):
+                continue
+            at, message, call = self._ms(timestamp(match[1]), self._node), match[2], match[3]
+            known.update(_RETURNED_ID.findall(message))
+            if not re.search(r" (returns|failed)\b", message):
+                started[call] = at
+            elif call in started:
+                spans.append(Span(call, started.pop(call), at))
+                lines.append(_shortened(message))
+        if not spans:
+            return None
+        return Step(
+            node=self._node,
+            call=", ".join(dict.fromkeys(span.name for span in spans)),
+            start_ms=spans[0].start_ms,
+            end_ms=spans[-1].end_ms,
+            evidence=tuple(lines),
+            spans=tuple(spans),
+        )
+
+    def _update(self, one: Json, node: str = "") -> Step | None:
+        """The request that wrote this version of an object."""
+        write = self._write(one, int(one["metadata"]["resourceVersion"]))
+        requests = self._requests(one, "create", "update", "patch")
+        earlier = [x for x in requests if not write or x["time"] <= write["time"]]
+        own = [x for x in earlier if not node or x["user"]["username"] == f"system:node:{node}"]
+        return self._api_call(own[-1] if own else {}, node, write)
+
+    def _proxy(self) -> Step:
+        rule = self._progress.proxy_rule
+        samples = Metrics.parse(rule["metrics"]).samples.get(_SYNC_METRIC, ())
+        synced = max((value for _, value in samples), default=0)
+        return Step(
+            node=self._node,
+            call="watch endpointslices; sync rules",
+            start_ms=self._ms(synced, self._node) if synced else None,
+            evidence=(f"rule: {rule['rule']}",),
+        )
+
+
+def _shortened(message: str) -> str:
+    """A containerd message without quotes, and with IDs as short as crictl prints them."""
+    return "log: " + re.sub(r'\\?"', "", re.sub(r"([0-9a-f]{13})[0-9a-f]{51}", r"\1", message))

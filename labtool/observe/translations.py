@@ -1,0 +1,15 @@
+"""The labels of `labtool explain` and the web UI. The English text is the key."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+
+RUSSIAN = Path(__file__).with_name("ru.json")
+
+
+def translator(language: str) -> Callable[[str], str]:
+    """A function that translates a label, and returns any other text unchanged."""
+    labels: dict[str, str] = json.loads(RUSSIAN.read_bytes()) if language == "ru" else {}
+    return lambda text: labels.get(text, text)

@@ -1,0 +1,14 @@
+"""The web UI.
+
+server.py      the routes
+security.py    the checks that every request passes
+session.py     the state of one `labtool ui`
+live.py        the latest snapshot, sampled only while a page asks for it
+cluster.py     data and actions of the Cluster view
+dashboard.py   data of the Dashboard view
+practice.py    data of the Practice view, and which views a task hides
+actions.py     the labtool commands that the page may run
+jobs.py        runs them as child processes
+terminal.py    a shell on a node, over a WebSocket
+static/        the page: ES modules without a build step
+"""

@@ -1,0 +1,69 @@
+"""Data and actions of the Cluster view."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+
+from labtool.errors import ProviderError, UsageError
+from labtool.machines.docker import DockerProvider
+from labtool.observe import explain, logs
+from labtool.observe.api import Json
+from labtool.observe.diagram_svg import as_svg
+from labtool.plan.components import RunsAs
+from labtool.state import operations
+from labtool.ui import dashboard
+from labtool.ui.session import Parameters, Session
+
+
+def snapshot(session: Session, given: Parameters) -> Json:
+    """The next snapshot and its diagram; empty if nothing changes for a while."""
+    version, latest = session.live.newer_than(given["after"])
+    return {"version": version, "svg": as_svg(latest), **latest.as_dict()} if latest else {}
+
+
+def explanation(session: Session, given: Parameters) -> Json:
+    """What `labtool explain` prints, without what the page has in its snapshot."""
+    topology = session.topology
+    component = explain.find_component(given["component"], topology)
+    found = explain.read_certificates(topology, session.provider, component, given["node"])
+    return asdict(explain.explain(component, given.language, certificates=tuple(found)))
+
+
+def manifest(session: Session, given: Parameters) -> Json:
+    """A component's file on its node, or its workload in the API."""
+    component = explain.find_component(given["component"], session.topology)
+    if component.runs_as in {RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT}:
+        namespace, kind, name = component.where.split("/")
+        workload = Parameters(resource=f"{kind}s", namespace=namespace, name=name)
+        return dashboard.object_yaml(session, workload)
+    return _output(session, given["node"], ["head", "-c", "1M", component.where])
+
+
+def log(session: Session, given: Parameters) -> Json:
+    """What `labtool logs` prints."""
+    topology = session.topology
+    node = topology.node(given["node"])
+    command = logs.reader(topology, node, given["component"], dashboard.LOG_LINES, follow=False)
+    return _output(session, node.name, command)
+
+
+def _output(session: Session, node: str, command: list[str]) -> Json:
+    topology = session.topology
+    done = session.provider.execute(topology, topology.node(node), command)
+    if done.code:
+        raise ProviderError(f"failed to read from {node}", cause=done.output + done.error)
+    return {"text": done.output}
+
+
+def power(session: Session, given: Parameters) -> Json:
+    """Stop, freeze or restore a node."""
+    topology, provider = session.topology, session.provider
+    node = topology.node(given["node"])
+    if not isinstance(provider, DockerProvider):
+        raise UsageError("labtool cannot stop or start the hosts of an SSH lab")
+    actions = {"stop": provider.stop, "freeze": provider.pause, "restore": provider.start}
+    action = actions[given.choice("action", actions)]
+    with operations.lock(topology.name):
+        session.live.alert()
+        action(topology, [node])
+    return {}

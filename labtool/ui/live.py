@@ -1,0 +1,64 @@
+"""The latest snapshot of a lab, which is sampled only while a page asks for it."""
+
+from __future__ import annotations
+
+import threading
+import time
+
+from labtool.errors import LabtoolError
+from labtool.machines import Provider
+from labtool.observe.monitor import Monitor
+from labtool.observe.snapshot import Snapshot
+from labtool.plan.topology import Topology
+
+_WAIT_SECONDS, _UNUSED_SECONDS = 10, 30
+
+
+class Live:
+    """Starts a monitor on demand, and lets requests wait for its next snapshot."""
+
+    def __init__(self, topology: Topology, provider: Provider) -> None:
+        self._topology, self._provider = topology, provider
+        self._changed = threading.Condition()
+        self._monitor: Monitor | None = None
+        self._latest: Snapshot | LabtoolError | None = None
+        self._version, self._used = 0, 0.0
+
+    def newer_than(self, version: str) -> tuple[str, Snapshot | None]:
+        """Wait a while for a snapshot other than this version; None if there is none.
+
+        Raises:
+            LabtoolError: the lab cannot be observed.
+        """
+        with self._changed:
+            self._used = time.monotonic()
+            self._monitor = self._monitor or Monitor(self._topology, self._provider, self._receive)
+            if self._latest is None or str(self._version) == version:
+                self._changed.wait(_WAIT_SECONDS)
+            if isinstance(self._latest, LabtoolError):
+                raise self._latest
+            return str(self._version), None if str(self._version) == version else self._latest
+
+    def _receive(self, latest: Snapshot | LabtoolError) -> None:
+        with self._changed:
+            if self._monitor:
+                self._latest, self._version = latest, self._version + 1
+                self._changed.notify_all()
+
+    def alert(self) -> None:
+        """Announce that the lab is about to change."""
+        if monitor := self._monitor:
+            monitor.alert()
+
+    def close_if_unused(self) -> None:
+        """Stop sampling if no page has asked for a while."""
+        if time.monotonic() - self._used > _UNUSED_SECONDS:
+            self.close()
+
+    def close(self) -> None:
+        """Stop sampling."""
+        with self._changed:
+            if self._monitor:
+                self._monitor.close()
+            self._monitor = self._latest = None
+            self._changed.notify_all()

@@ -1,0 +1,70 @@
+"""Data of the Practice view, and which other views a task hides."""
+
+from __future__ import annotations
+
+from labtool.observe.api import Json
+from labtool.scenarios import exam, game_state, library, phrases, progress
+from labtool.scenarios.game_state import Game
+from labtool.scenarios.stage import Stage
+from labtool.ui.session import Parameters, Session
+
+_DIAGNOSING_VIEWS = ("cluster", "trace", "reports")
+
+
+def hidden_views(lab: str) -> tuple[str, ...]:
+    """The views that would give away the answer. An exam allows only terminals."""
+    if exam.current(lab):
+        return (*_DIAGNOSING_VIEWS, "dashboard")
+    game = game_state.current(lab)
+    return _DIAGNOSING_VIEWS if game and not game.solved else ()
+
+
+def catalog(session: Session, given: Parameters) -> Json:
+    """Every scenario, with the command that provides what this lab lacks for it."""
+    stage, solved = Stage(session.topology, session.provider, ""), progress.solved()
+    return {
+        "scenarios": [
+            {
+                "id": scenario.id,
+                "title": scenario.title.in_language(given.language),
+                "domain": scenario.domain,
+                "minutes": scenario.minutes,
+                "solved": scenario.id in solved,
+                "requires": stage.remedy(scenario) if stage.lacks(scenario) else "",
+            }
+            for scenario in library.everything()
+        ]
+    }
+
+
+def state(session: Session, given: Parameters) -> Json:
+    """The current task and exam, whether they were started here or on the command line."""
+    lab, language = session.topology.name, given.language
+    game, sitting = game_state.current(lab), exam.current(lab)
+    return {
+        "task": _task(game, language, in_exam=bool(sitting)) if game else None,
+        "exam": exam.overview(sitting, language) if sitting else None,
+    }
+
+
+def _task(game: Game, language: str, *, in_exam: bool) -> Json:
+    scenario = game.scenario
+    task = {
+        "id": scenario.id,
+        "ready": bool(game.began),
+        "title": scenario.title.in_language(language),
+        "story": scenario.story.in_language(language),
+        "domain": scenario.domain,
+        "minutes": scenario.minutes,
+        "node": scenario.begin,
+        "namespace": game.namespace if scenario.prepare else "",
+        "keeps": scenario.keeps,
+    }
+    if in_exam:
+        return task | {"note": "" if scenario.isolated else phrases.say("cluster-wide", language)}
+    return task | {
+        "hints": [hint.in_language(language) for hint in scenario.hints[: game.hints]],
+        "hint_count": len(scenario.hints),
+        "advice": [check.advice.in_language(language) for check in scenario.checks],
+        "explanation": scenario.explanation.in_language(language) if game.solved else "",
+    }

@@ -1,0 +1,61 @@
+"""The checks that every request passes, because the page opens root shells on the nodes.
+
+There are no cookies, because browsers send them to every port of localhost, including forwarded
+lab applications. The page reads the token from the URL fragment and sends it in a header.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import hmac
+from http import HTTPStatus
+from typing import Any
+
+from tornado.web import HTTPError, RequestHandler
+
+_LOCAL_HOSTS = {"127.0.0.1", "localhost", "[::1]"}
+_HEADERS = {
+    # xterm.js, the diagram and the reports have inline styles.
+    "Content-Security-Policy": "default-src 'self'; style-src 'self' 'unsafe-inline'; "
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+    "Cache-Control": "no-store",
+    "Cross-Origin-Opener-Policy": "same-origin",
+    "Cross-Origin-Resource-Policy": "same-origin",
+    "Referrer-Policy": "same-origin",
+    "X-Content-Type-Options": "nosniff",
+}
+
+
+def path_prefix(token: str) -> str:
+    """The secret start of every path. It guards the static files, which are sent no header."""
+    return "/" + hashlib.sha256(token.encode()).hexdigest()[:12]
+
+
+class Guarded(RequestHandler):
+    """The base of every handler."""
+
+    def set_default_headers(self) -> None:
+        """Restrict what the page may load, and who may embed it."""
+        for name, value in _HEADERS.items():
+            self.set_header(name, value)
+
+    def prepare(self) -> None:
+        """Reject DNS rebinding, other origins and requests without the token."""
+        request, origin = self.request, self.request.headers.get("Origin")
+        read_only = request.method in {"GET", "HEAD"} and "Upgrade" not in request.headers
+        same_origin = origin == f"http://{request.host}" or (origin is None and read_only)
+        if not (request.host_name in _LOCAL_HOSTS and same_origin and self.authorized()):
+            raise HTTPError(HTTPStatus.FORBIDDEN)
+
+    def authorized(self) -> bool:
+        """Whether the request has the token. A WebSocket can send it only as a subprotocol."""
+        headers = self.request.headers
+        offered = headers.get("Authorization") or headers.get("Sec-WebSocket-Protocol", "")
+        token: str = self.settings["token"]
+        return hmac.compare_digest(offered.rpartition(" ")[2].encode(), token.encode())
+
+    def write_error(self, status_code: int, **_: Any) -> None:
+        """Respond with JSON, as for every other error."""
+        denied = "Access denied. Open the URL that labtool ui printed."
+        status = HTTPStatus(status_code)
+        self.finish({"error": denied if status is HTTPStatus.FORBIDDEN else status.phrase})

@@ -1,0 +1,58 @@
+"""The state of one `labtool ui`, and the parameters of a request."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from pathlib import Path
+
+from labtool.errors import UsageError
+from labtool.machines import Provider
+from labtool.plan.topology import Topology
+from labtool.scenarios.phrases import LANGUAGES
+from labtool.state import lab
+from labtool.ui.jobs import Jobs
+from labtool.ui.live import Live
+
+
+class Parameters(dict[str, str]):
+    """Query or form parameters; one that is absent is empty."""
+
+    def __missing__(self, name: str) -> str:
+        return ""
+
+    def choice(self, name: str, allowed: Collection[str]) -> str:
+        """A parameter with a fixed set of values.
+
+        Raises:
+            UsageError: it has another value.
+        """
+        if self[name] not in allowed:
+            raise UsageError(f"invalid {name} {self[name]!r}")
+        return self[name]
+
+    @property
+    def language(self) -> str:
+        """The page's language."""
+        return self.choice("lang", ("", *LANGUAGES)) or "en"
+
+
+class Session:
+    """A lab, and what is running for the pages that show it."""
+
+    def __init__(
+        self, topology: Topology, provider: Provider, language: str, xterm: Path | None
+    ) -> None:
+        self._topology = topology
+        self.provider, self.language, self.xterm = provider, language, xterm
+        self.live = Live(topology, provider)
+        self.jobs = Jobs()
+
+    @property
+    def topology(self) -> Topology:
+        """The lab as it is now; other commands may add nodes and add-ons."""
+        return lab.current(self._topology)
+
+    def close(self) -> None:
+        """Stop sampling, and wait for interrupted jobs to clean up."""
+        self.live.close()
+        self.jobs.close()

@@ -1,0 +1,37 @@
+// Requests to labtool. The token leaves the address bar at once: the page may be projected.
+import { language, t } from "./i18n.js";
+
+export function takeToken() {
+  if (!location.hash.startsWith("#token=")) return;
+  sessionStorage.token = location.hash.slice("#token=".length);
+  history.replaceState(null, "", location.pathname);
+}
+
+async function request(url, options) {
+  const headers = { Authorization: `Bearer ${sessionStorage.token}` };
+  const response = await fetch(`api/${url}`, { ...options, headers }).catch(() => {
+    throw new Error(t("Cannot reach labtool ui. Is it still running?"));
+  });
+  if (response.status === 423) dispatchEvent(new Event("labchange"));
+  const body = await response.json();
+  if (!response.ok) throw new Error(t(body.error));
+  return body;
+}
+
+const encode = (values) => new URLSearchParams({ ...values, lang: language });
+export const get = (path, values, signal) => request(`${path}?${encode(values)}`, { signal });
+export const post = (path, values) => request(path, { method: "POST", body: encode(values) });
+export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+
+export function openTerminalSocket(node) {
+  const url = `ws://${location.host}${location.pathname}terminal?${encode({ node })}`;
+  return new WebSocket(url, ["labtool", sessionStorage.token]);
+}
+
+/** Repeats an action until the signal aborts, pausing while the tab is hidden. */
+export async function repeat(action, ms, signal) {
+  while (!signal?.aborted) {
+    if (!document.hidden) await action();
+    await sleep(document.hidden ? 500 : ms);
+  }
+}

@@ -1,0 +1,142 @@
+// The Cluster view: the live diagram, with leaders above it and node controls beside it.
+import { get, post, repeat, sleep } from "./api.js";
+import { changeList, recordChanges } from "./changes.js";
+import { componentPanel } from "./component.js";
+import { badge, button, failure, fill, h, loading, section, spinner } from "./dom.js";
+import { t } from "./i18n.js";
+
+export function clusterView(lab, signal) {
+  const tiles = h("div.tiles");
+  const canvas = h("div.canvas.card", loading(t("Reading sockets on the nodes…")));
+  const side = h("aside.card");
+  const problem = h("div");
+  const powerError = h("div");
+  let snapshot, selected, panel, busyNode;
+
+  async function update() {
+    try {
+      const next = await get("cluster/snapshot", { after: snapshot?.version ?? "" }, signal);
+      fill(problem);
+      canvas.classList.remove("stale");
+      if (!next.version) return;
+      recordChanges(snapshot, next);
+      snapshot = next;
+      fill(tiles, summary(snapshot));
+      fill(canvas, diagram(snapshot.svg));
+      showSelection();
+    } catch (error) {
+      fill(problem, failure(error));
+      canvas.classList.add("stale");
+      await sleep(2000);
+    }
+  }
+
+  function diagram(source) {
+    // Rendered and escaped by the server, as for `labtool diagram --format svg`.
+    const svg = document.adoptNode(new DOMParser().parseFromString(source, "image/svg+xml").documentElement);
+    // A large lab scrolls instead of shrinking until it is unreadable.
+    svg.style.minWidth = `${svg.getAttribute("width") * 0.66}px`;
+    svg.style.minHeight = `${svg.getAttribute("height") * 0.66}px`;
+    for (const label of svg.querySelectorAll(".status")) label.textContent = t(label.textContent);
+    for (const chip of svg.querySelectorAll(".chip")) {
+      Object.assign(chip, { tabIndex: 0, role: "button", ariaLabel: chip.dataset.id });
+      chip.onclick = () => select(chip.dataset.id === selected ? null : chip.dataset.id);
+      chip.onkeydown = ({ key }) => void (["Enter", " "].includes(key) && chip.onclick());
+      chip.onpointerenter = () => highlight(chip.dataset.id);
+      chip.onpointerleave = () => highlight(selected);
+    }
+    return svg;
+  }
+
+  function highlight(id) {
+    for (const link of canvas.querySelectorAll("[data-from]")) {
+      const own = [link.dataset.from, link.dataset.to].includes(id);
+      link.classList.toggle("faded", Boolean(id) && !own);
+    }
+    for (const chip of canvas.querySelectorAll(".chip")) chip.ariaPressed = chip.dataset.id === selected;
+  }
+
+  function select(id) {
+    selected = id;
+    panel = id && componentPanel(...id.split("/"), () => select(null));
+    if (panel) fill(side, panel.elements);
+    showSelection();
+  }
+
+  function showSelection() {
+    highlight(selected);
+    if (panel) return panel.update(snapshot);
+    fill(
+      side,
+      section(t("Nodes"), snapshot.nodes.map(nodeRow)),
+      powerError,
+      section(t("Changes"), [changeList()]),
+      section(t("Missing connections"), missingConnections(snapshot)),
+      h("p.muted.tip", t("Select a component to see what it does, its connections, its manifest and its logs.")),
+    );
+  }
+
+  async function power(node, action) {
+    busyNode = node;
+    fill(powerError);
+    showSelection();
+    await post("cluster/power", { node, action }).catch((error) => fill(powerError, failure(error)));
+    busyNode = null;
+    showSelection();
+  }
+
+  function nodeRow({ name, state }) {
+    const up = state === "running";
+    const control = ([action, label]) => {
+      const more = { ariaLabel: `${label} ${name}`, ariaDisabled: Boolean(busyNode) };
+      const element = button(label, () => busyNode || power(name, action), up ? "small" : "small.primary", more);
+      element.dataset.id = action === "freeze" ? `${name}/freeze` : name;
+      return element;
+    };
+    const actions = up ? { freeze: t("Freeze"), stop: t("Stop") } : { restore: t("Restore") };
+    return h(
+      "div.row.item",
+      name === busyNode ? spinner() : h(up ? "span.dot.good" : "span.dot.bad"),
+      h("strong", name),
+      h("span.grow.muted", !up && t(state)),
+      lab.power && Object.entries(actions).map(control),
+    );
+  }
+
+  repeat(update, 50, signal);
+  return h("div.view.cluster", h("div.column.grow", problem, tiles, canvas), side);
+}
+
+function summary({ leaders, backends, instances }) {
+  const tile = (name, label, ...content) => {
+    const element = h("div.tile.card", h("span.muted", label), h("div.row", content));
+    element.dataset.tile = name;
+    return element;
+  };
+  const leaderTile = ([name, node]) => {
+    const all = instances.filter(({ component }) => component === name);
+    const up = all.filter(({ state }) => state === "running").length;
+    return tile(
+      name,
+      t("{name} leader", { name: name.replace("kube-", "") }),
+      node ? h("strong", node) : h("strong.bad", { title: t("not observed") }, "—"),
+      badge(t("{up} of {all} running", { up, all: all.length }), up === all.length ? "good" : "warn"),
+    );
+  };
+  const backendTile = ([name, servers]) => {
+    const badges = Object.entries(servers).map(([node, status]) =>
+      status === "UP" ? badge(`${node} ✓`, "good") : badge(`${node} ${status}`, "bad"),
+    );
+    return tile(name, t("{name} backends", { name }), badges.length ? badges : h("strong.bad", "—"));
+  };
+  return [Object.entries(leaders).map(leaderTile), Object.entries(backends).map(backendTile)];
+}
+
+function missingConnections({ connections }) {
+  const missing = connections.filter(({ state }) => state === "missing");
+  const groups = Map.groupBy(missing, (link) => `${link.source} → ${link.target}`);
+  return [...groups].map(([route, links]) => {
+    const nodes = links.map((link) => `${link.source_node} → ${link.target_node || "*"}`);
+    return h("div.item", h("div.bad", route), h("small", nodes.join(", ")));
+  });
+}

@@ -1,0 +1,133 @@
+// The Practice view: a scenario or an exam next to the terminals.
+import { get, repeat } from "./api.js";
+import { catalog } from "./catalog.js";
+import { badge, button, copyable, failure, fill, h, loading, reportFrame, saveButton, withCode } from "./dom.js";
+import { t } from "./i18n.js";
+import { jobRunner } from "./job.js";
+import { terminalPanel } from "./terminals.js";
+
+// Text in backticks, absolute paths, image names and documentation links.
+const COPYABLE = /(`[^`]+`|(?<=\s)(?:\/|registry\.|kubernetes\.io\/docs)[\w./:#-]*\w)/;
+let lastTask;
+
+export function practiceView(lab, signal) {
+  const content = h("fieldset.stack", loading());
+  const clock = h("strong.clock.grow", { role: "timer" });
+  const terminals = terminalPanel(lab);
+  let finished = {};
+  let drawn, deadline, scenarios;
+
+  const job = jobRunner("practice", signal, async (latest) => {
+    if (latest.running) content.parentElement.scrollTop = 0;
+    else await update(latest);
+    content.disabled = latest.running;
+    dispatchEvent(new Event("labchange"));
+  });
+
+  async function update(latest) {
+    try {
+      const { task, exam } = await get("practice/state");
+      if (task?.id !== lastTask) {
+        // The previous results belong to another task.
+        finished = {};
+        if (lab.nodes.includes(task?.node)) terminals.show(task.node);
+      }
+      lastTask = task?.id;
+      finished = latest ?? finished;
+      deadline = exam && Date.now() + exam.seconds_left * 1000;
+      tick();
+      const key = JSON.stringify([task, exam?.tasks, finished]);
+      if (key !== drawn) fill(content, page(task, exam));
+      drawn = key;
+    } catch (error) {
+      drawn = null;
+      fill(content, failure(error));
+    }
+  }
+
+  function page(task, exam) {
+    if (!task && !exam) return [score(finished), (scenarios ??= catalog(job.run))];
+    scenarios = null;
+    return exam ? examPage(exam, task, clock, job.run) : scenarioPage(task, finished, job.run);
+  }
+
+  function tick() {
+    if (!deadline) return;
+    const left = deadline - Date.now();
+    clock.textContent = left > 0 ? new Date(left).toISOString().slice(11, 19) : t("Time is up");
+    clock.classList.toggle("bad", left < 5 * 60_000);
+  }
+
+  repeat(() => content.disabled || update(), 10000, signal);
+  repeat(() => content.disabled || tick(), 1000, signal);
+  return h("div.view.practice", h("div.card.stack.task", job.element, content), terminals.element);
+}
+
+function prose(text) {
+  const parts = text.trim().split(COPYABLE);
+  const active = (part) =>
+    part.startsWith("kubernetes.io/")
+      ? h("a.key", { href: `https://${part}`, target: "_blank" }, part)
+      : copyable(part.replaceAll("`", ""));
+  return h("p.prose", parts.map((part, index) => (index % 2 ? active(part) : part)));
+}
+
+function description(task) {
+  const fact = (label, values) => values[0] && h("div.row.wrap", h("span.muted", label), values.map(copyable));
+  return [
+    h("div.row", badge(t(task.domain)), badge(t("{minutes} min", task))),
+    h("h2", withCode(task.title)),
+    prose(task.story),
+    h("div.facts", fact(t("Start on"), [task.node]), fact(t("Namespace"), [task.namespace]), fact(t("Do not delete"), task.keeps)),
+  ];
+}
+
+function scenarioPage(task, { action, output }, run) {
+  const reset = button(task.explanation ? t("Finish") : t("Reset"), () => run("reset"));
+  if (!task.ready) return [h("h2", withCode(task.title)), h("p", t("The setup has not finished. If it was interrupted, reset the task.")), reset];
+  const more = task.hints.length < task.hint_count;
+  const help = more ? button(t("Hint"), () => run("hint")) : button(t("Show solution"), () => run("solve"));
+  return [
+    description(task),
+    h("div.row", button(t("Check"), () => run("check"), "primary"), help, h("span.grow"), reset),
+    action === "check" && output && checks(JSON.parse(output), task),
+    task.explanation && h("div.notice.good", h("h3", t("Solved")), prose(task.explanation)),
+    action === "solve" && output && h("pre.code", output),
+    task.hints.map((hint, index) => h("div.notice", h("h3", `${t("Hint")} ${index + 1} / ${task.hint_count}`), prose(hint))),
+  ];
+}
+
+function checks(result, task) {
+  const item = ({ claim, state, found }, index) => {
+    const [mark, tone] = { right: ["✓", "good"], "not yet": ["✗", "bad"] }[state] ?? ["?", "warn"];
+    const advice = state === "not yet" && task.advice[index];
+    return h("div.row.item", badge(mark, tone), h("div.grow", withCode(t(claim)), h("small", found), advice && h("small", t("Inspect"), ": ", withCode(advice))));
+  };
+  return result.scenario === task.id && h("section.checks", h("h3", t("Points: {reached} of {points}", result)), result.checks.map(item));
+}
+
+function examPage(exam, task, clock, run) {
+  const { flagged } = exam.tasks[exam.current - 1];
+  const leave = (...command) => (!task?.note || confirm(task.note)) && run(...command);
+  const item = ({ number, title, state, flagged }) =>
+    button(
+      [h("span.number", number), h("span.grow", withCode(title)), flagged && badge(t("flagged"), "warn"), h("small", t(state))],
+      () => state === "current" || leave("exam-open", { number }),
+      "quiet.row",
+      { ariaPressed: state === "current" },
+    );
+  return [
+    h("div.row", clock, button(t("End exam"), () => confirm(t("End the exam and see the score?")) && run("exam-end"))),
+    task?.ready && [description(task), task.note && h("div.notice.warn", task.note)],
+    h(
+      "div.row",
+      button(t("Next task"), () => leave("exam-next"), "primary"),
+      button(flagged ? t("Remove flag") : t("Flag for review"), () => run(flagged ? "exam-unflag" : "exam-flag")),
+    ),
+    h("section.exam-tasks", h("h3", t("Tasks")), exam.tasks.map(item)),
+  ];
+}
+
+function score({ report, output }) {
+  return report && [reportFrame(report), h("div.row.wrap", saveButton("exam.html", report), saveButton("exam.json", output))];
+}

@@ -1,0 +1,96 @@
+"""A root shell on a node, over a WebSocket. Binary messages are data; text ones set the size."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import secrets
+import signal
+import subprocess
+import termios
+from contextlib import suppress
+from http import HTTPStatus
+
+from tornado.iostream import PipeIOStream, StreamClosedError
+from tornado.web import HTTPError
+from tornado.websocket import WebSocketClosedError, WebSocketHandler
+
+from labtool import process
+from labtool.errors import ProviderError
+from labtool.ui.security import Guarded
+from labtool.ui.session import Session
+
+# Docker leaves a shell running when its client disconnects, so the shell records its PID.
+_SHELL = 'echo $$ > "$0"; cd; TERM=xterm-256color exec bash -l'
+_HANG_UP = 'kill -HUP "$(cat "$0")"; rm -f "$0"'
+
+
+class Terminal(Guarded, WebSocketHandler):
+    """One shell, which ends with its connection."""
+
+    _pty: PipeIOStream | None = None
+
+    def prepare(self) -> None:
+        """Accept only the lab's nodes."""
+        super().prepare()
+        self._session: Session = self.settings["session"]
+        nodes = {node.name: node for node in self._session.topology.nodes}
+        if (name := self.get_query_argument("node", "")) not in nodes:
+            raise HTTPError(HTTPStatus.NOT_FOUND)
+        self._node = nodes[name]
+        self._pid_file = f"/run/labtool-terminal-{secrets.token_hex(4)}"
+
+    def select_subprotocol(self, subprotocols: list[str]) -> str | None:
+        """The other offered subprotocol is the token, which is not sent back."""
+        return "labtool" if "labtool" in subprotocols else None
+
+    def open(self, *_: str, **__: str) -> None:
+        """Start the client that `labtool shell` uses, on a pseudo-terminal."""
+        session, shell = self._session, ["sh", "-c", _SHELL, self._pid_file]
+        primary, secondary = os.openpty()
+        self._child = subprocess.Popen(
+            session.provider.argv(session.topology, self._node, shell, terminal=True),
+            stdin=secondary,
+            stdout=secondary,
+            stderr=secondary,
+            env={k: v for k, v in os.environ.items() if k not in {"COLUMNS", "LINES"}},
+            text=True,
+            start_new_session=True,
+        )
+        os.close(secondary)
+        self.set_nodelay(True)
+        self._pty = PipeIOStream(primary)
+        self._forwarding = asyncio.create_task(self._forward(self._pty))
+
+    async def _forward(self, pty: PipeIOStream) -> None:
+        try:
+            with suppress(OSError, WebSocketClosedError):
+                while True:
+                    await self.write_message(await pty.read_bytes(65536, partial=True), binary=True)
+        finally:  # also when the server exits, which cancels this task
+            self.close()
+            pty.close()
+            await asyncio.to_thread(self._hang_up)
+
+    def _hang_up(self) -> None:
+        process.end_group(self._child)
+        with suppress(ProviderError):
+            command = ["sh", "-c", _HANG_UP, self._pid_file]
+            self._session.provider.execute(self._session.topology, self._node, command)
+
+    async def on_message(self, message: str | bytes) -> None:
+        """Pass on input, or a size such as `80x24`."""
+        if self._pty is None or self._pty.closed():
+            return
+        if isinstance(message, bytes):
+            with suppress(StreamClosedError):
+                await self._pty.write(message)
+        elif size := re.fullmatch(r"(\d{1,4})x(\d{1,4})", message):
+            termios.tcsetwinsize(self._pty.fileno(), (int(size[2]), int(size[1])))
+            self._child.send_signal(signal.SIGWINCH)
+
+    def on_close(self) -> None:
+        """End the shell."""
+        if self._pty:
+            self._pty.close()

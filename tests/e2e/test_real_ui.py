@@ -1,0 +1,260 @@
+"""`labtool ui` in Chromium, on a real lab.
+
+Screenshots go to reports/ui/. With LABTOOL_UPDATE_SCREENSHOT=1, docs/images/ui.png is replaced.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+import re
+import shutil
+
+import pace
+import pytest
+from harness import ROOT, execute, press_ctrl_c, until
+from playwright.sync_api import expect, sync_playwright
+
+from labtool.host import packages
+
+pytestmark = [pytest.mark.e2e, pytest.mark.observe]
+
+MARKUP = "<img id=injected src=logo.svg>"
+
+
+def chromium():
+    """The browser's path. Like `./lab`, installs a missing package only as root."""
+    for name in ("chromium", "chromium-browser", "google-chrome"):
+        if path := shutil.which(name):
+            return path
+    if os.geteuid() or not packages.is_apt():
+        pytest.fail(f"these tests require Chromium: {packages.how_to_install(['chromium'])}")
+    execute("apt-get", "update", "-qq")
+    execute("apt-get", "install", "-y", "--no-install-recommends", "chromium", "fonts-inter")
+    return shutil.which("chromium")
+
+
+@pytest.fixture(scope="module")
+def browser():
+    with sync_playwright() as playwright:
+        yield playwright.chromium.launch(executable_path=chromium(), args=["--disable-gpu"])
+
+
+@pytest.fixture
+def server(ha_lab, tmp_path):
+    """The process and its URL. It must exit cleanly, and log neither errors nor the token."""
+    log, out = tmp_path / "log", tmp_path / "url"
+    with out.open("wb") as sink:
+        job = ha_lab.cli.start("ui", ha_lab.name, "--no-browser", "--lang=en", log=log, out=sink)
+    try:
+        url = until(out.read_text, 60, "the URL").strip()
+        yield job, url
+    finally:
+        code = press_ctrl_c(job)
+    assert code == 0
+    assert not re.search(f"Traceback|{url.partition('token=')[2]}", log.read_text()), (
+        log.read_text()
+    )
+
+
+@pytest.fixture
+def page(browser, server):
+    """The open page. It must raise no errors, and request nothing from elsewhere."""
+    timeout, problems = pace.here(60) * 1000, []
+    expect.set_options(timeout=timeout)
+    page = browser.new_page(
+        viewport={"width": 1440, "height": 900}, permissions=["clipboard-read", "clipboard-write"]
+    )
+    page.set_default_timeout(timeout)
+    home = server[1].partition("#")[0]
+    page.on("pageerror", problems.append)
+    page.on("request", lambda request: request.url.startswith(home) or problems.append(request))
+    page.on("dialog", lambda dialog: dialog.accept())
+    page.goto(server[1])
+    yield page
+    page.close()
+    assert problems == []
+
+
+def click(page, name, role="button"):
+    page.get_by_role(role, name=name, exact=True).click()
+
+
+def screenshot(page, name):
+    path = ROOT / "reports" / "ui" / f"{name}.png"
+    page.screenshot(path=path)
+    return path
+
+
+def type_command(page, line):
+    expect(page.locator(".xterm-rows")).to_contain_text("#")
+    page.locator(".xterm").click()
+    page.keyboard.insert_text(line)
+    page.keyboard.press("Enter")
+
+
+def expect_healthy(page):
+    expect(page.locator(".chip.leader")).to_have_count(3)
+    expect(page.locator(".node.failed, .chip.failed, .missing[data-from]")).to_have_count(0)
+
+
+def test_inspect_a_component_by_keyboard_in_both_languages(page):
+    expect_healthy(page)
+    assert "token" not in page.url
+    screenshot(page, "cluster")
+    page.get_by_role("button", name="m2/kube-apiserver").press("Enter")
+    side = page.locator("aside")
+    expect(side).to_contain_text("CN=kube-apiserver-etcd-client")
+    click(page, "Manifest")
+    expect(side).to_contain_text("--etcd-servers=")
+    click(page, "Logs")
+    expect(side).to_contain_text("stderr F")
+    page.keyboard.press("Escape")
+    expect(side).to_contain_text("Freeze")
+    click(page, "Switch theme")
+    click(page, "RU")
+    page.reload()
+    click(page, "m1/kubelet")
+    expect(side).to_contain_text("Агент узла")
+    expect(page.locator("html")).to_have_css("color-scheme", "dark")
+    screenshot(page, "component-dark-ru")
+
+
+def test_the_dashboard_shows_text_as_text_and_hides_secrets(ha_lab, page):
+    common = {"apiVersion": "v1", "metadata": {"name": "shown"}}
+    items = [
+        {**common, "kind": "Secret", "type": MARKUP, "stringData": {"password": "hunter2"}},
+        {**common, "kind": "ConfigMap", "data": {"page": MARKUP}},
+    ]
+    objects = json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
+    ha_lab.kubectl("apply", "-f", "-", stdin=objects)
+    expect(page.locator("#top nav")).to_be_visible()
+    page.keyboard.press("2")
+    click(page, "etcd-m1")
+    side = page.locator("aside")
+    expect(side).to_contain_text("kind: Pod")
+    screenshot(page, "dashboard")
+    click(page, "Logs")
+    expect(side).to_contain_text('"level":')
+    for kind in page.locator(".menu button").all_inner_texts():
+        click(page, kind)
+        expect(page.locator(".table table, .table .empty")).to_be_visible()
+    page.get_by_label("Namespace", exact=True).select_option("default")
+    for kind in ("ConfigMaps", "Secrets"):
+        click(page, kind)
+        click(page, "shown")
+        expect(side).to_contain_text(MARKUP)
+        expect(page.locator("#injected")).to_have_count(0)
+    expect(side).to_contain_text("password: (hidden)")
+    assert not re.search(f"hunter2|{base64.b64encode(b'hunter2').decode()}", page.content())
+    ha_lab.kubectl("delete", "-f", "-", stdin=objects)
+
+
+def test_a_trace_is_drawn_as_a_waterfall(page):
+    click(page, "Trace", "link")
+    click(page, "Your manifest")
+    page.get_by_label("Manifest").fill("kind: Pod")
+    click(page, "Run trace")
+    expect(page.get_by_role("alert")).to_contain_text("invalid manifest")
+    click(page, "Deployment + Service")
+    click(page, "Run trace")
+    expect(page.locator(".step[data-state=observed]")).to_have_count(12)
+    screenshot(page, "trace")
+    page.reload()
+    page.get_by_text("etcd write").click()
+    expect(page.get_by_text("put /registry/deployments/default/")).to_be_visible()
+
+
+def test_solve_a_scenario_in_the_terminal(page):
+    click(page, "Practice", "link")
+    expect(page.locator(".task .item").first).to_be_visible()
+    screenshot(page, "catalog")
+    page.get_by_label("Filter").fill("service-refuses")
+    page.get_by_role("button", name="Start:").click()
+    click(page, "Check")
+    expect(page.locator(".checks")).to_contain_text("Points: 0 of")
+    click(page, "Hint")
+    expect(page.locator(".task")).to_contain_text("Hint 1 /")
+    page.locator(".facts .copy", has_text="shop").click()
+    namespace = page.evaluate("navigator.clipboard.readText()")
+    type_command(page, f"NS={namespace}; kubectl -n $NS get pods --show-labels")
+    click(page, "Cluster", "link")
+    click(page, "Back to the task")
+    type_command(page, "kubectl -n $NS set selector service web app=web; stty size")
+    rows = page.locator(".xterm-rows")
+    expect(rows).to_contain_text(
+        re.compile(rf"selector updated\s*{rows.locator('> div').count()} ")
+    )
+    click(page, "Check")
+    expect(page.locator(".notice.good")).to_contain_text("Solved")
+    screenshot(page, "practice")
+    click(page, "Finish")
+    expect(page.locator(".task .badge.good").first).to_have_text("Solved")
+
+
+def test_terminals_end_with_the_server(ha_lab, page, server):
+    click(page, "Practice", "link")
+    type_command(page, "sleep 4321")
+    sleeping = ("m1", "pgrep", "-f", "sleep 4321")
+    until(lambda: not ha_lab.on(*sleeping, code=None).code, 10, "the command")
+    press_ctrl_c(server[0])
+    until(lambda: ha_lab.on(*sleeping, code=None).code, 10, "the end of the shell")
+    expect(page.locator("#offline")).to_contain_text("Cannot reach labtool ui")
+
+
+def test_an_exam_has_a_timer_and_a_task_list(ha_lab, page, tmp_path):
+    for name in ("the-job-never-ends", "robot-is-forbidden"):
+        shutil.copytree(ROOT / "scenarios" / name, tmp_path / "exam" / name)
+    ha_lab.cli.run("exam", "start", ha_lab.name, "--only", str(tmp_path / "exam"))
+    click(page, "Practice", "link")
+    timer, tasks = page.get_by_role("timer"), page.locator(".exam-tasks button")
+    expect(timer).to_contain_text("00:14:")
+    expect(timer).not_to_have_text(timer.inner_text())
+    expect(page.get_by_role("button", name="Hint")).to_have_count(0)
+    click(page, "Flag for review")
+    expect(tasks.first).to_contain_text("flagged")
+    tasks.last.click()
+    expect(tasks.last).to_contain_text("current")
+    screenshot(page, "exam")
+    click(page, "End exam")
+    expect(page.frame_locator(".report").locator("body")).to_contain_text(re.compile(r"\b0 ?%"))
+
+
+def test_reports_of_verify_and_a_drill(ha_lab, page):
+    click(page, "Switch theme")
+    click(page, "Reports", "link")
+    report = page.frame_locator(".report").locator("body")
+    page.get_by_label("Checks").select_option("ETCD")
+    click(page, "Run verify")
+    expect(page.locator(".job")).to_contain_text("Running for")
+    expect(report).to_contain_text("V-ETCD-HEALTH")
+    screenshot(page, "verify-dark")
+    with ha_lab.at_risk():
+        page.get_by_label("Fault").select_option("X3")
+        click(page, "Run drill")
+        expect(report).to_contain_text("linearizable", ignore_case=True)
+    screenshot(page, "drill-dark")
+
+
+@pytest.mark.parametrize(("action", "state"), [("Freeze", "paused"), ("Stop", "exited")])
+def test_fail_the_etcd_leader_and_see_the_election(ha_lab, page, action, state):
+    expect_healthy(page)
+    leader = page.locator("[data-tile=etcd] strong")
+    old = leader.inner_text()
+    assert ha_lab.is_etcd_leader(old)
+    with ha_lab.at_risk():
+        click(page, f"{action} {old}")
+        expect(page.locator(f".node.failed[data-id={old}]")).to_be_visible()
+        # The election and the health checks take up to 3 s, and the page may take 3 s more.
+        soon = {"timeout": pace.here(6) * 1000}
+        expect(leader).to_have_text(re.compile(rf"(?!{old})m\d"), **soon)
+        expect(page.locator("[data-tile=lb1]")).to_contain_text(f"{old} DOWN", **soon)
+        assert ha_lab.states()[old] == state
+        assert ha_lab.is_etcd_leader(leader.inner_text())
+        expect(page.locator(".chip.leader")).to_have_count(3)
+        picture = screenshot(page, f"cluster-{state}")
+        if action == "Stop" and os.environ.get("LABTOOL_UPDATE_SCREENSHOT"):
+            shutil.copyfile(picture, ROOT / "docs" / "images" / "ui.png")
+        click(page, f"Restore {old}")
+        expect_healthy(page)

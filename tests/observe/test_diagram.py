@@ -1,0 +1,140 @@
+"""Snapshots and diagrams of labs that are too large or too varied to create in a test."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import combinations, pairwise
+from xml.etree import ElementTree as ET
+
+import pytest
+from plans import plan
+
+from labtool.observe.diagram_svg import as_svg
+from labtool.observe.diagram_text import as_mermaid, node_list, routes
+from labtool.observe.layout import Layout, kind_of
+from labtool.observe.survey import Sample, observable, survey
+from labtool.plan.components import RunsAs
+from labtool.plan.planning import with_addons
+
+
+def healthy(topology):
+    """Samples in which every component is connected; a component's name serves as its PID."""
+    members = topology.etcd_members
+
+    def peers(node, component):
+        if component.name == "etcd":
+            return [(other.address, 2380) for other in members if other != node]
+        if component.name == "haproxy":
+            return [(master.address, 6443) for master in topology.masters]
+        if component.name == "kube-apiserver":
+            return [(one.address, 2379) for one in ([node] if node in members else members)]
+        local = node in topology.masters and component.runs_as is not RunsAs.DAEMON_SET
+        address = node.address if local else topology.endpoint.rpartition(":")[0]
+        return [(address, 6443)] if "kube-apiserver" in component.calls else []
+
+    def sample(node):
+        own = observable(topology, node)
+        own = [c for c in own if c.runs_as is not RunsAs.DEPLOYMENT or node.name == "m1"]
+        sockets = [
+            {"pid": component.name, "peer": peer, "service": False, "retransmits": 0}
+            for component in own
+            for peer in peers(node, component)
+        ]
+        return Sample(
+            processes={c.name: {"name": c.process, "pod": "", "frozen": False} for c in own},
+            sockets=[*sockets, {"pid": "kubelet", "server": "containerd", "path": "/run/c.sock"}],
+            etcd_role="leader" if node == members[0] else "follower",
+            has_virtual_ip=node.name == "lb2",
+        )
+
+    return {node.name: sample(node) for node in topology.nodes}
+
+
+def missing(snapshot):
+    return {
+        (link.source, link.source_node, link.target, link.target_node)
+        for link in snapshot.connections
+        if link.state == "missing"
+    }
+
+
+@pytest.mark.parametrize(
+    ("word", "options"),
+    [
+        ("1-node", {}),
+        ("1-master-2-worker", {}),
+        ("5-master", {}),
+        ("3-master-16-worker", {}),
+        ("3-master-2-worker-3-etcd", {"lb": 2}),
+    ],
+)
+def test_no_boxes_overlap_and_no_line_crosses_a_component(word, options):
+    topology = plan(word, **options)
+    snapshot = survey(topology, healthy(topology), {})
+    layout = Layout(snapshot)
+    assert not missing(snapshot)
+    assert len(routes(snapshot.connections)) <= 20
+    assert max(layout.width, layout.height) < 2200
+
+    def touches(box, xs, ys):
+        across = min(xs) < box.x + box.width and max(xs) > box.x
+        return across and min(ys) < box.bottom and max(ys) > box.y
+
+    for a, b in combinations(layout.cards.values(), 2):
+        assert not touches(a, (b.x, b.x + b.width), (b.y, b.bottom))
+    for link in snapshot.connections:
+        for (x1, y1), (x2, y2) in pairwise(layout.route(link)):
+            crossed = [k for k, box in layout.chips.items() if touches(box, (x1, x2), (y1, y2))]
+            assert not crossed, (kind_of(link), link)
+
+
+def test_sockets_to_a_frozen_node_are_missing_although_they_are_open():
+    topology = plan()
+    samples = healthy(topology) | {"m1": Sample("frozen")}
+    snapshot = survey(topology, samples, {"kube-scheduler": "m1"})
+    assert missing(snapshot) == {
+        ("etcd", "m2", "etcd", "m1"),
+        ("etcd", "m3", "etcd", "m1"),
+        ("haproxy", "lb1", "kube-apiserver", "m1"),
+    }
+    assert set(snapshot.leaders.values()) == {""}
+    assert [one.node for one in snapshot.instances if one.component == "coredns"] == [""]
+
+
+def test_a_deposed_etcd_leader_is_not_shown_as_a_second_leader():
+    topology = plan()
+    samples = healthy(topology)
+    samples["m2"] = replace(samples["m2"], etcd_role="leader", etcd_term=3)
+    assert survey(topology, samples, {}).leaders["etcd"] == "m2"
+
+
+def test_an_addon_appears_with_its_leader_and_its_missing_connection():
+    name, topology = "cloud-controller-manager", with_addons(plan(), ["cloud-controller"])
+    samples = healthy(topology)
+    samples["m3"].sockets[:] = [one for one in samples["m3"].sockets if one["pid"] != name]
+    snapshot = survey(topology, samples, {name: "m2"})
+    assert snapshot.leaders[name] == "m2"
+    assert [link[:3] for link in missing(snapshot)] == [(name, "m3", "kube-apiserver")]
+    assert f'data-id="m2/{name}"' in as_svg(snapshot)
+
+
+def test_a_users_pod_is_not_taken_for_a_component_of_the_same_name():
+    topology = plan("1-node")
+    samples = healthy(topology)
+    samples["m1"].processes["etcd"]["pod"] = "default/etcd-0"
+    states = {one.component: one.state for one in survey(topology, samples, {}).instances}
+    assert states["etcd"] == "not running"
+
+
+def test_cluster_text_stays_text():
+    topology, name = plan("1-node"), '"]|</title><b>&'
+    samples = healthy(topology)
+    samples["m1"].common_names["etcd-certfile"] = name
+    snapshot = survey(topology, samples, {})
+    assert name in "".join(ET.fromstring(as_svg(snapshot)).itertext())  # noqa: S314 - our own
+    assert "#34;#93;#124;#60;/title#62;" in as_mermaid(snapshot)
+
+
+def test_node_names_are_listed_as_ranges():
+    names = ["w10", "w9", "w8", "m1", "m2", "w2", "db"]
+    assert node_list(names) == "db, m1, m2, w2, w8-w10"

@@ -1,0 +1,57 @@
+"""The node agent's parsers, on real sockets and files."""
+
+from __future__ import annotations
+
+import base64
+import os
+import socket
+import struct
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from labtool.observe.node_agent import AuditTail, NodeAgent, parse_endpoint
+
+
+@given(st.ip_addresses(), st.integers(0, 65535))
+def test_endpoints_are_parsed_as_the_kernel_prints_them(address, port):
+    words = "".join(f"{word:08X}" for (word,) in struct.iter_unpack("=I", address.packed))
+    expected = str(getattr(address, "ipv4_mapped", None) or address)
+    assert parse_endpoint(f"{words}:{port:04X}") == (expected, port)
+
+
+def test_only_the_client_side_of_a_connection_is_reported():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        address = server.getsockname()
+        with socket.create_connection(address) as client, server.accept()[0]:
+            found = NodeAgent("127.0.0.1").sockets({str(os.getpid()): {"network": 1}}, "")
+            peers = [one["peer"] for one in found]
+            assert address in peers
+            assert client.getsockname() not in peers
+
+
+def test_the_audit_log_is_followed_over_partial_lines_and_rotation(tmp_path):
+    log = tmp_path / "audit.log"
+    log.write_text('{"n": 0}\n')
+    tail = AuditTail(path=str(log))
+    with log.open("ab", buffering=0) as file:
+        file.write(b'{"n": 1}\n{"n"')
+        assert list(tail.events("n")) == [{"n": 1}]
+        file.write(b": 2}\n")
+        assert list(tail.events("n")) == [{"n": 2}]
+    log.rename(tmp_path / "audit.1")
+    log.write_text('{"n": 3}\n')
+    assert list(tail.events("n")) == [{"n": 3}]
+
+
+def test_private_keys_never_leave_the_node(tmp_path):
+    key, certificate = (
+        f"-----BEGIN {kind}-----\nAAAA\n-----END {kind}-----"
+        for kind in ("PRIVATE KEY", "CERTIFICATE")
+    )
+    embedded = base64.b64encode(certificate.encode()).decode()
+    files = {"key": key, "pem": key + certificate, "conf": f"client-certificate-data: {embedded}"}
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    found = NodeAgent("").certificates([str(tmp_path / name) for name in (*files, "absent")])
+    assert found == {str(tmp_path / "pem"): certificate, str(tmp_path / "conf"): certificate}
