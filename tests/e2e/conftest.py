@@ -10,7 +10,7 @@ from typing import Any
 
 import kubeadm
 import pytest
-from harness import RELEASE, CommandLine, Lab, Labs, assert_no_trace
+from harness import RELEASE, CommandLine, Lab, Labs, assert_no_trace, execute
 from headlamp import headlamp_image
 
 from labtool import paths
@@ -190,13 +190,22 @@ def ipv6_lab(labs: Labs) -> Lab:
 
 @pytest.fixture(scope="session")
 def calico_images(cli: CommandLine) -> tuple[ImportedImage, ...]:
-    """Calico's images, where they were added to the cache."""
+    """Calico's images, pulled and imported if the cache lacks them."""
     there = {
         f"{row['name']}:{row['version']}" for row in cli.run("artifacts", "list", "--json").data
     }
     missing = sorted(set(CALICO.released_images(RELEASE).values()) - there)
     if missing:
-        pytest.skip(f"labtool artifacts add was never given {', '.join(missing)}")
+        for image in missing:
+            pulled = execute("docker", "pull", image, code=None, timeout=900)
+            if pulled.code:
+                pytest.fail(
+                    f"{pulled}\nImport the images (docs/cni.md), or deselect the Calico tests",
+                    pytrace=False,
+                )
+        archive = str(cli.home / "calico.tar")
+        execute("docker", "save", "-o", archive, *missing)
+        cli.run("artifacts", "add", archive)
     return for_lab("calico")
 
 
