@@ -70,7 +70,7 @@ class Plan:
         Raises:
             LabtoolError: the first drill could not start.
         """
-        runs = (self._run(deployments[0]),)
+        runs: tuple[Drill, ...] = (self._run(deployments[0]),)
         for deployment in deployments[1:]:
             runs += self._run_after(runs, deployment)
         if self.options.sites is None:  # loopback says nothing about a real network

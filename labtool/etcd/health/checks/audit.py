@@ -72,7 +72,7 @@ def _pinned_to(evidence: Evidence, node: Machine) -> Machine | None:
     owners = [
         server
         for server in _servers(evidence)
-        if server.apiserver.get("advertise-address") in map(str, addresses)
+        if server.apiserver.get("advertise-address") in node.endpoint["addresses"]
     ]
     # A dual-stack node has one address per family; more than that is DNS round robin.
     single = len(addresses) == len({a.version for a in addresses})

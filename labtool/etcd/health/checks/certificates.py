@@ -25,8 +25,8 @@ def served(evidence: Evidence) -> Iterator[Finding]:
     """S1: every endpoint answers by TLS, with certificates that its clients and peers accept."""
     for seen in evidence.sight.seen:
         if seen in evidence.sight.unobserved:
-            what = f"{seen.name} cannot be observed from here: {seen.error}"
-            yield Finding(Level.WARNING, what, seen.name)
+            note = f"{seen.name} cannot be observed from here: {seen.error}"
+            yield Finding(Level.WARNING, note, seen.name)
         elif seen.error:
             yield Finding(
                 Level.FAILED,

@@ -65,7 +65,7 @@ def _redundant(evidence: Evidence, machine: Machine) -> Iterator[Finding]:
     }
     subject = f"the API server on {machine.name} uses"
     for url, name in used.items() if members else ():
-        served = evidence.clients[name].certificate if name in evidence.clients else None
+        served = evidence.clients[name].certificate if name and name in evidence.clients else None
         if name is None:
             cure = "remove it from --etcd-servers, unless it is an alias or a load balancer"
             what = f"{subject} {url}, which no member advertises"
