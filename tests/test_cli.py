@@ -201,7 +201,7 @@ def test_doctor_reports_as_json_and_fails_when_something_lacks(
     assert found["level"] == "fail"
     assert "join group docker" in found["what"]
     assert cli.run(["doctor", "1-node"]) == 1
-    assert "cure: sudo usermod -aG docker" in capsys.readouterr().out.replace("\n", " ")
+    assert "setup-host.sh" in "".join(capsys.readouterr().out.split())
 
 
 def test_t11_doctor_shows_ranges_that_collide(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -59,16 +59,3 @@ def way_out(where: str, why: str) -> str:
     chosen = f"DOCKER_CONTEXT=default (currently {context})" if context else "unset DOCKER_HOST"
     there = "run labtool on that host, or " if _REMOTE in why else ""
     return f"{there}use this host's rootful Docker daemon: {chosen}"
-
-
-def denied(where: str) -> tuple[str, str]:
-    """The error and next step for a socket that this user cannot access.
-
-    The docker group applies only to the default socket. After `su`, DOCKER_HOST can still point
-    to the previous user's rootless daemon.
-    """
-    what = f"permission denied on {where.removeprefix('unix://')}"
-    if where not in endpoint.OWN_URLS:
-        return what, way_out(where, what)
-    user = os.environ.get("USER") or "$USER"
-    return f"{what}: join group docker", f"sudo usermod -aG docker {user}, then log in again"

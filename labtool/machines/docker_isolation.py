@@ -15,6 +15,7 @@ from docker import APIClient
 from docker.errors import APIError
 
 from labtool import paths
+from labtool.artifacts.engine_images import readable_log
 from labtool.host import engine
 from labtool.plan.topology import Topology
 from labtool.spec import networks
@@ -87,7 +88,7 @@ def _available(api: APIClient, image: str) -> tuple[str, ...]:
     # labtool is running in a container. Read the bounding set of a container's parent process.
     script = "grep CapBnd /proc/$PPID/status"
     config = api.create_host_config(
-        pid_mode="host", network_mode="none", init=False, log_config={"type": "json-file"}
+        pid_mode="host", network_mode="none", init=False, log_config=readable_log()
     )
     probe = api.create_container(image, entrypoint=["sh", "-c", script], host_config=config)["Id"]
     try:

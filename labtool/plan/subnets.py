@@ -52,6 +52,7 @@ def choose(
             )
         return networks.parts(spec.network.nodes)
     taken += [("the network of a saved lab", s) for s in avoided]
+    taken += [("the DNS server", server) for server in host.nameservers]
     return tuple(_free(family, taken) for family in networks.families(spec.network.pods))
 
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from labtool import paths, process
 from labtool.console import Console
 from labtool.errors import CommandError, PreflightError, WaitTimeoutError
-from labtool.host import endpoint, engine, packages, resources, suitability
+from labtool.host import endpoint, engine, packages, resources
 from labtool.host.engine import Answer
 from labtool.preflight import root_step
 from labtool.spec import downloads, versions
@@ -33,17 +33,15 @@ _PID_FILE = Path("/var/run/docker.pid")
 
 def denied_error(where: str) -> PreflightError:
     """The engine is there and this user may not use it."""
-    what, next_step = suitability.denied(where)
-    if where in endpoint.OWN_URLS:
-        next_step = f"{_root_step()}, then log in again"
+    what, next_step = root_step.denied(where, _with_build_packages())
     return PreflightError(what, next_step=next_step)
 
 
-def _root_step(wanted: Sequence[str] = ()) -> str:
-    """The setup command, including the packages that a source build would ask for next."""
+def _with_build_packages(wanted: Sequence[str] = ()) -> list[str]:
+    """Add the packages that a source build would ask for next, to avoid a second root step."""
     builds = packages.is_apt() and downloads.chosen().source == "build"
     later = resources.missing_packages() if builds else ()
-    return root_step.command(list(dict.fromkeys([*wanted, *later])))
+    return list(dict.fromkeys([*wanted, *later]))
 
 
 def ensure_engine(console: Console, *, install: bool) -> None:
@@ -75,7 +73,7 @@ def ensure_engine(console: Console, *, install: bool) -> None:
         raise PreflightError(
             "Docker is installed, but the daemon is not responding",
             cause=found.detail,
-            next_step=_root_step(),
+            next_step=root_step.command(_with_build_packages()),
         )
     _start(console)
 
@@ -154,7 +152,7 @@ def install_packages(console: Console, names: Sequence[str], why: str, *, instal
     if os.geteuid() != 0:
         # A host without Docker that does not ask for it only drives labs over SSH.
         if packages.ENGINE in wanted or shutil.which("dockerd"):
-            line = _root_step(wanted)
+            line = root_step.command(_with_build_packages(wanted))
         raise PreflightError(f"{why}, and installing packages requires root", next_step=line)
     console.say(f"{why}: installing {', '.join(wanted)}")
     with console.step(f"apt-get install {' '.join(wanted)}"):

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from labtool.host import packages
+from labtool.host import endpoint, packages, suitability
 from labtool.preflight.host_finding import Finding, Level
 
 NAME = "host setup"
@@ -17,6 +17,18 @@ SCRIPT = Path(__file__).with_name("setup-host.sh")
 def command(install: Sequence[str] = ()) -> str:
     """The command line, which also installs these Debian packages."""
     return packages.as_root(shlex.join(["sh", str(SCRIPT), *install]))
+
+
+def denied(url: str, install: Sequence[str] = ()) -> tuple[str, str]:
+    """The problem and its fix if this user may not use a daemon's socket.
+
+    The docker group applies only to the local daemon. After `su`, DOCKER_HOST may still point to
+    another user's rootless daemon.
+    """
+    what = f"permission denied on {url.removeprefix('unix://')}"
+    if url not in endpoint.OWN_URLS:
+        return what, suitability.way_out(url, what)
+    return f"{what}: join group docker", f"{command(install)}, then log in again"
 
 
 def collect(findings: Iterable[Finding], missing_packages: Sequence[str] = ()) -> list[Finding]:

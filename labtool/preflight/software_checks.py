@@ -14,6 +14,7 @@ from labtool.host.host_facts import HostFacts
 from labtool.host.kernel import FEATURES, KernelFacts
 from labtool.host.resources import MachineFacts
 from labtool.plan.topology import Topology
+from labtool.preflight import root_step
 from labtool.preflight.host_finding import Finding, Level
 from labtool.spec import networks
 
@@ -30,7 +31,7 @@ def check_engine(engine: EngineFacts) -> Finding:
         cure = suitability.way_out(engine.url, engine.unsuited)
         return Finding(Level.FAIL, "engine", f"at {engine.url}: {engine.unsuited}", cure)
     if engine.answer is Answer.DENIED:
-        return Finding(Level.FAIL, "engine", *suitability.denied(engine.url))
+        return Finding(Level.FAIL, "engine", *root_step.denied(engine.url))
     if engine.answer is Answer.SILENT:
         return Finding(
             Level.FAIL,

@@ -170,6 +170,10 @@ def test_any_free_private_subnet_is_used(routes, subnet):
     assert plan("1-node", replace(HOST, routes=routes)).subnet == subnet
 
 
+def test_the_node_subnet_does_not_hide_a_dns_server():
+    assert plan("1-node", replace(HOST, nameservers=("172.30.0.2",))).subnet == "172.30.1.0/24"
+
+
 def test_a_node_is_found_by_either_name() -> None:
     """And an unknown one gets the list."""
     planned = plan("3-master")
