@@ -227,7 +227,7 @@ def test_another_users_lab_is_not_taken_for_ones_own_by_doctor(
     name = owners.own_name("1-node")
     cli.run(["doctor", "1-node"])
     said = capsys.readouterr()
-    assert f"{name} takes about" in said.out
+    assert f"{name} needs about" in said.out
     assert f"labtool create 1-node --name {name}" in said.err
 
 
