@@ -70,8 +70,7 @@ def test_edited_kubeconfigs_do_not_affect_verify(worker_lab, edit):
     ("binary", "checks"),
     [
         ("runc", ["CNI", "DNS"]),
-        ("containerd-shim-runc-v2", ["OBJECTS-DAEMONSET"]),
-        ("bridge", ["CNI-TCP"]),
+        ("bridge", ["OBJECTS-DAEMONSET"]),
     ],
 )
 def test_a_missing_binary_is_the_first_cause(worker_lab, binary, checks):

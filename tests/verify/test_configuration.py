@@ -81,11 +81,12 @@ def test_a_blank_lab_follows_the_users_kubeadm_configuration():
         "scheduler": {"extraArgs": [{"name": "secure-port", "value": "11259"}]},
     }
     lab = discovery.configured(plan("3-master", blank=True), cluster, {"mode": ""}, policies=False)
-    assert (lab.endpoint, lab.dns_address, lab.pod_cidr) == (
+    assert (lab.spec["control_plane_endpoint"], lab.dns_address, lab.pod_cidr) == (
         "lb1:6443",
         "10.50.0.10",
         "10.60.0.0/16",
     )
+    assert lab.api_server == plan("3-master", blank=True).api_server
     assert lab.spec["proxy_mode"] == "iptables"
     assert ":11259/" in jobs(lab, lab.node("m1"))["scheduler_healthz"]["url"]
     extras = ("NETPOL", "APISERVER-AUDIT", "APISERVER-ENCRYPTION", "KUBELET-SERVING")

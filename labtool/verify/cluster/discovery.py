@@ -41,6 +41,8 @@ def configured(topology: Topology, cluster: Json, proxy: Json, *, policies: bool
         endpoint += ":6443"
     spec = {
         **topology.spec,
+        # Not Topology.endpoint, which this host connects to: only nodes may know this name.
+        "control_plane_endpoint": endpoint,
         "proxy_mode": proxy.get("mode") or "iptables",
         "network_policies": topology.spec["network_policies"] if policies else "none",
         "extra_args": {
@@ -55,7 +57,6 @@ def configured(topology: Topology, cluster: Json, proxy: Json, *, policies: bool
     return replace(
         topology,
         spec=spec,
-        endpoint=endpoint,
         domain=domain,
         pod_cidr=networking.get("podSubnet", topology.pod_cidr),
         service_cidr=service_cidr,

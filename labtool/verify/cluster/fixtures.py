@@ -108,7 +108,7 @@ class Cluster:
         self.made()
         pods = self._pods.current()
         # Not those of a CronJob, which come for ever.
-        ours = (name for name, pod in pods.items() if "ownerReferences" not in pod["metadata"])
+        ours = (name for name in pods if not name.startswith("cron-"))
         if came := {
             name for name in ours if name not in self._came and pod_state.is_ready(pods[name])
         }:

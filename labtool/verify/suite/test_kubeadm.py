@@ -160,7 +160,7 @@ def test_cluster_info(lab: Lab, cluster: Cluster) -> None:
     )
     data = cluster.api.get(PUBLIC)["data"]
     found = yaml.safe_load(data["kubeconfig"])["clusters"][0]["cluster"]
-    wanted = f"https://{lab.topology.endpoint}"
+    wanted = f"https://{lab.topology.spec.get('control_plane_endpoint', lab.topology.endpoint)}"
     expect(
         found["server"] == wanted, "cluster-info has the wrong API endpoint", got=found["server"]
     )

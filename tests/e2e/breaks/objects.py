@@ -99,7 +99,7 @@ def changed(
 
 _TITLES = "mutatingadmissionpolicy,mutatingadmissionpolicybinding"
 _SLOW_START = {"postStart": {"sleep": {"seconds": 3}}}
-_SLOW_END = {"preStop": {"sleep": {"seconds": 15}}}
+_SLOW_END = {"preStop": {"sleep": {"seconds": 60}}}
 _PODS = (
     changed(
         "a pod for a scheduler that isn't there: plain",
@@ -112,7 +112,7 @@ _PODS = (
         "/pods",
         (
             put(f"{_AFFINITY}/nodeSelectorTerms/0/matchExpressions/0/values/0", "m1"),
-            put("/spec/terminationGracePeriodSeconds", 30),
+            put("/spec/terminationGracePeriodSeconds", 90),
             _add(f"{_MAIN}/lifecycle", _SLOW_END),
         ),
         {
