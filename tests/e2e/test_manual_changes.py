@@ -2,9 +2,10 @@
 
 import base64
 import re
+import sys
 
 import pytest
-from harness import AGNHOST, until
+from harness import AGNHOST, ROOT, execute, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.nodes]
 
@@ -153,3 +154,17 @@ def test_a_node_rejoins_after_kubeadm_reset(ha_lab):
         lab.create(timeout=600)
         assert lab.voters("m3") == lab.ready_nodes() == {"m1", "m2", "m3"}
         differences(lab, 0)
+
+
+def test_the_upgrade_playbook_merges_its_changes_with_edits(ha_lab):
+    lab, manifest = ha_lab, f"{K8S}/manifests/kube-controller-manager.yaml"
+    with lab.broken():
+        lab.script("m1", f"sed -i 's/^    - --kube-api-qps.*/&\\n    - --v=3/' {manifest}")
+        lab.script("m1", f"{KUBECTL} set env deploy/coredns MINE=1")
+        settings = "keep_edits=true control_plane_kcm_qps=77 coredns_replicas=1"
+        env = lab.cli.env | {"ANSIBLE_CONFIG": str(lab.state / "ansible.cfg")}
+        playbook = (sys.executable, "-m", "ansible", "playbook", "playbooks/upgrade.yml")
+        execute(*playbook, "--limit", lab.machine("m1"), "-e", settings, env=env, cwd=ROOT)
+        assert "--kube-api-qps=77\n    - --v=3\n" in lab.on("m1", "cat", manifest).out
+        fields = "{.spec.replicas},{..env[*].name}"
+        assert lab.script("m1", f"{KUBECTL} get deploy coredns -o 'jsonpath={fields}'") == "1,MINE"

@@ -10,15 +10,44 @@ from __future__ import annotations
 
 # What our modules import comes along here, once, instead of in each process.
 import base64  # noqa: F401
-import hashlib  # noqa: F401
+import contextlib
+import hashlib
 import json  # noqa: F401
+import marshal
 import os
 import subprocess  # noqa: F401
 import sys
 import time  # noqa: F401
-import typing  # noqa: F401
+import typing
+import zipimport
 import zlib  # noqa: F401
 from pathlib import Path
+
+
+def cache_bytecode() -> None:
+    """Compile Ansible's module_utils once per session instead of twice per task.
+
+    They arrive as source in a zip file, for which Python has no bytecode cache.
+    """
+    compile_source = getattr(zipimport, "_compile_source", None)
+    if compile_source is None:
+        return
+    shared = Path(f"/proc/self/fd/{os.memfd_create('bytecode')}")
+    cache: dict[bytes, bytes] = {}
+
+    def cached(path: str, source: bytes, *more: object) -> typing.Any:
+        if not cache:
+            with shared.open("rb") as file, contextlib.suppress(EOFError):
+                while True:
+                    cache.update(marshal.load(file))  # noqa: S302 - written below
+        key = hashlib.sha256(source).digest()
+        if key not in cache:
+            cache[key] = marshal.dumps(compile_source(path, source, *more))
+            with shared.open("ab") as file:
+                marshal.dump({key: cache[key]}, file)
+        return marshal.loads(cache[key])  # noqa: S302 - as above
+
+    vars(zipimport)["_compile_source"] = cached
 
 
 def serve() -> bytes:
@@ -44,4 +73,5 @@ def serve() -> bytes:
 
 
 if __name__ == "__main__":
+    cache_bytecode()
     exec(compile(serve(), "<stdin>", "exec", dont_inherit=True))  # noqa: S102 - what it is for
