@@ -4,6 +4,8 @@
 #   MASTERS               the addresses of all masters
 #   ETCD_PEERS            the value of --initial-cluster for the etcd members
 #   API_ENDPOINT          host:port at which clients reach the API through the load balancer
+#   POD_CIDR SERVICE_CIDR the cluster networks
+#   VERSION               the Kubernetes version of the lab; PREVIOUS_VERSION is one minor version older
 #   NS                    the namespace that the scenario has for itself
 #   DOMAIN                the domain of names in the cluster
 #   AGNHOST               an image with tools that every node has
@@ -277,7 +279,36 @@ expect_access() {
 
 # expect_lines FILE LINES: a file has these lines, ignoring order, a BOM, blank lines and extra whitespace
 expect_lines() {
-  local tidy='{sub(/^\357\273\277/, ""); sub(/\r$/, ""); $1 = $1} NF'
+  local tidy='s/^\xef\xbb\xbf//; s/^\s*//; s/\s*$//; /^$/d'
   test -f "$1" || found "$1 does not exist"
-  test "$(awk "$tidy" "$1" | sort)" = "$(awk "$tidy" <<<"$2" | sort)" || found "$1 has missing or unexpected lines"
+  test "$(sed "$tidy" "$1" | sort)" = "$(sed "$tidy" <<<"$2" | sort)" || found "$1 has missing or unexpected lines"
+}
+
+# expect_unused_node: kubeadm has not configured this node, so reset_node destroys nothing
+expect_unused_node() {
+  local path
+  for path in /etc/kubernetes/{kubelet,admin}.conf $PKI/ca.crt /var/lib/etcd/member; do
+    test ! -e $path || found "$path exists; this task requires nodes without a cluster (kubeadm reset)"
+  done
+}
+
+# init_cluster [VERSION]: create a control plane without a pod network on a blank node
+init_cluster() {
+  kubeadm init --kubernetes-version "${1:-$VERSION}" --control-plane-endpoint "$API_ENDPOINT" \
+    --pod-network-cidr "$POD_CIDR" --service-cidr "$SERVICE_CIDR" --service-dns-domain "$DOMAIN" --skip-token-print
+  install -D -m 600 /etc/kubernetes/admin.conf /root/.kube/config
+}
+
+# install_packages VERSION NAME...: install and hold Kubernetes packages
+install_packages() {
+  local names=("${@:2}")
+  apt-get install -qy --allow-downgrades --allow-change-held-packages "${names[@]/%/=${1#v}-*}"
+  apt-mark hold "${names[@]}"
+}
+
+# reset_node: make a node blank again. The whole cluster is discarded, so its etcd member is not removed first.
+reset_node() {
+  kubeadm reset phase cleanup-node --cleanup-tmp-dir
+  rm -rf /var/lib/etcd/member /etc/cni/net.d/* /var/lib/cni/networks /run/flannel/* /root/.kube/config
+  for link in cni0 flannel.1; do ip link delete $link 2>/dev/null || true; done
 }

@@ -82,6 +82,7 @@ def list_(console: Console, paths_: tuple[Path, ...], lang: str | None, *, as_js
                     "balancers": one.balancers,
                     "addons": one.addons,
                     "only": one.only,
+                    "blank": one.blank,
                     "minutes": one.minutes,
                     "points": one.points,
                 }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from pathlib import Path
 from typing import Annotated, Literal, TypeAlias
 
@@ -125,6 +126,8 @@ class Scenario(Strict):
     balancers: int = Field(1, ge=1, le=2, description="number of load balancers required")
     addons: tuple[str, ...] = Field((), description="required add-ons")
     only: tuple[Trait, ...] = Field((), description="other lab requirements")
+    blank: bool = Field(default=False, description="runs on a blank lab; reset deletes the cluster")
+    previous_version: bool = Field(default=False, description="adds the previous version to apt")
     domain: Domain
     competencies: tuple[str, ...] = Field((), description="CKA competencies that it covers")
     isolated: bool = Field(default=False, description="can stay set up during other exam tasks")
@@ -150,7 +153,7 @@ class Scenario(Strict):
     @property
     def has_namespace(self) -> bool:
         """Whether labtool creates and deletes the namespace `$NS`."""
-        return bool(self.prepare) or self.isolated or self.kind == "build"
+        return not self.blank and (bool(self.prepare) or self.isolated or self.kind == "build")
 
     @property
     def reverted(self) -> tuple[Cleanup, ...]:
@@ -166,7 +169,7 @@ class Scenario(Strict):
     def lab(self) -> str:
         """The least lab that it needs, as words for `labtool create`."""
         more = ["--set lb=2"] * (self.balancers > 1) + [f"--addon {one}" for one in self.addons]
-        return " ".join([self.topology, *more])
+        return " ".join([self.topology, *more, *["--blank"] * self.blank])
 
     @property
     def points(self) -> int:
@@ -181,6 +184,8 @@ class Scenario(Strict):
         known = [name for names in COMPETENCIES.values() for name in names]
         if unknown := [one for one in self.competencies if one not in known]:
             raise ValueError(f"unknown competency {unknown[0]}; available: {', '.join(known)}")
+        if self.blank and self.isolated:
+            raise ValueError("a `blank` scenario owns the whole cluster and cannot be `isolated`")
         if bool(self.faults) != bool(self.symptom):
             raise ValueError("`faults` and `symptom` require each other; a build task has neither")
         if any(not 1 <= n <= len(self.checks) for one in self.mistakes for n in one.fails):
@@ -194,6 +199,20 @@ def read(folder: Path, namespace: str = NAMESPACE) -> Scenario:
     Raises:
         SpecError: every mistake, each with its place.
     """
+    try:
+        stat = (folder / FILE).stat()
+    except OSError:
+        return _parse(folder, namespace)  # reports the cause
+    return _cached(folder, namespace, (stat.st_ctime_ns, stat.st_size))
+
+
+@lru_cache(maxsize=512)
+def _cached(folder: Path, namespace: str, _stamp: tuple[int, int]) -> Scenario:
+    """An exam looks up each of its tasks many times."""
+    return _parse(folder, namespace)
+
+
+def _parse(folder: Path, namespace: str) -> Scenario:
     path = folder / FILE
     try:
         root, values = yaml_file.read(path)

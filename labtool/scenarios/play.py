@@ -21,6 +21,7 @@ from labtool.scenarios.model import FILE, NAMESPACE, Check, Cleanup, Scenario, S
 from labtool.scenarios.stage import Stage
 from labtool.state import operations
 from labtool.state.operations import Kind
+from labtool.upgrade import packages
 from labtool.wait import poll
 
 # A symptom that comes and goes isn't what the title says.
@@ -54,6 +55,8 @@ def start(topology: Topology, provider: Provider, scenario: Scenario, console: C
         with console.step("Find a free namespace"):
             stage = replace(stage, namespace=_free_namespace(stage))
         _check_preconditions(stage, scenario)
+        if scenario.previous_version and stage.previous:
+            packages.add(topology, provider, console, stage.previous)
         library.keep(topology.name, scenario.folder)
         game = Game(str(scenario.folder), stage.namespace).save(topology.name)
         try:
@@ -74,9 +77,10 @@ def start(topology: Topology, provider: Provider, scenario: Scenario, console: C
 
 def _check_preconditions(stage: Stage, scenario: Scenario) -> None:
     """Stop before any change if the setup or the cleanup would destroy the user's work."""
-    for step in scenario.requires:
-        for node in stage.machines(step.where):
-            if (done := stage.run(node, step.do, LOOK_SECONDS)).code:
+    scripts = [("nodes", "expect_unused_node")] * scenario.blank
+    for where, script in scripts + [(step.where, step.do) for step in scenario.requires]:
+        for node in stage.machines(where):
+            if (done := stage.run(node, script, LOOK_SECONDS)).code:
                 raise UsageError(
                     f"cannot start {scenario.id} on lab {stage.topology.name}",
                     cause=f"{node.name}: {(done.output + done.error).strip()}",
@@ -91,8 +95,9 @@ def _free_namespace(stage: Stage) -> str:
     claims.
     """
     going = f"kc get namespaces,persistentvolumes | grep -E '/{NAMESPACE}[ -].*Terminating'"
-    lines = f'soon {GONE_SECONDS} "! {going}" >/dev/null || true\nkc get namespaces -o name'
-    said = stage.run(stage.topology.masters[0], lines)
+    gone = f"! {going} || ! sleep 1"
+    lines = f'soon {GONE_SECONDS} "{gone}" >/dev/null || true\nkc get namespaces -o name'
+    said = stage.run(stage.topology.masters[0], "true" if stage.topology.blank else lines)
     if said.code:
         name = stage.topology.name
         raise LabtoolError(
@@ -126,6 +131,8 @@ def _prepare(stage: Stage, scenario: Scenario, game: Game) -> Game:
     lasting = [
         (n, one) for n, one in enumerate(scenario.checks) if not _NAMESPACED.search(one.look)
     ]
+    if scenario.blank:  # reset deletes the cluster
+        lasting = []
     held = tuple(n for n, one in lasting if judging.judge(stage, one).state is State.RIGHT)
     return replace(game, kept=kept, held=held, uids=_uids(stage, scenario.keeps))
 
@@ -244,6 +251,8 @@ def _undo(stage: Stage, scenario: Scenario, game: Game) -> None:
                 stage.do_on(node, f"CHANGED={int(changed)}\n{fault.undo}")
 
         parallel.each(back, stage.left(fault.where))
+    if scenario.blank:
+        parallel.each(lambda node: stage.do_on(node, "reset_node"), stage.left("nodes"))
     if scenario.kind == "build":
         for node in stage.left(scenario.begin):
             stage.do_on(node, 'rm -rf "/srv/${NS:?}"')

@@ -18,9 +18,10 @@ from labtool.process import Executed
 from labtool.scenarios.model import Scenario, Step, Trait
 from labtool.spec.networks import IPV4
 from labtool.spec.topology_word import parse_topology
+from labtool.spec.versions import RELEASES, Versions, minor
 from labtool.verify.resources.objects import agnhost
 
-STEP_SECONDS = 240
+STEP_SECONDS = 600  # long enough for `kubeadm upgrade apply`
 TIMED_OUT = (124, 137)
 _ROLES = {
     "masters": (Role.MASTER,),
@@ -65,6 +66,12 @@ class Stage:
     provider: Provider
     namespace: str
 
+    @property
+    def previous(self) -> Versions | None:
+        """The release one minor version before the lab's, if labtool supports it."""
+        wanted = minor(self.topology.versions.kubernetes) - 1
+        return next((one for name, one in RELEASES.items() if minor(name) == wanted), None)
+
     def machines(self, words: str) -> list[Node]:
         """The machines that a step names.
 
@@ -105,6 +112,10 @@ class Stage:
 
     def _differs(self, scenario: Scenario) -> list[str]:
         """What the lab has instead of what a scenario is about."""
+        if scenario.blank != self.topology.blank:
+            return [f"{'a' if scenario.blank else 'no'} cluster managed by labtool"]
+        if scenario.previous_version and not self.previous:
+            return ["the oldest supported Kubernetes version"]
         # Shell lines write addresses into URLs as they are, without the brackets of IPv6.
         family = [] if self.topology.families[0] == IPV4 else ["IPv6 as its primary IP family"]
         traits = [_TRAITS[name] for name in scenario.only]
@@ -196,6 +207,10 @@ class Stage:
                 f"{one.name}=https://{one.address}:2380" for one in topology.etcd_members
             ),
             "API_ENDPOINT": topology.endpoint,
+            "POD_CIDR": topology.pod_cidr,
+            "SERVICE_CIDR": topology.service_cidr,
+            "VERSION": topology.versions.kubernetes,
+            "PREVIOUS_VERSION": self.previous.kubernetes if self.previous else "",
             "NS": self.namespace,
             "DOMAIN": topology.domain,
             "AGNHOST": agnhost(topology),

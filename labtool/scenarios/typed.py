@@ -18,7 +18,8 @@ _PLAIN = (
     (r"\$\(\((\d+) \* PACE\)\)", r"\1"),
 )
 _FACT = re.compile(
-    r"\$\{?((?:M|W|LB)\d+|NODE|ADDRESS|MASTERS|ETCD_PEERS|API_ENDPOINT|DOMAIN|AGNHOST)\b"
+    r"\$\{?((?:M|W|LB)\d+|NODE|ADDRESS|MASTERS|ETCD_PEERS|API_ENDPOINT|"
+    r"POD_CIDR|SERVICE_CIDR|VERSION|DOMAIN|AGNHOST)\b"
 )
 
 

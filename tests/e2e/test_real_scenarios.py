@@ -22,7 +22,7 @@ from labtool.scenarios import library
 
 pytestmark = [pytest.mark.e2e, pytest.mark.learn]
 
-ALL = library.everything()
+ALL = [one for one in library.everything() if not one.blank]
 
 
 def play(lab: Lab, verb: str, *words: str, **options: Any) -> Done:
@@ -32,7 +32,7 @@ def play(lab: Lab, verb: str, *words: str, **options: Any) -> Done:
 
 def prove(lab: Lab, name: str) -> None:
     """Each solution passes, the untouched break doesn't, and the lab is as before each time."""
-    done = play(lab, "test", name, "--yes")
+    done = play(lab, "test", name, "--yes", timeout=1800)
     assert done.out.count("passes; start") == len(library.find(name).solutions)
     assert done.out.count("fails as expected") == len(library.find(name).mistakes)
 
@@ -56,6 +56,18 @@ def test_those_for_two_balancers_are_fair(labs: Labs) -> None:
 def test_one_for_add_ons_is_fair(addons_lab: Lab, name: str) -> None:
     """On a lab that has all of them."""
     prove(addons_lab, name)
+
+
+def test_kubeadm_tasks_on_a_blank_lab(labs):
+    lab = labs.create("3-master-1-worker", "tasks", "--blank")
+    for one in library.everything():
+        if one.blank:
+            prove(lab, one.id)
+    # Reset would destroy the user's own cluster.
+    lab.on("m1", "kubeadm", "init", "phase", "certs", "ca", "--config=/root/kubeadm-config.yaml")
+    assert "nodes without a cluster" in play(lab, "start", "join-a-worker", code=2).err
+    lab.on("m1", "test", "-s", "/etc/kubernetes/pki/ca.key")
+    lab.delete()
 
 
 def test_a_learner_is_led_through_one(ha_lab: Lab) -> None:
@@ -138,7 +150,11 @@ def test_an_exam_from_its_first_task_to_its_score(ha_lab: Lab, tmp_path: Path) -
     assert "during an exam" in play(ha_lab, "solve", "--do", code=2).err
     selector = '[{"op": "remove", "path": "/spec/selector/tier"}]'
     ha_lab.kubectl("-n", "shop", "patch", "service", "web", "--type=json", "-p", selector)
+    exam("flag", ha_lab.name)
     exam("next", ha_lab.name)
+    exam("open", ha_lab.name, "1")
+    tasks = exam("status", ha_lab.name, "--json").data["tasks"]
+    assert [(t["state"], t["flagged"]) for t in tasks] == [("current", True), ("submitted", False)]
     done = exam("end", ha_lab.name, "--json", "--report", str(tmp_path / "out"), code=1).data
     assert [task["reached"] for task in done["tasks"]] == [3, 0]
     assert done["per_cent"] == 50

@@ -29,6 +29,7 @@ from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.process import Executed
 from labtool.scenarios import exam, game_state, judging, library, phrases, play, progress, typed
+from labtool.scenarios.curriculum import COMPETENCIES
 from labtool.scenarios.exam import Exam
 from labtool.scenarios.game_state import Game
 from labtool.scenarios.model import FILE, Check, Fault, Scenario, read
@@ -57,7 +58,7 @@ def each(scenario: Scenario) -> list[tuple[str, str]]:
 @pytest.mark.parametrize("scenario", ALL, ids=lambda one: one.id)
 def test_its_machines_are_in_the_lab_that_it_names(scenario: Scenario) -> None:
     """Else `start` would refuse the very lab that it asks for."""
-    lab = plan(scenario.topology, lb=scenario.balancers)
+    lab = plan(scenario.topology, lb=scenario.balancers, blank=scenario.blank)
     lab = planning.with_addons(lab, scenario.addons)
     stage = Stage(lab, DockerProvider.__new__(DockerProvider), "shop")
     assert not stage.lacks(scenario)
@@ -168,6 +169,39 @@ def test_its_texts_are_there_in_both_languages(scenario: Scenario) -> None:
     texts += [one.name for one in (*scenario.solutions, *scenario.mistakes)]
     assert [one.en for one in texts if not re.search(r"[\u0400-\u04ff]", one.ru)] == []
     assert [one.en for one in texts if re.search(r"[\u0400-\u04ff]", one.en)] == []
+
+
+def test_every_competency_has_a_build_task():
+    builds = [one for one in ALL if one.kind == "build"]
+    covered = {name for one in builds for name in one.competencies}
+    assert covered == {name for names in COMPETENCIES.values() for name in names}
+    assert [one.id for one in builds if not one.mistakes] == []
+    assert [one.id for one in ALL if not one.competencies] == []
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        ({"symptom": {"where": "m1", "shows": "true"}}, "require each other"),
+        ({"faults": [{"where": "m1", "do": "true"}]}, "require each other"),
+        ({"competencies": ["rbak"]}, "unknown competency rbak"),
+        ({"blank": True}, "cannot be `isolated`"),
+        ({"checks": yaml.safe_load(SMALL)["checks"]}, "check numbers from 1 to 1"),
+    ],
+)
+def test_an_inconsistent_build_task_is_rejected(tmp_path, change, message):
+    data = yaml.safe_load((library.find("set-namespace-limits").folder / FILE).read_bytes())
+    with pytest.raises(SpecError) as caught:
+        read(write(tmp_path / "mine", yaml.safe_dump(data | change)))
+    assert message in caught.value.mistakes[0]
+
+
+def test_blank_and_managed_labs_support_different_scenarios():
+    init, service = library.find("initialize-a-cluster"), library.find("service-refuses")
+    managed, blank = (Stage(plan(blank=value), None, "shop") for value in (False, True))
+    assert managed.lacks(init) == "a cluster managed by labtool"
+    assert managed.remedy(init) == "labtool create 1-node --blank --name practice"
+    assert blank.lacks(service) == "no cluster managed by labtool"
 
 
 def write(folder: Path, text: str) -> Path:
@@ -384,6 +418,8 @@ def test_the_quickest_time_is_kept() -> None:
         ("found it is so", 1, "it is so"),
         ("cannot nobody answers", 75, "nobody answers"),
         ("soon 5 true", 0, ""),
+        (r"printf '\xef\xbb\xbfb \r\n\r\na' >$FILE; expect_lines $FILE $'a\nb'", 0, ""),
+        (r"expect_lines $FILE $'a\nb'", 1, ""),
         ("soon 0 false", 1, "timed out waiting for: false"),
         ("edit $FILE s/a/b/; cat $FILE", 0, "b"),
         ("edit $FILE s/a/b/ s/nothing/c/", 9, "nothing to change"),
