@@ -21,6 +21,7 @@ from pydantic import BaseModel
 from labtool import cli
 from labtool.plan.addons import ADD_ONS
 from labtool.plan.components import COMPONENTS, Bind, Component, Port, Role
+from labtool.scenarios import curriculum, library
 from labtool.spec.lab_spec import LabSpec
 
 _HERE = Path(__file__).resolve().parent
@@ -148,6 +149,23 @@ def add_ons() -> str:
     )
 
 
+def competencies() -> str:
+    """The scenarios for each CKA competency."""
+    scenarios, lines = library.everything(), []
+    for domain, names in curriculum.COMPETENCIES.items():
+        lines += [f"## {domain.capitalize()} ({curriculum.WEIGHTS[domain]}%)", ""]
+        lines += ["| Competency | ID | Build tasks | Repairs |", "|--|--|--|--|"]
+        for name, summary in names.items():
+            covering = [one for one in scenarios if name in one.competencies]
+            build, repair = (
+                ", ".join(f"`{one.id}`" for one in covering if one.kind == kind) or "-"
+                for kind in ("build", "repair")
+            )
+            lines.append(f"| {summary} | `{name}` | {build} | {repair} |")
+        lines.append("")
+    return "\n".join(lines)
+
+
 # -- roles -------------------------------------------------------------------------------------
 
 _ROLES = _HERE.parent / "roles"
@@ -237,6 +255,7 @@ PAGES = {
     "lab-yaml.md": fields,
     "commands.md": commands,
     "addons.md": add_ons,
+    "cka.md": competencies,
     "roles.md": role_variables,
 }
 

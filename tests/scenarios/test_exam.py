@@ -22,7 +22,7 @@ from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.machines.docker import DockerProvider
 from labtool.scenarios import exam as exams
-from labtool.scenarios import game_state, library, play, results, score
+from labtool.scenarios import game_state, library, play, progress, results, score
 from labtool.scenarios.exam import Exam, Result
 from labtool.scenarios.game_state import Game
 from labtool.scenarios.judging import Answer, State
@@ -30,6 +30,7 @@ from labtool.scenarios.model import Scenario, read
 from labtool.state import operations
 from labtool.state.operations import Kind
 
+RELEASED = Path(__file__).parents[1] / "released/007a6692/training"
 ALL = library.everything()
 SERVICE, VOLUME = library.find("service-refuses"), library.find("volume-not-used-again")
 
@@ -361,6 +362,25 @@ def test_cluster_wide_tasks_are_drawn_last():
     wide = [not one.isolated for one in exams.draw(ALL, 16, 7)]
     assert wide == sorted(wide)
     assert set(wide) == {False, True}
+
+
+def test_an_exam_started_by_release_007a6692_continues_in_any_order(sitting, monkeypatch):
+    for name in ("exam.json", "scenario.json"):
+        shutil.copy(RELEASED / name, paths.lab_dir("3-master"))
+    exam = exams.require("3-master")
+    monkeypatch.setattr(time, "time", lambda: exam.began + 30)
+    assert (exam.number, exam.left) == (2, 22.5 * 60 - 61.5 - 30)
+    answer(sitting, exam.task, State.RIGHT)
+    assert run("flag", "next").task == VOLUME
+    run("open 1", "open 2")
+    assert final_points(sitting) == [3, exam.task.points, 0]
+
+
+def test_progress_and_results_of_release_007a6692_open():
+    shutil.copy(RELEASED / "scenarios.json", paths.private_dir(paths.state_dir()))
+    progress.note("back-up-etcd", 10, hints=0)
+    assert progress.solved()[SERVICE.id]["seconds"] == 62
+    assert results.read([RELEASED / "result.json"])[0].share("networking") == "3 / 3"
 
 
 def test_the_score_sheet(tmp_path: Path) -> None:
