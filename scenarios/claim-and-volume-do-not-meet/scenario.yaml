@@ -7,7 +7,7 @@ story:
     Pending. Make /archive/word on that volume readable from reader.
   ru: >
     Для архива в пространстве имён $NS на m1 создали том с прошлогодними файлами. Но PVC archive ждёт, и вместе с
-    ней — под reader. Сделайте так, чтобы reader прочитал /archive/word.
+    ним — под reader. Сделайте так, чтобы reader прочитал /archive/word.
 topology: 1-node
 domain: storage
 competencies: [persistent-volumes]

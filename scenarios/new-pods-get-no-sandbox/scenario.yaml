@@ -64,7 +64,7 @@ checks:
       ru: образ sandbox
 hints:
   - en: "`kubectl -n $NS describe pod` shows the image. Which component needs it?"
-    ru: "`kubectl -n $NS describe pod` указывает образ. Какому компоненту он нужен?"
+    ru: "`kubectl -n $NS describe pod` покажет образ. Какому компоненту он нужен?"
   - en: "`crictl images` lists a pause image with a different registry and tag."
     ru: "`crictl images` показывает образ pause из другого реестра и другой версии."
   - en: Check the sandbox setting in /etc/containerd/config.toml.
@@ -95,5 +95,5 @@ explanation:
   ru: >
     В каждом поде на один контейнер больше, чем вы просили: pause удерживает общее сетевое пространство имён. Его
     запускает среда выполнения, поэтому имя образа записано в её настройках, а не в манифестах. На узлы без доступа
-    к реестру его загружают заранее; нужный указывает `kubeadm config images list`.
+    к реестру его загружают заранее; нужный покажет `kubeadm config images list`.
     kubernetes.io/docs/setup/production-environment/container-runtimes

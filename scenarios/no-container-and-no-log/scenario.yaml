@@ -56,7 +56,7 @@ hints:
   - en: The container was never created. Which component should have created it?
     ru: Нет контейнера — нет и его лога. Кто должен был его запустить?
   - en: The kubelet journal shows the file and line that it cannot parse.
-    ru: Журнал юнита kubelet указывает файл и строку, которую не удаётся прочитать.
+    ru: Журнал юнита kubelet покажет файл и строку, которую не удаётся прочитать.
   - en: YAML does not allow tabs for indentation.
     ru: В YAML для отступа нельзя использовать табуляцию.
 solutions:

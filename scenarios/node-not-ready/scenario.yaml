@@ -55,7 +55,7 @@ hints:
   - en: Ready=Unknown means that the kubelet stopped reporting. Is it running?
     ru: NotReady с Unknown значит, что kubelet больше ничего не сообщает. Работает ли он?
   - en: The kubelet journal reports a missing file.
-    ru: Журнал юнита kubelet указывает файл, которого ему не хватает.
+    ru: Журнал юнита kubelet покажет файл, которого ему не хватает.
   - en: clientCAFile in /var/lib/kubelet/config.yaml points to a file that does not exist.
     ru: clientCAFile в /var/lib/kubelet/config.yaml указывает на файл, которого нет.
 solutions:

@@ -75,7 +75,7 @@ solutions:
               --key $PKI/etcd/healthcheck-client.key "https://127.0.0.1:2379/v3/cluster/member/$1" -d "$2"
           }
           unstarted() { ask list '{}' | jq -r '.members[] | select(.name == null) | .ID'; }
-          # A request that meets a change of leader is dropped, and by HTTP nobody hears of it.
+          # The HTTP API silently drops a request during a leader change.
           while id=$(unstarted) && [ -n "$id" ]; do
             ask remove "{\"ID\": \"$id\"}" >/dev/null || sleep 1
           done

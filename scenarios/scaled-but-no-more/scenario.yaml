@@ -64,7 +64,7 @@ hints:
   - en: A control-plane component is crash-looping. Find it with `crictl ps -a`.
     ru: Один компонент control plane завершается вскоре после каждого запуска. Его покажет `crictl ps -a`.
   - en: The last line of its log reports a missing file.
-    ru: Последняя строка его лога указывает файл, которого нет.
+    ru: Последняя строка его лога покажет файл, которого нет.
 solutions:
   - name:
       en: correct the key path

@@ -103,7 +103,7 @@ explanation:
     kubernetes.io/docs/concepts/extend-kubernetes/api-extension/apiserver-aggregation
   ru: >
     Контроллер удаляет пространство имён, когда знает, что в нём ничего не осталось, и для этого опрашивает каждую
-    группу API. APIService передаёт группу приложению в кластере, например metrics-server; если удалить её без
+    группу API. APIService передаёт группу приложению в кластере, например metrics-server; если удалить его без
     APIService, перестают удаляться все пространства имён. Снять finalizer — значит помочь одному из них и,
     возможно, оставить объекты, которых никто не увидит.
     kubernetes.io/docs/concepts/extend-kubernetes/api-extension/apiserver-aggregation

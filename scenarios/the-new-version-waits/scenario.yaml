@@ -106,7 +106,7 @@ checks:
       ru: стратегию обновления Deployment
 hints:
   - en: "`kubectl describe pod` shows that the pending pod needs a resource that is in use."
-    ru: "`kubectl describe pod` для ожидающего пода указывает то, что ему нужно и что занято другим подом."
+    ru: "`kubectl describe pod` для ожидающего пода покажет то, что ему нужно и что занято другим подом."
   - en: Only one pod in the cluster can use a ReadWriteOncePod volume.
     ru: Том с режимом ReadWriteOncePod доступен только одному поду во всём кластере.
   - en: By default, a rolling update stops the old pod only after the new one is ready.

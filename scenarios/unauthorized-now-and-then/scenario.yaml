@@ -96,7 +96,7 @@ solutions:
           done
       - where: masters
         do: |
-          # Into the files that are there, which keep who may read them.
+          # Overwrite the existing files to keep their permissions.
           for file in key pub; do cat /root/sa.$file >$PKI/sa.$file; done
           rm /root/sa.key /root/sa.pub
           restart_pod kube-apiserver kube-controller-manager
