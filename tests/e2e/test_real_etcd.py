@@ -32,7 +32,7 @@ def test_commands_know_its_nodes(etcd_lab: Lab) -> None:
     assert {("e1", "2379/tcp"), ("e3", "2380/tcp")} <= ports
     assert ("m1", "2379/tcp") not in ports
     assert '"level"' in etcd_lab.run("logs", "e1", "etcd", "-n", "5").out
-    assert "there are: kube-apiserver" in etcd_lab.run("logs", "m1", "etcd", code=2).err
+    assert "components: kube-apiserver" in etcd_lab.run("logs", "m1", "etcd", code=2).err
 
 
 def test_the_api_goes_on_without_one_member(etcd_lab: Lab) -> None:

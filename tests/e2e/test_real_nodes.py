@@ -92,7 +92,7 @@ def test_a_learner_in_the_way_and_a_command_cut_off(lab: Lab, log: Path) -> None
         finally:
             code = press_ctrl_c(job)
         assert code == 130
-        assert f"Taking learner (not started) at https://{ghost}:2380 out" in log.read_text()
+        assert f"Removing unknown learner (not started) at https://{ghost}:2380" in log.read_text()
         assert lab.voters("m1") == MASTERS
         resume = f"unfinished node change. next: labtool node add {lab.name} master"
         assert resume in " ".join(lab.run("status").err.split())
@@ -172,7 +172,7 @@ def test_cut_off_at_every_moment_while_a_client_writes(lab: Lab, log: Path) -> N
             cut_off_after(lab, log, moment, "add", "master")
         node(lab, "add", "master")
         assert_whole(lab, MASTERS | {"m4"})
-        for moment in ("Drain m4", "Take m4 out", "✓ Roles:"):
+        for moment in ("Drain m4", "Remove m4", "✓ Roles:"):
             cut_off_after(lab, log, moment, "remove", "m4", "--yes")
         node(lab, "remove", "m4")
         assert_whole(lab, MASTERS)
@@ -181,7 +181,7 @@ def test_cut_off_at_every_moment_while_a_client_writes(lab: Lab, log: Path) -> N
 def test_a_replacement_cut_off_while_a_client_writes(lab: Lab, log: Path) -> None:
     """Until it is ended, no other node may be changed."""
     with writing(lab, 6):
-        cut_off_after(lab, log, "Take m2 out", "replace", "m2", "--yes")
+        cut_off_after(lab, log, "Remove m2", "replace", "m2", "--yes")
         # Nothing else may change the lab meanwhile; the engine can't be fooled either.
         assert "replace m2" in node(lab, "remove", "m3", code=2).err
         node(lab, "replace", "m2")

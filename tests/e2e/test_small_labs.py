@@ -122,7 +122,7 @@ def test_cut_off_at_each_stage_and_created_then(labs: Labs, log: Path) -> None:
     lab.run_pod("at-last")
     shutil.rmtree(lab.state)
     assert name in {row["name"] for row in labs.cli.run("list", "--json").data}
-    assert "state folder" in lab.run("status", code=1).err
+    assert "state directory is missing" in lab.run("status", code=1).err
     deleted = lab.delete()
     assert deleted.out == ""
     assert_no_trace(lab.cli, name)
