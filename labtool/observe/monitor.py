@@ -212,6 +212,7 @@ class Monitor:
             sample, now = _pulse(self._topology, agent, previous), time.monotonic()
             if sockets_at is not None and sample != previous:
                 self.alert()
+                self._store(agent.node, sample)  # an election must not wait for the sockets
             if sockets_at is None or sample != previous or now > sockets_at + self._intervals[1]:
                 sample, sockets_at = _with_sockets(self._topology, agent, sample), now
             self._store(agent.node, previous := sample)

@@ -159,7 +159,8 @@ def test_a_trace_is_drawn_as_a_waterfall(page):
     expect(page.get_by_role("alert")).to_contain_text("invalid manifest")
     click(page, "Deployment + Service")
     click(page, "Run trace")
-    expect(page.locator(".step[data-state=observed]")).to_have_count(12)
+    expect(page.locator(".step").first).to_be_visible()
+    assert page.locator(".step[data-state=observed]").count() == 12, page.inner_text("main")
     screenshot(page, "trace")
     page.reload()
     page.get_by_text("etcd write").click()
@@ -204,7 +205,7 @@ def test_terminals_end_with_the_server(ha_lab, page, server):
 
 
 def test_an_exam_has_a_timer_and_a_task_list(ha_lab, page, tmp_path):
-    for name in ("the-job-never-ends", "robot-is-forbidden"):
+    for name in ("the-job-never-ends", "the-claim-works-elsewhere"):
         shutil.copytree(ROOT / "scenarios" / name, tmp_path / "exam" / name)
     ha_lab.cli.run("exam", "start", ha_lab.name, "--only", str(tmp_path / "exam"))
     click(page, "Practice", "link")
@@ -254,7 +255,7 @@ def test_fail_the_etcd_leader_and_see_the_election(ha_lab, page, action, state):
         assert ha_lab.is_etcd_leader(leader.inner_text())
         expect(page.locator(".chip.leader")).to_have_count(3)
         picture = screenshot(page, f"cluster-{state}")
-        if action == "Stop" and os.environ.get("LABTOOL_UPDATE_SCREENSHOT"):
+        if action == "Freeze" and os.environ.get("LABTOOL_UPDATE_SCREENSHOT"):
             shutil.copyfile(picture, ROOT / "docs" / "images" / "ui.png")
         click(page, f"Restore {old}")
         expect_healthy(page)
