@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
 # Commands with these options do not involve a lab; --endpoints may name this host's loopback.
 _NATIVE_OPTIONS = frozenset({"-h", "--help", "--version", "--endpoints"})
+# Commands that listen on 127.0.0.1 for the user.
+_SERVERS = frozenset({"kubectl", "ui"})
 _ALL_LABS = frozenset({"list", "doctor", "artifacts", "bundle", "load", "saves"})
 
 
@@ -58,8 +60,7 @@ def run_in_controller(argv: Sequence[str]) -> int:
         # The controller can only check the VM's ports.
         ports = {(spec.api_port, "tcp"), *((p.host_port, p.protocol) for p in spec.ports)}
         inspection.require(host_access.check_ports(ports))
-    # An etcd drill listens on ports for its own use.
-    return session.run(argv, host_paths(argv), console, forward=words[0] != "etcd")
+    return session.run(argv, host_paths(argv), console, forward=words[0] in _SERVERS)
 
 
 def host_paths(argv: Sequence[str]) -> list[str]:

@@ -1,7 +1,7 @@
 """Runs inside the controller container, initially as root.
 
-run SETTINGS  becomes the user and executes labtool
-watch         prints the loopback ports of that process; interrupts it when stdin closes
+run SETTINGS   becomes the user and executes labtool
+watch [ports]  interrupts that process when stdin closes; optionally prints its loopback ports
 """
 
 from __future__ import annotations
@@ -73,20 +73,21 @@ def listening_ports(pid: int) -> list[int]:
     )
 
 
-def _watch() -> None:
+def _watch(*, ports: bool) -> None:
     pid = 0
-    while not select.select([0], [], [], 0.25)[0]:
+    while not select.select([0], [], [], 0.5)[0]:
         with suppress(OSError, ValueError):  # the command has not started yet
             if not pid:
                 pid, uid, gid = json.loads(_PROCESS.read_bytes())
                 _become(uid, gid)
-            os.write(1, "".join(f"{port}\n" for port in listening_ports(pid)).encode())
+            if ports:
+                os.write(1, "".join(f"{port}\n" for port in listening_ports(pid)).encode())
     if pid:
         os.kill(pid, signal.SIGINT)
 
 
 if __name__ == "__main__":
     if sys.argv[1] == "watch":
-        _watch()
+        _watch(ports="ports" in sys.argv)
     else:
         _run(**json.loads(sys.argv[2]))

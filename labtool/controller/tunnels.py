@@ -14,10 +14,10 @@ from labtool.host.container_exec import STDOUT, Exec
 def follow(container: str, console: Console, *, forward: bool) -> None:
     """Watch the command until it exits. If this process is killed, the agent interrupts it."""
     seen: set[int] = set()
-    argv = [image.PYTHON, "-P", "-m", agent.__name__, "watch"]
+    argv = [image.PYTHON, "-P", "-m", agent.__name__, "watch", *(["ports"] if forward else [])]
     with suppress(OSError), closing(Exec(container, argv, stdin=True)) as watch:
         for stream, chunk in watch.frames():
-            if not forward or stream != STDOUT:
+            if stream != STDOUT:
                 continue
             # The daemon also reports a failed exec on stdout.
             for port in {int(line) for line in chunk.splitlines() if line.isdigit()} - seen:

@@ -236,7 +236,7 @@ def _raw(running: Exec) -> Iterator[None]:
 
     before = termios.tcgetattr(0)
     signal.signal(signal.SIGWINCH, resize)
-    tty.setraw(0)
+    tty.setraw(0, termios.TCSANOW)  # keep input that was typed ahead
     try:
         resize()
         yield
