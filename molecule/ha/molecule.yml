@@ -26,11 +26,15 @@ ansible:
   playbooks:
     create: ../shared/create.yml
     converge: ../shared/converge.yml
-    verify: ../shared/verify.yml
+    side_effect: ../shared/ready.yml
     destroy: ../shared/destroy.yml
 # Nothing comes from Galaxy: all that is used is in the repository.
 prerun: false
 scenario:
-  test_sequence: [destroy, syntax, create, converge, idempotence, verify, destroy]
+  test_sequence: [destroy, syntax, create, converge, idempotence, side_effect, verify, destroy]
 verifier:
-  name: ansible
+  name: testinfra
+  directory: ${MOLECULE_PROJECT_DIRECTORY}/labtool/verify/suite
+  options:
+    connection: docker
+    hosts: molecule-ha-lb1,molecule-ha-m1,molecule-ha-m2,molecule-ha-m3,molecule-ha-w1

@@ -27,11 +27,16 @@ ansible:
   playbooks:
     create: create.yml
     converge: ../shared/converge.yml
-    verify: ../shared/verify.yml
+    side_effect: ../shared/ready.yml
     destroy: destroy.yml
 # Nothing comes from Galaxy: all that is used is in the repository.
 prerun: false
 scenario:
-  test_sequence: [destroy, syntax, create, converge, idempotence, verify, destroy]
+  test_sequence: [destroy, syntax, create, converge, idempotence, side_effect, verify, destroy]
 verifier:
-  name: ansible
+  name: testinfra
+  directory: ${MOLECULE_PROJECT_DIRECTORY}/labtool/verify/suite
+  options:
+    hosts: ansible://all
+    sudo: true
+    ansible-inventory: ${MOLECULE_EPHEMERAL_DIRECTORY}/labtool/state/labs/molecule-ssh/inventory/hosts.yml
