@@ -207,6 +207,11 @@ class DockerProvider:
             self.start(topology, [n for n in running if states[n.name] == "paused"])
         self._each(lambda n: self._api.stop(n.machine, timeout=patience[n.machine]), running)
 
+    def kill(self, topology: Topology, machines: Sequence[Node]) -> None:
+        """Stop nodes at once, as a power failure does."""
+        del topology
+        self._each(lambda n: self._api.stop(n.machine, timeout=0), machines)
+
     def pause(self, topology: Topology, machines: Sequence[Node]) -> None:
         """Freeze every process of running nodes; `start` resumes them."""
         states = self.states(topology)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from labtool.etcd.drill.faults import FAULTS
+from labtool.etcd.drill import faults
 from labtool.observe.api import Json
 from labtool.scenarios import library
 from labtool.ui.session import Parameters, Session
@@ -18,7 +18,13 @@ _NUMBERS = tuple(map(str, range(1, 100)))
 
 def report_options(session: Session, _: Parameters) -> Json:
     """What the Reports view offers."""
-    return {"areas": _areas(session), "faults": {fault.id: fault.title for fault in FAULTS}}
+    return {"areas": _areas(session), "faults": _faults(session)}
+
+
+def _faults(session: Session) -> dict[str, str]:
+    members = len(session.topology.etcd_members)
+    applicable = faults.select((), list(faults.BY_ID), members, None, local=False)
+    return {fault.id: fault.title for fault in applicable}
 
 
 def _areas(session: Session) -> list[str]:
@@ -35,8 +41,8 @@ def _trace(session: Session, given: Parameters) -> list[str]:
 def _reports(session: Session, given: Parameters) -> list[str]:
     lab = session.topology.name
     if given.choice("action", ("verify", "drill")) == "drill":
-        fault = given.choice("fault", [fault.id for fault in FAULTS])
-        return ["etcd", "drill", lab, fault, "--report"]
+        fault = given.choice("fault", _faults(session))
+        return ["etcd", "drill", lab, fault, "--no-rerun", "--report"]
     area = [given.choice("area", _areas(session))] if given["area"] else []
     return ["verify", lab, *area, "--all", "--report"]
 

@@ -61,7 +61,7 @@ def power(session: Session, given: Parameters) -> Json:
     node = topology.node(given["node"])
     if not isinstance(provider, DockerProvider):
         raise UsageError("labtool cannot stop or start the hosts of an SSH lab")
-    actions = {"stop": provider.stop, "freeze": provider.pause, "restore": provider.start}
+    actions = {"stop": provider.kill, "freeze": provider.pause, "restore": provider.start}
     action = actions[given.choice("action", actions)]
     with operations.lock(topology.name):
         session.live.alert()

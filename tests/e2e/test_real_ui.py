@@ -234,7 +234,7 @@ def test_reports_of_verify_and_a_drill(ha_lab, page):
     with ha_lab.at_risk():
         page.get_by_label("Fault").select_option("X3")
         click(page, "Run drill")
-        expect(report).to_contain_text("linearizable", ignore_case=True)
+        expect(report).to_contain_text("Passes X3")
     screenshot(page, "drill-dark")
 
 
@@ -246,11 +246,13 @@ def test_fail_the_etcd_leader_and_see_the_election(ha_lab, page, action, state):
     assert ha_lab.is_etcd_leader(old)
     with ha_lab.at_risk():
         click(page, f"{action} {old}")
-        expect(page.locator(f".node.failed[data-id={old}]")).to_be_visible()
         # The election and the health checks take up to 3 s, and the page may take 3 s more.
         soon = {"timeout": pace.here(6) * 1000}
         expect(leader).to_have_text(re.compile(rf"(?!{old})m\d"), **soon)
         expect(page.locator("[data-tile=lb1]")).to_contain_text(f"{old} DOWN", **soon)
+        expect(page.locator(".node.failed")).to_contain_text(
+            re.compile(f"{old}.*(frozen|stopped)", re.DOTALL)
+        )
         assert ha_lab.states()[old] == state
         assert ha_lab.is_etcd_leader(leader.inner_text())
         expect(page.locator(".chip.leader")).to_have_count(3)

@@ -1,0 +1,37 @@
+"""The commands that the page runs."""
+
+from __future__ import annotations
+
+import click
+import pytest
+from plans import plan
+
+from labtool import cli
+from labtool.ui import actions
+from labtool.ui.session import Parameters, Session
+
+EXAM = [f"exam-{verb}" for verb in ("start", "open", "next", "flag", "unflag", "end")]
+ACTIONS = {
+    "trace": ["pod", "deployment", "manifest"],
+    "reports": ["verify", "drill"],
+    "practice": ["start", "check", "hint", "solve", "reset", *EXAM],
+}
+
+
+@pytest.mark.parametrize("view", actions.COMMANDS)
+def test_the_command_line_accepts_every_action(view):
+    session = Session(plan(), None, "en", None)
+    values = {"namespace": "--help", "area": "ETCD", "fault": "X3", "scenario": "service-refuses"}
+    for action in ACTIONS[view]:
+        given = Parameters(values, action=action, tasks="3", number="2")
+        words, command = actions.COMMANDS[view](session, given), cli.root
+        while isinstance(command, click.Group):
+            command = command.get_command(click.Context(command), words.pop(0))
+        parsed = command.make_context(action, words + ["out"] * (words[-1] == "--report")).params
+        assert (parsed.get("lab") or parsed["words"][0]) == "3-master"
+
+
+def test_only_faults_that_apply_to_the_lab_are_offered():
+    offered = actions.report_options(Session(plan("1-node"), None, "en", None), Parameters())
+    assert "X7" in offered["faults"]
+    assert offered["faults"].keys().isdisjoint({"X10", "X15"})
