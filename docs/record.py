@@ -1,6 +1,6 @@
 """Records the README picture, docs/images/terminal.svg, from a real lab.
 
-    python docs/record.py
+python docs/record.py
 """
 
 from __future__ import annotations
@@ -39,7 +39,12 @@ def _run(command: str, code: int, home: str) -> str:
         "COLUMNS": str(_COLUMNS),
     }
     done = subprocess.run(
-        command.split(), env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+        command.split(),
+        env=env,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        check=False,
     )
     if done.returncode != code:
         sys.exit(f"{command} exited with {done.returncode}:\n{done.stdout}")
