@@ -19,7 +19,7 @@ from functools import partial
 import docker
 from create import Measured, measure
 
-from labtool.artifacts import debian, missing_parts, node_image, store
+from labtool.artifacts import debian, digests, missing_parts, node_image, store
 from labtool.console import Console
 from labtool.plan.topology import Topology
 from labtool.state import lab
@@ -61,7 +61,7 @@ def verify_figures(topology: Topology, create: float) -> Iterator[Figure]:
 def artifact_figures(topology: Topology, create: float) -> Iterator[Figure]:
     """Assemble the node image from cached binaries, and write a bundle."""
     versions, console = topology.versions, Console(quiet=True)
-    rootfs = missing_parts.rootfs_entry().path / debian.ROOTFS
+    rootfs = digests.rootfs_entry().path / debian.ROOTFS
     with store.only_builder(console):
         began = time.monotonic()
         binary = partial(missing_parts.program_path, versions)

@@ -6,7 +6,7 @@ import ipaddress
 import secrets
 import shlex
 from collections.abc import Sequence
-from contextlib import AbstractContextManager, ExitStack, closing
+from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
 from typing import Any, Self
 
@@ -17,8 +17,8 @@ from labtool.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.etcd.drill import timed_faults
-from labtool.host import engine
 from labtool.machines import Provider
+from labtool.machines.docker import DockerProvider
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.spec import downloads, lab_yaml
@@ -115,16 +115,14 @@ class Lab:
         """Power off nodes."""
         nodes, undo = self._begin_fault(names)
         undo.callback(self._provider.start, self._topology, nodes)
-        self._provider.stop(self._topology, nodes)
+        DockerProvider().kill(self._topology, nodes)
         return undo
 
     def freeze(self, *names: str) -> AbstractContextManager[object]:
         """Pause every process on nodes. Their connections stay open and hang."""
         nodes, undo = self._begin_fault(names)
         undo.callback(self._provider.start, self._topology, nodes)
-        with closing(engine.client()) as client:
-            for node in nodes:
-                client.api.pause(node.machine)
+        DockerProvider().pause(self._topology, nodes)
         return undo
 
     def partition(self, *names: str) -> AbstractContextManager[object]:

@@ -2,7 +2,7 @@
 
 from contextlib import closing, contextmanager
 
-from labtool.artifacts import debian, imported_images, missing_parts, oci
+from labtool.artifacts import debian, digests, imported_images, oci
 from labtool.plan.addons.dashboard import DASHBOARD, PORT
 
 
@@ -12,7 +12,7 @@ def headlamp_image(cli, directory):
         yield
         return
     name, layer, archive = DASHBOARD.images["headlamp"], directory / "files", directory / "image"
-    with closing(debian.Rootfs(missing_parts.rootfs_entry().path / debian.ROOTFS)) as rootfs:
+    with closing(debian.Rootfs(digests.rootfs_entry().path / debian.ROOTFS)) as rootfs:
         writer = oci.LayerWriter(layer)
         writer.from_rootfs(rootfs, "usr/bin/busybox")
         writer.text("www/index.html", "Stand-in for Headlamp")
