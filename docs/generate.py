@@ -21,17 +21,18 @@ from pydantic import BaseModel
 from labtool import cli
 from labtool.plan.addons import ADD_ONS
 from labtool.plan.components import COMPONENTS, Bind, Component, Port, Role
+from labtool.plan.sockets import SOCKETS
 from labtool.scenarios import curriculum, library
 from labtool.spec.lab_spec import LabSpec
 
 _HERE = Path(__file__).resolve().parent
 _MARK = "<!-- generated from here on: python docs/generate.py -->\n"
 _BIND = {
-    Bind.ANY: "every address",
-    Bind.ANY_FAMILY: "every address",
+    Bind.ANY: "all addresses",
+    Bind.ANY_FAMILY: "all addresses",
     Bind.NODE: "node address and 127.0.0.1",
     Bind.NODE_ONLY: "node address",
-    Bind.ANY_AND_NODE: "every address, and node address",
+    Bind.ANY_AND_NODE: "all addresses and the node address",
     Bind.LOOPBACK: "loopback",
     Bind.EACH_LOOPBACK: "loopback of each family",
     Bind.LOOPBACK_IPV4: "127.0.0.1",
@@ -41,7 +42,7 @@ _BIND = {
 
 def ports() -> str:
     """The page of all ports."""
-    rows = [_port_row(c, p) for c in COMPONENTS for p in c.ports]
+    rows = [_port_row(c, p) for c in (*COMPONENTS, *SOCKETS) for p in c.ports]
     # What runs in two ways calls the same others.
     calls = {c.name: f"| {', '.join(c.calls) or '-'} | {_code(c.health)} |" for c in COMPONENTS}
     body = "\n".join(
@@ -122,7 +123,7 @@ def _command(context: click.Context) -> list[str]:
     usage = " ".join([context.command_path, *command.collect_usage_pieces(context)])
     lines = [f"## {context.command_path}", "", f"    {usage}", "", *_paragraphs(command.help), ""]
     options = [p.get_help_record(context) for p in command.params if isinstance(p, click.Option)]
-    if options:
+    if any(options):
         lines += ["| Option | Description |", "|--|--|"]
         lines += [f"| `{_cell(row[0])}` | {_cell(row[1])} |" for row in options if row]
         lines.append("")

@@ -18,7 +18,7 @@ def ensure(console: Console) -> Path | None:
     """The directory with xterm.js; None, after a warning, if it cannot be downloaded."""
     if not ENTRY.present:
         try:
-            with console.step("Preparing xterm.js", leaves=False):
+            with console.step("Prepare xterm.js", leaves=False):
                 ENTRY.create(_fill)
         except OSError as error:
             console.warn(

@@ -114,7 +114,7 @@ def _in_the_api(step: InstallStep, rotation: Rotation, console: Console) -> list
     behind: list[str] = []
     refresh_kubeconfigs(step)
     if rotation.stage is not Stage.LEAVES and "ca" in rotation.authorities:
-        with console.step("ConfigMaps and system pods") as shown:
+        with console.step("Update ConfigMaps and restart system pods") as shown:
             shown.update("cluster-info")
             Playbook("trust", step.state).start().follow(shown.update)
             restart_workloads.publish(step.topology, step.store, shown.update)

@@ -42,7 +42,7 @@ def command(console: Console, words: tuple[str, ...], lang: str | None, *, as_js
     if labs or lab.known():
         topology, provider = _labs.find(labs[0] if labs else None)
         component = explain.find_component(name, topology)
-        with console.step("Reading the lab", leaves=False):
+        with console.step("Inspect the lab", leaves=False):
             snapshot = observe(topology, provider)
             node = explain.first_running_node(component, snapshot)
             found = explain.read_certificates(topology, provider, component, node) if node else ()

@@ -34,7 +34,7 @@ def command(console: Console, words: tuple[str, ...], *, replace: bool) -> None:
         raise UsageError("expected one save name", next_step=f"labtool save {topology.name} NAME")
     made = take(topology, console, names[0], replace=replace)
     console.say(
-        f"Lab {made.lab} is saved as {made.name}: {made.size / 1e6:.0f} MB; nodes were paused for "
+        f"Saved lab {made.lab} as {made.name}: {made.size / 1e6:.0f} MB; nodes were paused for "
         f"{made.frozen_seconds:.1f} s."
     )
     console.say(f"next: labtool load {made.lab} {made.name}   or   labtool saves list")

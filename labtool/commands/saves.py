@@ -64,7 +64,7 @@ def _row(save: catalog.Save) -> dict[str, object]:
     }
 
 
-@command.command("delete", epilog="\b\nExamples:\n  labtool saves delete 3-master whole --yes")
+@command.command("delete", epilog="\b\nExamples:\n  labtool saves delete 3-master healthy --yes")
 @click.argument("words", nargs=-1, metavar="[LAB] NAME")
 @click.option("-y", "--yes", is_flag=True, help="Skip confirmation.")
 @click.pass_obj
@@ -91,7 +91,7 @@ def _named(words: tuple[str, ...]) -> tuple[str, str]:
 
 
 @command.command(
-    "export", epilog="\b\nExamples:\n  labtool saves export 3-master whole whole.labtool"
+    "export", epilog="\b\nExamples:\n  labtool saves export 3-master healthy healthy.labtool"
 )
 @click.argument("words", nargs=-1, metavar="[LAB] NAME FILE")
 @click.option("--replace", is_flag=True, help="Overwrite the file.")
@@ -111,7 +111,7 @@ def export_command(console: Console, words: tuple[str, ...], *, replace: bool) -
     console.say(f"next, on the target host: labtool load --from {file.name}")
 
 
-@command.command("import", epilog="\b\nExamples:\n  labtool saves import whole.labtool")
+@command.command("import", epilog="\b\nExamples:\n  labtool saves import healthy.labtool")
 @click.argument("file", type=click.Path(path_type=Path))
 @click.option("--replace", is_flag=True, help="Overwrite a save with the same name.")
 @click.pass_obj

@@ -24,7 +24,7 @@ _LAB = click.argument("lab", required=False)
 language_option = click.option(
     "--lang",
     type=click.Choice(phrases.LANGUAGES),
-    help="Set the language of the tasks.  [default: from the locale]",
+    help="Set the display language.  [default: from the locale]",
 )
 path_option = click.option(
     "--path",

@@ -76,7 +76,7 @@ def _voters(sight: ClusterStatus) -> list[MemberStatus]:
 
 def _compact(sight: ClusterStatus, console: Console) -> None:
     seen = next(s for s in sight.inside if s.linear.done)
-    with console.step("Compact") as step, sight.target.client(seen.url) as client:
+    with console.step("Compact revisions") as step, sight.target.client(seen.url) as client:
         revision = client.status().revision
         client.compact(revision)
         step.update(f"to revision {revision}")
@@ -163,7 +163,7 @@ def disarm(target: Target, console: Console, *, corrupt: bool = False) -> list[t
     if any(a.kind == "NOSPACE" for _, a in found):
         _require_space(sight)
     seen = next(s for s in sight.inside if s.linear.done)
-    with console.step("Disarm") as step, target.client(seen.url) as client:
+    with console.step("Disarm alarms") as step, target.client(seen.url) as client:
         for _, alarm in found:
             client.disarm(alarm)
         step.update(f"{len(found)} alarms")
@@ -190,7 +190,7 @@ def _require_space(sight: ClusterStatus) -> None:
     ]
     if full:
         raise UsageError(
-            "there is still no space: the next write would raise the alarm again",
+            "the etcd database is still full: the next write would raise the alarm again",
             cause="\n".join(full),
             next_step=f"{sight.target.command('defrag --compact')}. If that is not enough, delete "
             "ConfigMaps, Secrets or Events and repeat it, or raise "

@@ -63,7 +63,7 @@ def require_writes(topology: Topology, what: str) -> None:
     """
     if found := raised(topology):
         raise LabtoolError(
-            f"{what} changes objects in the API of lab {topology.name}, but etcd rejects writes",
+            f"{what} must write to the API of lab {topology.name}, but etcd rejects writes",
             cause="\n".join(f"alarm {kind}: {MEANINGS[kind]}" for kind in found),
             next_step=f"labtool etcd alarm {topology.name}",
         )

@@ -153,7 +153,7 @@ def _evict_all(
         say(f"{len(held)} pods remaining; " + next((w for w in held.values() if w), "ending"))
     raise WaitTimeoutError(
         f"{name} still has pods after {draining.seconds:.0f} s",
-        cause="\n".join(f"{pod}: {why or 'is ending'}" for pod, why in held.items()),
+        cause="\n".join(f"{pod}: {why or 'terminating'}" for pod, why in held.items()),
         next_step=f"adjust the PodDisruptionBudget, or wait longer: {draining.command} --timeout "
         f"{5 * draining.seconds:.0f}",
     )

@@ -146,6 +146,6 @@ def _wait(
             if not missing:
                 return
     raise WaitTimeoutError(
-        f"{what} {', '.join(missing)}: not up to date within {seconds:.0f} s",
+        f"timed out after {seconds:.0f} s waiting for {what} {', '.join(missing)} to update",
         next_step=f"labtool verify {topology.name}",
     )

@@ -66,7 +66,7 @@ def add(topology: Topology, work: Work, role: Role, count: int) -> tuple[Node, .
         ):
             raise journal.refuse_other(there, change, f"add {count} {role.value}")
         else:
-            work.console.say(f"Resuming: {change.names} of lab {there.name}.")
+            work.console.say(f"Resuming the addition of {change.names} to lab {there.name}.")
         come(work, there, change.nodes)
         if role is Role.WORKER and not set(there.workers) - set(change.nodes):
             # These are the first: pods need the masters no more.

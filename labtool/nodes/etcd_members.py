@@ -152,7 +152,7 @@ class Etcd:
             if refusals.BEHIND not in refused and not refusals.passes(refused):
                 raise LabtoolError(f"failed to promote etcd member {node.name}", cause=refused)
         raise WaitTimeoutError(
-            f"etcd member {node.name} was not in sync within {seconds:.0f} s: {lag}",
+            f"etcd member {node.name} did not catch up within {seconds:.0f} s: {lag}",
             cause=refused,
             next_step="run the same command again to resume; use --timeout to wait longer",
         )

@@ -28,6 +28,7 @@ _RESOLVER = Component(
     where="/etc/systemd/system/image-resolver.socket",
     ports=(Port(10011, "resolves the tags of preloaded images", Bind.LOOPBACK, tls=False),),
 )
+SOCKETS = (_SSH, _RESOLVER)
 
 
 def on(topology: Topology, node: Node) -> list[Component]:

@@ -108,7 +108,7 @@ def _prepare(topology: Topology, provider: Provider, console: Console, asked: As
     require_running(topology, provider, [n.name for n in topology.nodes])
     state = lab.state(topology)
     inventory.write(topology, state)
-    with console.step("API servers"):
+    with console.step("Wait for the API servers"):
         _wait_for_api_servers(topology)
     alarms.require_writes(topology, "an upgrade")
     _require_room(topology, asked.versions)

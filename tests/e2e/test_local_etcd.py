@@ -415,7 +415,7 @@ def test_no_space_is_seen_and_mended(cli: CommandLine, three: LocalCluster) -> N
         assert "S7" in failing(ask(cli, three, "check", "--json", code=1))
         assert "alarm NOSPACE" in ask(cli, three, "status", code=1).out
         refused = ask(cli, three, "alarm", "disarm", code=2).err
-        assert "still no space" in refused
+        assert "database is still full" in refused
         assert "labtool etcd defrag --compact --endpoints" in refused
         for i in range(BIG):
             client.delete(f"big-{i}")

@@ -98,7 +98,7 @@ def test_a_learner_in_the_way_and_a_command_cut_off(lab: Lab, log: Path) -> None
         assert resume in " ".join(lab.run("status").err.split())
         engine("rm", "--force", "--volumes", lab.machine("m4"), code=None)
         added = node(lab, "add", "master")
-        assert "Resuming: m4" in added.err
+        assert "Resuming the addition of m4" in added.err
         assert_whole(lab, MASTERS | {"m4"})
         lab.verified("ETCD", "APISERVER", "LB", "PKI")
         node(lab, "remove", "m4")

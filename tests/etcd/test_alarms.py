@@ -66,6 +66,6 @@ def test_what_ends_with_writes_is_refused_before_it_begins(
     """With the command that leads to the cure; nothing is said where there is no alarm."""
     alarms.require_writes(made_up.LAB, "an upgrade")
     monkeypatch.setattr(Member, "errors", ("memberID:2 alarm:CORRUPT ",))
-    with pytest.raises(LabtoolError, match="an upgrade changes objects") as error:
+    with pytest.raises(LabtoolError, match="an upgrade must write") as error:
         alarms.require_writes(made_up.LAB, "an upgrade")
     assert error.value.next_step.startswith("labtool etcd alarm lab")

@@ -91,7 +91,7 @@ def test_an_alarm_is_taken_back_where_a_write_fits(members: Members) -> None:
     maintenance.disarm(made_up.target(), Console(quiet=True))
     assert members.did == ["disarm NOSPACE"]
     members.rows = (seen(1, quota=eight, size=eight - 1024**2), seen(2), seen(3))
-    with pytest.raises(UsageError, match="still no space"):
+    with pytest.raises(UsageError, match="database is still full"):
         maintenance.disarm(made_up.target(), Console(quiet=True))
 
 

@@ -161,7 +161,7 @@ def test_one_that_is_cut_off_from_the_others_is_none_to_spare() -> None:
     assert said[0].endswith("2 of 3 voting members available, 2 required; failure tolerance: 0")
     assert said[1].startswith("m3: responds but cannot reach a quorum (timed out)")
     assert not overview.healthy(cut)
-    with pytest.raises(LabtoolError, match="etcd of lab lab: m3 unavailable") as refused:
+    with pytest.raises(LabtoolError, match=r"etcd \(lab lab\): m3 unavailable") as refused:
         quorum.require(cut, everybody=True)
     assert "peer port" in refused.value.cause
 
@@ -184,7 +184,7 @@ def test_what_needs_a_quorum_stops_without_one() -> None:
     assert "m2: timed out" in lost.value.cause
     assert "labtool start lab" in lost.value.next_step
     quorum.require(sight(seen(1), seen(2), absent(3)))
-    with pytest.raises(LabtoolError, match="etcd of lab lab: m3 unavailable"):
+    with pytest.raises(LabtoolError, match=r"etcd \(lab lab\): m3 unavailable"):
         quorum.require(sight(seen(1), seen(2), absent(3)), everybody=True)
 
 
@@ -212,7 +212,7 @@ def test_an_overview_for_people_and_programs() -> None:
     assert not overview.healthy(missing)
     assert overview.rows(missing)[2].cells() == ("m3", "no response")
     assert overview.remarks(missing) == ["m3: timed out"]
-    assert "no member could be queried" in overview.title(sight(absent(1)))
+    assert "no etcd member could be queried" in overview.title(sight(absent(1)))
 
 
 def test_sizes_and_times() -> None:

@@ -598,7 +598,7 @@ def test_old_data_are_kept_where_that_is_wanted() -> None:
 def test_a_step_that_fails_says_where_and_why() -> None:
     """With the machine's last words."""
     reach, _ = with_machines("3-master", fails="m2")
-    with pytest.raises(LabtoolError, match="a step failed on m2") as error:
+    with pytest.raises(LabtoolError, match="the etcd restore failed on m2") as error:
         reach.prove_running()
     assert error.value.cause == "out of space"
 

@@ -151,7 +151,7 @@ def test_a_pod_that_is_ending_is_waited_for_and_not_evicted_again() -> None:
     api = Api([pod("slow", deletionTimestamp="2026-12-01T10:00:00Z")])
     with pytest.raises(WaitTimeoutError, match="still has pods") as error:
         drained(api)
-    assert "default/slow: is ending" in error.value.cause
+    assert "default/slow: terminating" in error.value.cause
     assert "slow" not in api.did
 
 

@@ -118,7 +118,7 @@ def _whole(sight: ClusterStatus) -> bool:
     if rivals := _rivals(sight):
         few, most = (", ".join(s.name for s in of) for of in (sight.inside, rivals))
         raise LabtoolError(
-            f"etcd of {sight.target.name} has split into two clusters: {few} (higher "
+            f"{sight.target.name}: etcd has split into two clusters: {few} (higher "
             f"revision) and {most}",
             cause="\n".join(f"{s.name}: {sight.word_for(s.name)}" for s in sight.outside),
             next_step=_choice(sight.target, few, most),
@@ -193,7 +193,7 @@ def _from_survivor(etcd: Target, sight: ClusterStatus, console: Console) -> Path
         raise TypeError("only a lab's etcd can be recovered")
     file = plans.snapshot(etcd.topology)
     if furthest := _survivor(sight):
-        with console.step(f"Snapshot of {furthest.name}"):
+        with console.step(f"Take a snapshot of {furthest.name}"):
             snapshot.take(etcd, furthest, file)
         return file
     hands = Hands(etcd.topology, etcd.provider)

@@ -209,7 +209,7 @@ class Hands:
         done = self.provider.execute(self.topology, node, ["sh", "-euc", script])
         if done.code:
             raise LabtoolError(
-                f"a step failed on {node.name}",
+                f"the etcd restore failed on {node.name}",
                 cause="\n".join((done.output + done.error).strip().splitlines()[-5:]),
                 next_step=f"labtool shell {self.topology.name} {node.name}, then rerun the command",
             )

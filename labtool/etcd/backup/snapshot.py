@@ -82,7 +82,7 @@ def save(target: Target, file: Path, console: Console) -> Saved:
     seen = _source(sight, console)
     partial = file.with_name(f".{file.name}.partial")
     try:
-        with console.step(f"Snapshot of {seen.name}") as step:
+        with console.step(f"Take a snapshot of {seen.name}") as step:
             sha256 = take(target, seen, partial)
             step.update(size_text(partial.stat().st_size))
         saved = _prove(target, seen, partial, sha256, console)

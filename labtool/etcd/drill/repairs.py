@@ -228,7 +228,7 @@ def _ask(target: Target, name: str, body: Json) -> Json:
 def _leader(target: Target) -> Client:
     leader = look(target).leader
     if leader is None:
-        raise EtcdError(f"etcd of {target.name} has no leader")
+        raise EtcdError(f"{target.name}: etcd has no leader")
     return target.client(leader.url)
 
 

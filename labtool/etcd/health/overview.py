@@ -104,7 +104,7 @@ def title(sight: ClusterStatus) -> str:
     """The cluster in one line; what should be one and isn't is shown as it is."""
     said = [s.status for s in sight.answering if s.status]
     if not said:
-        return f"etcd of {sight.target.name}: no member could be queried"
+        return f"{sight.target.name}: no etcd member could be queried"
     versions, clusters = ({getattr(s, name) for s in said} for name in ("version", "cluster"))
     terms = {str(s.term) for s in said}
     return (

@@ -193,7 +193,7 @@ def require(sight: ClusterStatus, *, everybody: bool = False) -> None:
         said = [line.strip() for line in words(sight)]
         after = next((i for i, line in enumerate(said) if line.startswith("next: ")), len(said))
         raise LabtoolError(
-            f"etcd of {sight.target.name}: {said[0]}",
+            f"etcd ({sight.target.name}): {said[0]}",
             cause="\n".join(said[1:after]),
             next_step="\n".join(said[after:]).removeprefix("next: "),
         )
@@ -201,7 +201,7 @@ def require(sight: ClusterStatus, *, everybody: bool = False) -> None:
     if everybody and missing:
         name = missing[0]
         raise LabtoolError(
-            f"etcd of {sight.target.name}: {', '.join(missing)} unavailable; taking "
+            f"etcd ({sight.target.name}): {', '.join(missing)} unavailable; taking "
             "another member offline could lose quorum",
             cause=sight.word_for(name),
             next_step=sight.target.command("status"),

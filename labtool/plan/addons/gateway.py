@@ -16,7 +16,7 @@ _KINDS = (
 
 GATEWAY = AddOn(
     name="gateway",
-    about="Traefik: Ingress and Gateway API on ports 80 and 443 of every node",
+    about="Traefik: Ingress and Gateway API on ports 80 and 443 of every schedulable node",
     version=VERSION,
     components=(
         Component(
