@@ -18,7 +18,14 @@ from labtool.pki import encryption
 ABSENT: Any = object()
 _KUBECONFIGS = ("/etc/kubernetes/admin.conf", "/etc/kubernetes/super-admin.conf")
 _Edit = tuple[int, int, Sequence[Any]]
-_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+
+
+class _Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
+    """Reads dates and a bare `=` as strings, as kubectl does."""
+
+
+for _tag in ("timestamp", "value"):
+    _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", yaml.SafeLoader.construct_yaml_str)
 
 
 class Merge:
@@ -106,7 +113,7 @@ def _name(item: Any) -> str:
 def documents(text: str | bytes) -> list[dict[str, Any]]:
     """Parse Kubernetes-style YAML documents; empty for any other text."""
     try:
-        found = [one for one in yaml.load_all(text, _LOADER) if one is not None]
+        found = [one for one in yaml.load_all(text, _Loader) if one is not None]
     except (yaml.YAMLError, ValueError):
         return []
     return found if all(isinstance(one, dict) and "kind" in one for one in found) else []

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from labtool.artifacts import earlier, missing_parts, node_archive
+from labtool.artifacts import missing_parts, node_archive
 from labtool.console import Console
 from labtool.drift import keys, members, scan
 from labtool.drift.reports import installed_files
@@ -152,7 +152,7 @@ class Repair:
         if images & of_add_ons:
             addon_change.bring_images(replace(topology, nodes=(node,)), self._provider, console)
             self.changed += 1
-        if not images - of_add_ons or not earlier.is_offered(topology.versions):
+        if not images - of_add_ons:
             return
         if bundle := node_archive.ensure(topology.versions, node.role, console, topology.cni.name):
             with console.step(f"Import images on {node.name}"):

@@ -12,6 +12,7 @@ from typing import Any
 
 from labtool import render
 from labtool.artifacts import node_archive
+from labtool.artifacts.earlier import is_offered
 from labtool.artifacts.images import images
 from labtool.drift import merge, objects
 from labtool.drift.reports import Report, installed_files, probe
@@ -83,7 +84,7 @@ def _on_node(topology: Topology, node: Node, report: Report) -> Iterator[Differe
     for key, values in report["sysctls"].items():
         yield Difference(name, "sysctl", key, "modified", " -> ".join(values))
     yield from _installed(topology, node, report)
-    if node.role in CLUSTER and report["images"] is not None:
+    if node.role in CLUSTER and report["images"] is not None and is_offered(topology.versions):
         wanted = [one.names[0] for one in node_archive.needed(images(topology.versions), node.role)]
         wanted += [image for add_on in topology.addons for image in add_on.images.values()]
         yield from (

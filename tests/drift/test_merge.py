@@ -1,6 +1,7 @@
 """Three-way merges and the parser for encryption keys."""
 
 import base64
+from pathlib import Path
 
 import pytest
 import yaml
@@ -64,6 +65,13 @@ def test_an_upgrade_keeps_a_flag_however_the_manifest_was_saved(save):
     new = POD.replace("api:1", "api:2").replace("--b=1", "--b=2")
     text, conflict = merged(POD, save(POD + "    - --v=4\n"), new)
     assert (yaml.safe_load(text), conflict) == (yaml.safe_load(new + "    - --v=4\n"), False)
+
+
+def test_manifests_are_parsed_as_kubectl_parses_them():
+    assert merge.documents("kind: A\nenum: [=, 2026-01-01]")[0]["enum"] == ["=", "2026-01-01"]
+    manifests = list(Path(__file__).parents[1].glob("golden/**/addons/**/*.yaml"))
+    assert manifests
+    assert [path for path in manifests if not merge.documents(path.read_bytes())] == []
 
 
 def test_a_conflict_loses_only_the_conflicting_value():
