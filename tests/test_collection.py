@@ -258,6 +258,14 @@ def test_a_conflicting_edit_is_backed_up_and_reported(tmp_path, module):
     assert Path(report["overwritten"][str(path)]).read_text() == "a=mine\n"
 
 
+def test_a_truncated_certificate_is_not_kept_as_an_edit(tmp_path, module):
+    path, pem = tmp_path / "ca.crt", b"-----BEGIN X-----\n-----END X-----\n"
+    put(module, [NodeFile(str(path), pem)])
+    path.write_bytes(pem[:12])
+    assert put(module, [NodeFile(str(path), pem)], keep_edits=True)["overwritten"]
+    assert path.read_bytes() == pem
+
+
 def test_a_watched_unit_is_stale_until_it_restarts(tmp_path, module):
     """So an interrupted handler is notified again."""
     files, watch = [NodeFile(str(tmp_path / "config"), b"1")], {"a.service": [str(tmp_path)]}

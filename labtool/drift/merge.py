@@ -133,7 +133,7 @@ def file(
     if path == encryption.PATH:
         # Provider order matters, so this file is either kept or replaced.
         old, theirs, ours = (set(encryption.parse(one).keys) for one in (base or new, edited, new))
-        stays = ours - old <= theirs if keep else bool(theirs - ours)
+        stays = ours - old <= theirs and (keep or bool(theirs - ours))
         return (edited, False) if stays else (new, True)
     if base is None or not keep:
         return new, True

@@ -283,7 +283,8 @@ def _start_control_plane(topology: Topology, hands: Hands, say: Callable[[str], 
         say("installing the snapshot's keys")
         inventory.write(topology, lab.state(topology))
         masters = [n.machine for n in topology.masters]
-        Playbook("rotation", lab.state(topology), limit=masters).start().follow(lambda _: None)
+        playbook = Playbook("rotation", lab.state(topology), limit=masters)
+        playbook.start(overwrite=True).follow(lambda _: None)
     hands.start_control_plane()
     if adopted:
         say("reapplying this lab's objects")

@@ -311,6 +311,12 @@ def back_up(path: Path, directory: str) -> str:
     return str(target)
 
 
+def damaged_pem(row: dict[str, Any]) -> bool:
+    """Whether a key or certificate file is no longer PEM, and so not an edit worth keeping."""
+    pem = base64.b64decode(row["content"]).startswith(b"-----BEGIN")
+    return pem and b"-----END" not in Path(row["path"]).read_bytes()
+
+
 class Edits:
     """Decides what happens to a role's manually edited files (docs/manual-changes.md).
 
@@ -345,7 +351,7 @@ class Edits:
         # The content is the base of later merges. Private keys are never merged.
         entry = kept(row) | ({} if self._wanted["name"] == "pki" else {"content": row["content"]})
         self.records.append(entry)
-        if not old or not Path(path).is_file():
+        if not old or not Path(path).is_file() or damaged_pem(row):
             self.rows.append(row)
         elif keep and entry["sha256"] == old["sha256"]:
             entry.update(old)
