@@ -1,0 +1,93 @@
+"""Plans a cluster for the collection's playbooks, which run without `labtool create`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from labtool import paths, pki
+from labtool.ansible import inventory
+from labtool.artifacts import earlier, node_archive
+from labtool.console import Console
+from labtool.errors import LabtoolError, UsageError
+from labtool.lifecycle import decide
+from labtool.machines import ssh
+from labtool.machines.remote import hosts, ssh_topology
+from labtool.machines.remote.facts import Machine
+from labtool.plan.components import Role
+from labtool.plan.planning import revised
+from labtool.plan.topology import Topology
+from labtool.spec import downloads, lab_yaml
+from labtool.spec.lab_spec import LabSpec
+from labtool.state import lab, operations
+
+
+def plan(
+    settings: dict[str, Any], machines: Sequence[Machine], source: Path, console: Console
+) -> dict[str, Any]:
+    """Check the hosts, generate the PKI and pack the binaries; return the roles' variables.
+
+    Args:
+        settings: fields of lab.yaml.
+        machines: the inspected hosts.
+        source: the inventory.
+        console: receives progress and warnings.
+
+    Raises:
+        LabtoolError: the settings or the hosts are unsuitable.
+    """
+    spec = lab_yaml.build(
+        {**settings, "provider": "ssh", "ssh": {"inventory": str(source)}}, "lab_config"
+    )
+    spec = hosts.complete(spec, [machine.host for machine in machines])
+    if spec.addons:
+        raise UsageError(
+            "lab_config does not support addons",
+            next_step=f"create the cluster, then run labtool addon add {spec.lab_name} NAME",
+        )
+    downloads.use(spec.downloads)
+    with operations.lock(spec.lab_name):
+        topology, state = _topology(spec, machines, console)
+        paths.write_private(paths.private_dir(state) / "topology.json", topology.as_json().encode())
+        store = pki.Store(state / "pki", spec.pki.algorithm)
+        if topology.masters:
+            pki.write_admin_kubeconfig(store, topology.name, topology.api_server)
+        inventory.write(topology, state)
+    # Only labtool commands use this file, and they support fewer inventories than Ansible does.
+    with suppress(LabtoolError):
+        ssh.write_config(state / "ssh_config", hosts.read(source, any_shape=True))
+    return {
+        "lab": inventory.lab_variable(topology, state),
+        "nodes": {node.machine: inventory.node_variable(node) for node in topology.nodes},
+        "new": not lab.has_begun(state),
+        "archives": _archives(topology, machines, console),
+        "unpack": ssh.UNPACK,
+    }
+
+
+def _topology(
+    spec: LabSpec, machines: Sequence[Machine], console: Console
+) -> tuple[Topology, Path]:
+    name = spec.lab_name
+    kubernetes = any(machine.host.role is Role.MASTER for machine in machines)
+    # A standalone etcd is not a lab, so labtool's lab commands must not find it.
+    state = paths.lab_dir(name) if kubernetes else paths.state_dir() / "etcd-clusters" / name
+    saved = state / "topology.json"
+    existing = Topology.read(saved.read_text(encoding="utf-8")) if saved.exists() else None
+    ssh.require_same(existing, {machine.host.machine: [machine.address] for machine in machines})
+    ssh.preflight(machines, name, state, console)
+    if not existing:
+        return ssh_topology.plan(spec, machines), state
+    return decide.changed(spec, existing, console) if kubernetes else revised(existing, spec), state
+
+
+def _archives(topology: Topology, machines: Sequence[Machine], console: Console) -> dict[str, Any]:
+    """The archive for each host that does not have it yet."""
+    archives = {}
+    for one in machines if earlier.is_offered(topology.versions) else ():
+        bundle = node_archive.ensure(topology.versions, one.host.role, console, topology.cni.name)
+        if bundle and bundle.digest != one.facts.bundle:
+            archives[one.host.machine] = {"path": str(bundle.path), "digest": bundle.digest}
+    return archives

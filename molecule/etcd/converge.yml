@@ -1,0 +1,3 @@
+---
+- name: Run the playbook of the installed collection
+  ansible.builtin.import_playbook: labtool.node.etcd
