@@ -68,9 +68,10 @@ def test_ansible_lint() -> None:
     tests/test_roles.py has all of them in one play.
     """
     folders = ("playbooks/", "roles/", "molecule/", "inventory/")
-    passes(
-        "ansiblelint", "--offline", "--strict", *(f for f in yaml_files() if f.startswith(folders))
-    )
+    # ansible-lint does not apply its exclusions to files that are named explicitly.
+    excluded = ("molecule/cluster/converge.yml", "molecule/etcd/converge.yml")
+    files = [f for f in yaml_files() if f.startswith(folders) and f not in excluded]
+    passes("ansiblelint", "--offline", "--strict", *files)
 
 
 def test_shell_scripts_parse() -> None:
