@@ -80,7 +80,7 @@ def sysctl_changes(rows: list[dict[str, Any]]) -> dict[str, list[str]]:
     for row in sorted(rows, key=lambda row: row["path"]):
         if row["path"].startswith("/etc/sysctl.d/"):
             text = base64.b64decode(row.get("content", "")).decode()
-            wanted.update(re.findall(r"^-?([\w.]+) *= *(.+)$", text, re.MULTILINE))
+            wanted.update(re.findall(r"^-?([\w.-]+) *= *(.+)$", text, re.MULTILINE))
     now = {key: read(Path("/proc/sys", *key.split("."))).decode().split() for key in wanted}
     return {k: [v, " ".join(now[k])] for k, v in wanted.items() if now[k] not in ([], v.split())}
 

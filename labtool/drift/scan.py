@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import difflib
 import json
+import re
 import subprocess
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -78,7 +79,8 @@ def scan(topology: Topology, provider: Provider) -> Scan:
 
 def _on_node(topology: Topology, node: Node, report: Report) -> Iterator[Difference]:
     name = node.name
-    yield from (_file(topology, node, row) for row in report["files"])
+    rows = (row for row in report["files"] if not _changed_by_restore(topology, row))
+    yield from (_file(topology, node, row) for row in rows)
     yield from (Difference(name, "file", path, "added", kept=True) for path in report["added"])
     yield from (Difference(name, "unit", *unit) for unit in report["units"].items())
     for key, values in report["sysctls"].items():
@@ -99,6 +101,15 @@ def _on_node(topology: Topology, node: Node, report: Report) -> Iterator[Differe
         for applies, key, kind, what in expected:
             if applies and not report[key]:
                 yield Difference(name, kind, what, "missing")
+
+
+def _changed_by_restore(topology: Topology, row: dict[str, Any]) -> bool:
+    """Whether a file differs only in the cluster token, which `etcd restore` sets in place."""
+    if row["role"] != "etcd" or row.get("detail") or not {"content", "current"} <= row.keys():
+        return False
+    token = lab.etcd_token(topology.name, lab.state(topology)).encode()
+    deployed, current = (base64.b64decode(row[key]) for key in ("content", "current"))
+    return re.sub(rb"(?<=--initial-cluster-token=)\S*", token, deployed) == current
 
 
 def _installed(topology: Topology, node: Node, report: Report) -> Iterator[Difference]:

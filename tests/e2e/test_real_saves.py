@@ -82,12 +82,12 @@ def test_save_wreck_load(ha_lab: Lab, log: Path) -> None:
         assert lab.script("m1", "cat '/srv/a folder/file'") == "kept\n"
         assert lab.on("m3", "test", "-e", "/etc/later", code=None).code == 1
         lab.verified()
+        engine("cp", f"{lab.machine('m1')}:/usr/local/bin/ctr", str(log.parent / "ctr"))
+        engine("cp", str(log.parent / "ctr"), f"{lab.machine('m2')}:/usr/local/bin/ctr")
         assert "0 changed" in lab.create().err
         lab.kubectl("delete", "cm", "before")
         lab.cli.run("saves", "delete", lab.name, "second", "--yes")
         lab.cli.run("saves", "delete", lab.name, "whole", "--yes")
-        engine("cp", f"{lab.machine('m1')}:/usr/local/bin/ctr", str(log.parent / "ctr"))
-        engine("cp", str(log.parent / "ctr"), f"{lab.machine('m2')}:/usr/local/bin/ctr")
 
 
 def interrupted_saves(lab: Lab, log: Path) -> None:

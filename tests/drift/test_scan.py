@@ -1,0 +1,43 @@
+"""What counts as a manual change on a node."""
+
+import base64
+
+import pytest
+from plans import plan
+
+from labtool.drift import node_probe, scan
+from labtool.state import lab
+
+
+def encoded(text):
+    return base64.b64encode(text.encode()).decode()
+
+
+def test_sysctl_names_may_contain_hyphens(monkeypatch):
+    name = "net.bridge.bridge-nf-call-iptables"
+    monkeypatch.setattr(node_probe, "read", lambda _: b"0\n")
+    row = {"path": "/etc/sysctl.d/60-kubernetes.conf", "content": encoded(f"-{name} = 1\n")}
+    assert node_probe.sysctl_changes([row]) == {name: ["1", "0"]}
+
+
+@pytest.mark.parametrize(
+    ("token", "listed"), [("restored", False), ("mine", True), ("restored\n- --debug", True)]
+)
+def test_the_token_of_a_restore_is_not_a_manual_change(monkeypatch, tmp_path, token, listed):
+    monkeypatch.setenv("LABTOOL_HOME", str(tmp_path))
+    topology = plan()
+    lab.save(topology)
+    lab.note_etcd_token(topology, "restored")
+    row = {
+        "role": "etcd",
+        "path": "/etc/kubernetes/manifests/etcd.yaml",
+        "change": "modified",
+        "content": encoded("- --initial-cluster-token=first\n"),
+        "current": encoded(f"- --initial-cluster-token={token}\n"),
+    }
+    report = {key: {} for key in ("added", "units", "sysctls", "installed", "roles")}
+    report |= {"files": [row], "images": None, "cni": True}
+    monkeypatch.setattr(scan, "probe", lambda *_: {topology.masters[0]: report})
+    monkeypatch.setattr(scan, "in_api", lambda *_: [])
+    names = [one.name for one in scan.scan(topology, None).differences]
+    assert (row["path"] in names) == listed
