@@ -82,7 +82,7 @@
         name: load_balancer
         rolespec_validate: false
 
-# A blank lab ends here. Its user builds the cluster with kubeadm.
+# A blank lab skips the cluster plays below. Its user builds the cluster with kubeadm.
 - name: Prepare blank nodes for kubeadm
   hosts: blank:!settled
   gather_facts: false
@@ -92,17 +92,6 @@
       ansible.builtin.import_role:
         name: blank
         rolespec_validate: false
-
-- name: Provide the CNI manifests in a blank lab
-  hosts: blank:!workers:!settled
-  gather_facts: false
-  any_errors_fatal: true
-  tasks:
-    - name: Write the CNI manifests
-      ansible.builtin.include_role:
-        name: "cni_{{ lab.spec.cni | replace('-', '_') }}"
-        rolespec_validate: false
-      when: lab.spec.cni != 'none'
 
 - name: Start the kubelet on control-plane nodes
   hosts: masters:!blank:!settled
@@ -171,6 +160,17 @@
       ansible.builtin.import_role:
         name: kubelet
         rolespec_validate: false
+
+- name: Provide the CNI manifests in a blank lab
+  hosts: blank:!workers:!settled
+  gather_facts: false
+  any_errors_fatal: true
+  tasks:
+    - name: Write the CNI manifests
+      ansible.builtin.include_role:
+        name: "cni_{{ lab.spec.cni | replace('-', '_') }}"
+        rolespec_validate: false
+      when: lab.spec.cni != 'none'
 
 - name: Record that the nodes are up to date
   hosts: cluster:etcd:load_balancers:!settled

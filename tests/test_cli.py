@@ -79,7 +79,9 @@ def test_an_empty_value_is_never_one_that_was_left_out(
         monkeypatch.setattr(sys, "argv", ["labtool", *words])
         assert cli.run(words) == 2, words
         said = capsys.readouterr().err
-        assert re.search(r"must not be empty|'' is (no|not) ", said), (words, said)
+        assert re.search(
+            r"must not be empty|'': No such|invalid [\w ]+ ''|'' is (no|not) ", said
+        ), (words, said)
         tried += 1
     assert tried > 80
 

@@ -210,7 +210,7 @@ def test_roles_ask_components_where_they_listen_whichever_family_comes_first(
     planned = plan("2-master-1-etcd", network=network)
     texts = jinja2.Environment(autoescape=False)  # noqa: S701 - URLs
     texts.filters["labtool.node.in_url"] = networks.in_url
-    lab = {"loopback": planned.loopback}
+    lab = {"loopback": planned.loopback, "spec": planned.spec}
     waits = [
         pod["health"]
         for role in ROLES

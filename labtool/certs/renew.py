@@ -22,6 +22,7 @@ from labtool.machines import Provider, require_running
 from labtool.pki import CertSpec, Store
 from labtool.pki.cert_specs import identity_leaves, leaves_of
 from labtool.pki.certificates import issued_at
+from labtool.pki.user_access import SHELL_ADMIN
 from labtool.plan.components import Role
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -198,6 +199,9 @@ def _on_machine(task: _Task, name: str, leaves: dict[str, CertSpec], console: Co
             refresh_kubeconfigs(step)
             restarted = []
         else:
+            # The certificate of ~/.kube/config is renewed with the node's other client identities.
+            if task.days is None and leaves.keys() & {"admin.conf", "kubelet-client"}:
+                _issue(task, name, SHELL_ADMIN)
             restarted = bring_up_to_date(step, step.topology.node(name), shown.update)
         again = f", restarted {', '.join(restarted)}" if restarted else ""
         shown.update(f"{len(issued)} issued{again}")

@@ -17,7 +17,7 @@ from labtool.render import NodeFile
 from labtool.spec import networks
 
 _SSH = "/etc/ssh/labtool"
-_ADMIN = CertSpec("/var/lib/labtool/shell-admin", "ca", "kubernetes-admin", ADMINS)
+SHELL_ADMIN = CertSpec("/var/lib/labtool/shell-admin", "ca", "kubernetes-admin", ADMINS)
 # An IdentityFile replaces the defaults, so they are listed again.
 _SSH_CONFIG = f"""\
 Host {{hosts}}
@@ -72,9 +72,9 @@ def kubeconfig_files(store: Store, lab: dict[str, Any], node: str) -> list[NodeF
     The kubeconfig is written once and then belongs to the user. It refers to the certificates
     by path, so it keeps working when labtool renews them or rotates the CA.
     """
-    pair, pem = store.leaf(node, _ADMIN), f"{_ADMIN.path}.pem"
+    pair, pem = store.leaf(node, SHELL_ADMIN), f"{SHELL_ADMIN.path}.pem"
     user = {"client-certificate": pem, "client-key": pem}
-    server, names = f"https://{lab['endpoint']}", Names.of(_ADMIN.common_name)
+    server, names = f"https://{lab['endpoint']}", Names.of(SHELL_ADMIN.common_name)
     config = compose_kubeconfig(f"{PKI}/ca.crt", server, user, names)
     return [
         NodeFile(pem, pair.certificate + pair.key, 0o600),

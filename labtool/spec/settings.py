@@ -154,7 +154,7 @@ class ExtraArgs(Strict):
 
 def _registry_host(name: str) -> str:
     if "://" in name:
-        raise ValueError("omit the scheme from the registry name; for HTTP, set plain_http: true")
+        raise ValueError("invalid registry: omit the scheme; for HTTP, set plain_http: true")
     if not re.fullmatch(REGISTRY_HOST, name):
         raise ValueError("invalid registry: use host[:port], such as docker.io or reg.test:5000")
     return name

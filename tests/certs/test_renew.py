@@ -145,6 +145,12 @@ def test_pods_that_have_a_masters_keys_get_the_new_ones(world: World) -> None:
     assert world.did[-1] == "restart"
 
 
+def test_the_shell_certificate_is_renewed_too(world, filled):
+    old = filled.issue("w1", renew.SHELL_ADMIN, dt.datetime.now(dt.UTC) + dt.timedelta(days=60))
+    run(world, Wanted())
+    assert filled.kept("w1", renew.SHELL_ADMIN) != old
+
+
 def test_only_what_was_named(
     world: World, filled: Store, leaves: dict[str, dict[str, CertSpec]]
 ) -> None:

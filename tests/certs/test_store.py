@@ -18,6 +18,7 @@ from labtool.pki.cert_specs import leaves_of
 from labtool.pki.certificates import issued_at
 from labtool.pki.consumers import USES, read_at_start
 from labtool.pki.rotation import AUTHORITIES, Rotation, Stage, signing_pair
+from labtool.pki.user_access import SHELL_ADMIN
 from labtool.pki.x509_info import days_left, signed_by
 from labtool.plan.components import COMPONENTS
 from labtool.plan.topology import Topology
@@ -54,7 +55,7 @@ def test_the_leaves_by_name_are_those_that_are_laid(
     if name == "w1":  # a worker's identity comes out of its bootstrap, until it is renewed
         store.issue(name, named["kubelet-client"])
     files(store, planned, name)
-    assert set(asked) == set(named.values())
+    assert set(asked) - {SHELL_ADMIN} == set(named.values())
 
 
 def test_kubeadms_names(leaves: Leaves) -> None:

@@ -96,7 +96,7 @@ def test_a_folder_of_no_role_is_told_before_anything_is_made(tmp_path: Path) -> 
         load(tmp_path, "overrides: mine\n")
     said = str(caught.value)
     for words in (
-        "mine/kubelett is not a role directory; valid roles: addons, cni_",
+        "mine/kubelett is not a role directory; valid roles: addons, blank, cni_",
         "mine/node_image is part of the node image",
         "mine/README is not a role directory",
         "mine/kubelet/a.j2:2: ",

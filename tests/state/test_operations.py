@@ -118,6 +118,8 @@ REFUSED = {
     "kubeconfig --print": NOTHING,
     "kubectl -- get nodes": NOTHING,
     "shell m1": NOTHING,
+    "ssh m1": NOTHING,
+    "cp m1:a m2:": NOTHING,
     "logs m1 etcd": NOTHING,
     "ports": NOTHING,
     "addon list": NOTHING,
@@ -148,6 +150,7 @@ REFUSED = {
     "etcd replace m2 --yes": {*Kind} - HARMLESS - {MEMBER},
     "etcd drill": {*Kind} - HARMLESS,
     "scenario reset": {*Kind} - HARMLESS,
+    "packages add 1.37": {*Kind} - HARMLESS,
     "addon add metrics": {*Kind} - HARMLESS,
     "addon remove metrics": {*Kind} - HARMLESS,
     # One at a time; and what its end puts back must not be of CAs that nobody trusts by then.
@@ -172,11 +175,13 @@ REFUSED = {
 }
 # These touch no lab's machines or state folder.
 ABOUT_NO_LAB = (
-    *("artifacts ", "bundle ", "doctor ", "etcd judge ", "saves "),
+    *("artifacts ", "bundle ", "collection ", "doctor ", "etcd judge ", "saves "),
     *("scenario list ", "scenario new ", "scenario lint ", "scenario sheet ", "exam table "),
     # By `scenario start` and `reset`, and on a terminal alone.
     "learn ",
 )
+# These take no lock and need a live cluster, so the fake lab cannot run them.
+OBSERVERS = ("diagram ", "diff ", "explain ", "trace ", "ui ")
 # There is something to say only while one is running.
 PLAYING = (
     *("scenario check", "scenario hint", "scenario solve", "scenario reset"),
@@ -252,7 +257,7 @@ def there(monkeypatch: pytest.MonkeyPatch) -> Topology:
 
     monkeypatch.setattr(operations, "lock", lock)
     monkeypatch.setattr(_labs, "DockerProvider", FakeProvider)
-    monkeypatch.setattr(status, "_nodes", lambda _: ({}, "ready"))
+    monkeypatch.setattr(status, "_nodes", lambda *_: ({}, "ready"))
     for module, name in ((verify, "run"), (show, "show"), (target, "of_lab")):
         monkeypatch.setattr(module, name, let_in)
     for name in ("execvp", "execvpe"):
@@ -287,7 +292,9 @@ def every_command() -> set[str]:
 
 def test_every_command_is_in_the_table() -> None:
     """Who adds one decides what it may work beside."""
-    about_a_lab = {name for name in every_command() if not f"{name} ".startswith(ABOUT_NO_LAB)}
+    about_a_lab = {
+        name for name in every_command() if not f"{name} ".startswith(ABOUT_NO_LAB + OBSERVERS)
+    }
     lines = [f"{line} " for line in REFUSED]
     undecided = {name for name in about_a_lab if not any(x.startswith(f"{name} ") for x in lines)}
     assert about_a_lab
