@@ -27,6 +27,7 @@ from labtool.verify.causes import words
 from labtool.verify.causes.model import Cause
 
 _PAUSE_SECONDS = 1.0
+_ATTEMPTS = 3
 _NO_CLUSTER = "not initialized"
 _GOOD = frozenset({"running", "Ready", "ready", "leader", "follower", "UP", "-"})
 
@@ -88,10 +89,15 @@ def _causes(
     from labtool.kube import lab_status  # noqa: PLC0415 - the Kubernetes client, only here
     from labtool.verify.causes import glance  # noqa: PLC0415 - as above
 
-    seen = lab_status.look(topology, provider) if running else {}
-    states = {one["kube-apiserver"] for one in seen.get("components", {}).values()}
-    states |= {member["role"] for member in seen.get("etcd", {}).values()}
-    down = topology.reached_directly and bool(states - {*_GOOD, "learner"})
+    # One slow response on a busy host must not fail an otherwise healthy lab.
+    all_ready = {*nodes.values()} == {"Ready"}
+    for _ in range(_ATTEMPTS if all_ready else 1):
+        seen = lab_status.look(topology, provider) if running else {}
+        states = {one["kube-apiserver"] for one in seen.get("components", {}).values()}
+        states |= {member["role"] for member in seen.get("etcd", {}).values()}
+        down = topology.reached_directly and bool(states - {*_GOOD, "learner"})
+        if not down or {*provider.states(topology).values()} != {"running"}:
+            break
     # That was asked with more patience.
     return glance.find(topology, provider, seen and {**seen, "kubernetes": nodes}), down
 
