@@ -43,7 +43,7 @@ def _shares(topology: Topology, node: Node) -> int:
     return _SHARES if node.role is Role.WORKER else _SHARES * max(1, len(topology.workers) // 2)
 
 
-def _port_bindings(topology: Topology, node: Node) -> dict[str, list[tuple[str, int]]]:
+def _port_bindings(topology: Topology, node: Node) -> dict[Any, list[tuple[str, int]]]:
     """The host addresses of each published port of a node."""
     bindings = {}
     if node == topology.api_machine:

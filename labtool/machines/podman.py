@@ -21,7 +21,7 @@ def create_container(api: APIClient, image: str, **docker: Any) -> None:
     host = docker["host_config"]
     security = dict(option.split("=", 1) for option in host["SecurityOpt"])
     volumes = [mount for mount in host["Mounts"] if mount["Type"] == "volume"]
-    api.inspect_image(image)  # raises ImageNotFound
+    api.inspect_image(image)  # type: ignore[no-untyped-call]  # raises ImageNotFound
     for volume in volumes:
         api.create_volume(volume["Source"], labels=volume["VolumeOptions"]["Labels"])
     spec = {

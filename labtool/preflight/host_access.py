@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import os
 import socket
+from collections.abc import Iterable
 
 from labtool.plan.topology import Topology
 from labtool.preflight.host_finding import Finding, Level
@@ -21,7 +22,7 @@ def check(topology: Topology, replaces: Topology | None = None) -> list[Finding]
     ]
 
 
-def check_ports(ports: set[tuple[int, str]]) -> list[Finding]:
+def check_ports(ports: Iterable[tuple[int, str]]) -> list[Finding]:
     """Return a failure for each (port, protocol) that is in use on 127.0.0.1."""
     fix = "choose another host port, or stop the process that uses it"
     return [

@@ -257,7 +257,7 @@ def _opened(file: Path) -> Iterator[tarfile.TarFile]:
     try:
         with igzip.open(file) as data, tarfile.open(fileobj=data, mode="r|", bufsize=_CHUNK) as tar:  # type: ignore[no-untyped-call]
             yield tar
-    except (tarfile.TarError, igzip.BadGzipFile, isal_zlib.error, EOFError, ValueError) as error:
+    except (tarfile.TarError, igzip.BadGzipFile, isal_zlib.error, EOFError, ValueError) as error:  # type: ignore[misc]
         raise UsageError(
             f"{file} is not a bundle, or is damaged: {error}",
             next_step="create one with: labtool bundle create FILE",

@@ -36,7 +36,7 @@ class _ManifestLoader(yaml.SafeLoader):
     """Leaves only dates as they were typed."""
 
 
-_ManifestLoader.add_constructor("tag:yaml.org,2002:timestamp", yaml.SafeLoader.construct_yaml_str)
+_ManifestLoader.add_constructor("tag:yaml.org,2002:timestamp", lambda _, node: node.value)
 
 
 def read(path: Path) -> tuple[yaml.Node | None, Any]:

@@ -174,3 +174,20 @@ def test_a_bundle_for_other_machines(bundle: Path, monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(offline_bundle.platform, "machine", lambda: "riscv64")
     with pytest.raises(UsageError, match="this host is riscv64"):
         offline_bundle.load(bundle, Console(quiet=True))
+
+
+def test_a_bundle_written_with_zlib_still_loads(bundle):
+    """Release 0.1 wrote bundles with tarfile and zlib."""
+    rewritten(bundle, {})
+    offline_bundle.load(bundle, Console(quiet=True))
+    assert missing_parts.missing_parts(VERSIONS) == []
+
+
+def test_one_image_is_imported_if_it_matches_the_daemons_architecture(bundle, monkeypatch):
+    monkeypatch.setattr(engine, "architecture", lambda: "riscv64")
+    with pytest.raises(UsageError, match="riscv64"):
+        offline_bundle.load_image(bundle, TAG, Console(quiet=True))
+    monkeypatch.setattr(engine, "architecture", offline_bundle.platform.machine)
+    offline_bundle.load_image(bundle, TAG, Console(quiet=True))
+    assert engine.has_image(TAG)
+    assert not store.parts_dir().exists()
