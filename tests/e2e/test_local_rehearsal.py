@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import etcd_releases
 import pytest
+from playwright.sync_api import sync_playwright
+from test_real_ui import chromium
 
 from labtool.etcd.drill import deployment
 
@@ -56,11 +58,21 @@ default: {rtt: 60ms}"""
     assert done["recommendation"]["confirmed"]
 
 
-def test_a_long_election_timeout_passes_and_forces_elections(drill):
+def test_a_long_election_timeout_passes_and_forces_elections(drill, tmp_path):
     done = drill("X3", "X4", like=SLOW, compare="election-timeout: 1000")
     for run, limit in ((done, 26), (done["other_runs"][0], 10)):
         assert [(f["limit"], f["elections"] > 0) for f in run["faults"]] == [(limit, True)] * 2
     assert all(fault["seen"]["etcd"]["without_writes"] > 4.5 for fault in done["faults"])
+    with sync_playwright() as playwright:
+        page = playwright.chromium.launch(executable_path=chromium()).new_page()
+        page.goto((tmp_path / "drill.html").as_uri())
+        page.screenshot(path=tmp_path / "drill.png", full_page=True)
+        assert page.inner_text("h1") == "Passes X3, X4"
+        bars = page.get_by_role("img", name="outage per fault").locator("rect").all()
+        widths = [bar.bounding_box()["width"] for bar in bars]
+    pairs = zip(done["faults"], done["other_runs"][0]["faults"], strict=True)
+    outages = [fault["seen"]["etcd"]["without_writes"] for pair in pairs for fault in pair]
+    assert widths == pytest.approx([max(widths) * o / max(outages) for o in outages], abs=1)
 
 
 def test_max_outage_fails_a_fault_and_the_drill_continues(drill):
