@@ -17,14 +17,14 @@ MANIFESTS=/etc/kubernetes/manifests
 
 # kc ...: kubectl as administrator, at this machine's own API server or at $API
 kc() {
-  kubectl --kubeconfig=/etc/kubernetes/super-admin.conf --request-timeout=10s \
+  kubectl --kubeconfig=/etc/kubernetes/super-admin.conf --request-timeout=$((10 * PACE))s \
     --server="https://${API:-$ADDRESS}:6443" "$@"
 }
 
 # any_api: sets API to the first master whose API server is ready
 any_api() {
   for API in $MASTERS; do
-    if curl -sf -m 3 --cacert $PKI/ca.crt "https://$API:6443/readyz" >/dev/null; then return; fi
+    if curl -sf -m $((3 * PACE)) --cacert $PKI/ca.crt "https://$API:6443/readyz" >/dev/null; then return; fi
   done
   cannot "no API server is ready"
 }

@@ -20,6 +20,12 @@ prepare:
       deploy_server web
       await_rollout web
 keeps: [deployment/web]
+cleanup:
+  - where: m1
+    undo: |
+      any_api
+      # Release the node port now; deleting the namespace takes longer.
+      kc -n "$NS" delete services --all
 checks:
   - points: 2
     where: m1
