@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime as dt
+import os
 import shutil
 import tarfile
 from pathlib import Path
@@ -44,11 +45,7 @@ def unpack(source: Path, name: str, loading: str) -> None:
     for left in (fresh, old):
         shutil.rmtree(left, ignore_errors=True)
     paths.private_dir(fresh)
-    with tarfile.open(source) as tar:
-        try:
-            tar.extractall(fresh, filter="data")
-        except tarfile.FilterError as error:
-            raise LabtoolError(f"{source}: {error}") from error
+    _extract(source, fresh)
     (fresh / "ready").unlink(missing_ok=True)
     operations.keep(fresh.name, Kind.LOAD, loading)  # it comes into place with the folder
     if (target / "logs").is_dir():
@@ -57,6 +54,28 @@ def unpack(source: Path, name: str, loading: str) -> None:
         target.rename(old)
     fresh.rename(target)
     shutil.rmtree(old, ignore_errors=True)
+
+
+def _extract(source: Path, target: Path) -> None:
+    """Extract only files and directories. Debian 12's Python 3.11.2 has no extraction filters."""
+    with tarfile.open(source) as tar:
+        for member in tar:
+            path = (target / member.name).resolve()
+            if not path.is_relative_to(target.resolve()):
+                raise LabtoolError(f"{source}: {member.name!r} is outside the state directory")
+            if member.isdir():
+                paths.private_dir(path)
+                continue
+            try:
+                content = tar.extractfile(member)  # follows links within the archive
+            except (KeyError, RecursionError):
+                content = None
+            if content is None:
+                raise LabtoolError(f"{source}: {member.name!r} is not a file or directory")
+            paths.private_dir(path.parent)
+            paths.write_private(path, content.read())
+            path.chmod(member.mode & 0o755 | 0o600)
+            os.utime(path, (member.mtime, member.mtime))
 
 
 def first_end(folder: Path) -> dt.datetime:

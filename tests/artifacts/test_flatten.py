@@ -37,7 +37,8 @@ def merged(tmp_path: Path, *layers: Files) -> Files:
     made = [layer(tmp_path / f"{n}", files, "w:gz" if n else "w") for n, files in enumerate(layers)]
     merge(made, tmp_path / "one.tar")
     with tarfile.open(tmp_path / "one.tar") as tar:
-        tar.extractall(tmp_path / "out", filter="tar")
+        tar.extraction_filter = getattr(tarfile, "tar_filter", None)  # missing in Python 3.11.2
+        tar.extractall(tmp_path / "out")  # noqa: S202 - written by this test
     found: Files = {}
     for path in sorted((tmp_path / "out").rglob("*")):
         name = path.relative_to(tmp_path / "out").as_posix()

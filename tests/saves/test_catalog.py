@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import tarfile
 from collections.abc import Callable
 from pathlib import Path
 
@@ -155,3 +156,18 @@ def test_the_state_folder_comes_back_as_half_loaded(
 def test_the_first_certificate_to_end(planned: Topology) -> None:
     """What `load` warns of later."""
     assert state_folder.first_end(lab.state(planned)).year >= 2027
+
+
+@pytest.mark.parametrize(
+    ("name", "kind"),
+    [("../outside", tarfile.REGTYPE), ("link", tarfile.SYMTYPE), ("pipe", tarfile.FIFOTYPE)],
+)
+def test_unsafe_state_entries_are_rejected_without_tar_filters(name, kind, tmp_path, monkeypatch):
+    monkeypatch.delattr(tarfile, "FilterError", raising=False)
+    with tarfile.open(tmp_path / "state.tar", "w") as tar:
+        member = tarfile.TarInfo(name)
+        member.type, member.linkname = kind, str(tmp_path)
+        tar.addfile(member)
+    with pytest.raises(LabtoolError, match=name):
+        state_folder.unpack(tmp_path / "state.tar", "small", "whole")
+    assert not list(tmp_path.rglob("outside"))
