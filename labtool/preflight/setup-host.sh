@@ -57,7 +57,8 @@ echo "Wrote $modules and $settings"
 
 if has dockerd; then
   if systemctl cat docker.service >/dev/null 2>&1 && [ -d /run/systemd/system ]; then
-    systemctl -q enable --now docker.service
+    systemctl -q is-enabled docker.service || systemctl -q enable docker.service
+    systemctl start docker.service
   fi
   user=${SUDO_USER:-root}
   if [ "$user" != root ] && getent group docker >/dev/null &&

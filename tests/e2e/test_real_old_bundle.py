@@ -1,0 +1,80 @@
+"""A lab, a save and a bundle written by labtool 0.1 (commit 007a6692) keep working."""
+
+from __future__ import annotations
+
+import sys
+import sysconfig
+
+import pytest
+from harness import ROOT, CommandLine, Lab, execute
+
+from labtool.host.host_facts import free_port
+
+pytestmark = [pytest.mark.e2e, pytest.mark.saves]
+
+COMMIT = "007a6692"
+
+
+@pytest.fixture(scope="module")
+def old_cli(cli, tmp_path_factory):
+    source = tmp_path_factory.mktemp("old")
+    if execute("git", "-C", str(ROOT), "archive", f"-o{source}/tar", COMMIT, code=None).code:
+        pytest.skip(f"this clone has no commit {COMMIT}")
+    execute("tar", "-xf", "tar", cwd=source)
+    execute(sys.executable, "-m", "venv", "--without-pip", f"{source}/env")
+    (site,) = source.glob("env/lib/python*/site-packages")
+    (site / "old.pth").write_text(f"{source}\n{sysconfig.get_path('purelib')}\n")
+    program = ("env", "-C", str(source), f"{source}/env/bin/python", "-m", "labtool")
+    return CommandLine(cli.home, cli.cache, program)
+
+
+@pytest.fixture(scope="module")
+def old_lab(labs, old_cli):
+    lab = labs.create("1-node", "old", cli=old_cli, timeout=1800)
+    lab.kubectl("create", "configmap", "mine")
+    lab.script("m1", "echo notes >/root/mine")
+    assert "unreachable" not in lab.script("m1", "ip rule")
+    lab.run("save", "first")
+    return lab
+
+
+@pytest.fixture(scope="module")
+def offline(old_lab, cli, tmp_path_factory):
+    """The current labtool with an empty cache, the old bundle, and no Debian mirror."""
+    home = tmp_path_factory.mktemp("offline")
+    bundle, save = str(home / "bundle"), f"{old_lab.name}/first"
+    old_lab.cli.run("bundle", "create", bundle, "--save", save, timeout=1800)
+    cli.run("delete", old_lab.name, "--yes")
+    closed = f"http://127.0.0.1:{free_port()}"
+    proxies = (f"http_proxy={closed}", f"https_proxy={closed}", "no_proxy=", "GOPROXY=off")
+    offline = CommandLine(cli.home, home / "cache", ("env", *proxies, *cli.program))
+    assert "warning" not in offline.run("bundle", "load", bundle, timeout=1800).err
+    return offline
+
+
+def assert_isolated_and_intact(lab):
+    assert "unreachable" in lab.script("m1", "ip rule")
+    assert lab.script("m1", "grep ^Seccomp: /proc/self/status").split() == ["Seccomp:", "2"]
+    assert lab.script("m1", "cat /root/mine").strip() == "notes"
+    lab.kubectl("get", "configmap", "mine")
+    lab.verified("RUNTIME", "DNS")
+
+
+def test_start_isolates_an_old_lab_once(old_lab, cli):
+    lab = Lab(cli, old_lab.name, old_lab.words, old_lab.created)
+    assert "host isolation" in lab.run("start").err
+    assert_isolated_and_intact(lab)
+    assert "host isolation" not in lab.create().err
+
+
+def test_an_old_save_loads_offline(old_lab, offline):
+    lab = Lab(offline, old_lab.name, (), offline.run("load", old_lab.name, "first", "--yes"))
+    assert_isolated_and_intact(lab)
+    lab.delete()
+
+
+def test_an_old_bundle_gives_a_new_lab_offline(labs, offline):
+    lab = labs.create("1-node", "offline", cli=offline, timeout=1800)
+    assert lab.script("m1", "command -v ssh", code=None) == ""  # the bundle's root file system
+    lab.verified("RUNTIME", "DNS")
+    lab.delete()

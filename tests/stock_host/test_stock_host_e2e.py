@@ -1,0 +1,194 @@
+"""labtool on a stock Linux desktop, used by a user who is not root.
+
+Without host isolation these commands damage the Docker host: run them only in the guest.
+"""
+
+from __future__ import annotations
+
+import platform
+import re
+import shutil
+
+import guest as guests
+import pytest
+import second_engine
+
+from labtool import artifacts
+from labtool.console import Console
+from labtool.preflight import host_setup
+from labtool.spec.versions import DEFAULT, RELEASES
+
+pytestmark = [
+    pytest.mark.e2e,
+    getattr(pytest.mark, "stock-host"),
+    second_engine.needs_dockerd,
+    pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest is x86-64"),
+]
+
+TOOLS = {
+    "qemu-system-x86_64": "qemu-system-x86",
+    "mmdebstrap": "mmdebstrap",
+    "mke2fs": "e2fsprogs",
+    "ssh": "openssh-client",
+}
+NODE = "bare-m1"
+BOOTED = f"docker exec {NODE} systemctl is-system-running"
+STARTED = f"docker inspect -f '{{{{.State.StartedAt}}}}' {NODE}"
+HOST_STATE = """
+cut -d' ' -f1 /proc/swaps
+cd /proc/sys
+grep . kernel/panic kernel/panic_on_oops kernel/random/boot_id vm/overcommit_memory vm/swappiness \
+  /sys/class/watchdog/watchdog0/state /sys/kernel/mm/transparent_hugepage/enabled
+grep -c '^dummy ' /proc/modules
+"""
+SETUP = f"sudo sh {guests.CLONE}/labtool/preflight/setup-host.sh"
+
+
+@pytest.fixture(scope="module")
+def image():
+    return artifacts.ensure_node_image(RELEASES[DEFAULT], Console(quiet=True))
+
+
+@pytest.fixture(scope="module")
+def stock(image, tmp_path_factory):
+    if missing := [package for tool, package in TOOLS.items() if not shutil.which(tool)]:
+        host_setup.install_packages(Console(), missing, "the guest needs packages", install=True)
+    with guests.booted(image, tmp_path_factory.mktemp("guest")) as guest:
+        yield guest
+
+
+@pytest.fixture(scope="module")
+def first_create(stock):
+    """What `create` prints before the host is set up."""
+    stock.run("sudo rmmod br_netfilter")  # Docker 27.3 and later do not load it
+    stock.run("sudo gpasswd -a user docker")
+    output = stock.labtool("create 3-master", code=1)
+    assert stock.run("docker network ls -qf label=labtool.lab; docker ps -aq") == ""
+    stock.run("sudo gpasswd -d user docker")
+    return output
+
+
+@pytest.fixture(scope="module")
+def host(stock, first_create):
+    """The guest after the root step and a reboot, with a VPN-like route over the usual subnets."""
+    boot_id = stock.run("cat /proc/sys/kernel/random/boot_id")
+    stock.run(f"{SETUP}; {SETUP}")
+    stock.run("sudo systemctl reboot", code=None)
+    stock.wait_for(f"! grep {boot_id} /proc/sys/kernel/random/boot_id && docker ps")
+    stock.run("sudo modprobe dummy; sudo ip link add vpn up type dummy")
+    stock.run("sudo ip route add 172.16.0.0/12 dev vpn")
+    return stock
+
+
+@pytest.fixture
+def unchanged(host):
+    before = host.run(HOST_STATE)
+    assert "/dev/vdd" in before
+    assert "state:inactive" in before
+    assert "panic_on_oops:0" in before
+    yield
+    assert host.run(HOST_STATE) == before
+
+
+@pytest.fixture(scope="module")
+def node(host, image):
+    host.run(f"python3 {guests.CLONE}/tests/bare_lab.py bare {image}")
+    host.wait_for(BOOTED)
+    return lambda script, code=0: host.in_node(NODE, script, code=code)
+
+
+def test_create_stops_with_one_root_step(first_create):
+    assert set(re.findall("sudo .*", first_create)) == {SETUP}, first_create
+    for problem in ("br_netfilter is not loaded", "limit is 128"):
+        assert first_create.index(SETUP) < first_create.index(problem)
+
+
+def test_the_root_step_survives_a_reboot(host):
+    assert "br_netfilter" in host.run("sudo journalctl -b -t systemd-modules-load")
+    assert host.run("cat /proc/sys/net/bridge/bridge-nf-call-iptables") == "0"
+    assert "sudo" not in host.labtool("doctor 3-master")
+
+
+def test_daemon_settings_and_host_routes_are_respected(host, node):
+    assert re.match(
+        "2 .*apparmor", host.run("docker info -f '{{.CgroupVersion}} {{.SecurityOptions}}'")
+    )
+    assert node("cat /proc/1/comm /sys/class/net/eth0/mtu").split() == ["systemd", "1400"]
+    assert node("hostname -i").startswith("10.208.0.")
+
+
+@pytest.mark.usefixtures("unchanged")
+@pytest.mark.parametrize(
+    "command",
+    [
+        "swapoff -a",
+        "modprobe overlay; modprobe br_netfilter",
+        "sysctl -w kernel.panic=7 vm.overcommit_memory=2",
+        (
+            "echo net.ipv4.ip_default_ttl=77 >/etc/sysctl.d/k8s.conf; "
+            "sysctl --system; grep 77 /proc/sys/net/ipv4/ip_default_ttl"
+        ),
+    ],
+    ids=["swapoff", "modprobe", "sysctl-w", "sysctl-system"],
+)
+def test_tutorial_commands_succeed_without_changing_the_host(node, command):
+    node(command)
+
+
+@pytest.mark.usefixtures("unchanged")
+@pytest.mark.parametrize(
+    ("command", "error"),
+    [
+        ("date -s '+2 hours'", "not permitted"),
+        ("echo vm.swappiness=1 >/etc/sysctl.d/k8s.conf; sysctl --system", "permission denied"),
+        ("rmmod dummy", "not permitted"),
+        ("head -c1M /dev/zero >/swapfile; mkswap /swapfile; swapon /swapfile", "not permitted"),
+        ("echo never >/sys/kernel/mm/transparent_hugepage/enabled", "Read-only"),
+        ("echo b >/proc/sysrq-trigger", "Read-only"),
+    ],
+)
+def test_host_wide_changes_are_rejected(node, command, error):
+    assert error in node(command, code=None)
+
+
+def test_host_devices_are_not_available(node):
+    assert not re.search("watchdog|rtc|zfs|mem|vd[abd]", node("ls /dev"))
+    # The placeholder for the Btrfs volume.
+    assert node("find /dev -type b -exec stat -c '%n %t:%T' {} +") == "/dev/vdc 0:0"
+    disk = "mknod /disk b $(tr : ' ' </sys/block/vda/dev); head -c1 /disk"
+    assert "for reading: Operation not permitted" in node(disk, code=1)
+
+
+@pytest.mark.usefixtures("unchanged")
+@pytest.mark.parametrize("command", ["reboot", "poweroff"])
+def test_only_the_node_restarts(host, node, command):
+    started = host.run(STARTED)
+    node(command, code=None)
+    host.wait_for(f"[ $({STARTED}) != {started} ] && {BOOTED}")
+    assert "unreachable" in node("ip route get 10.244.9.9", code=2)
+
+
+def test_an_early_exec_does_not_block_cgroup_delegation(host, node):
+    node("touch /var/lib/labtool-hold")  # delays systemd until the exec is running
+    host.run(f"docker restart {NODE}")
+    started = node("cat /proc/self/cgroup; sleep 999 >/dev/null 2>&1 & rm /var/lib/labtool-hold")
+    assert started == "0::/"
+    host.wait_for(BOOTED)
+    assert node("cat /sys/fs/cgroup/cgroup.procs") == ""
+    assert "memory" in node("cat /sys/fs/cgroup/cgroup.subtree_control")
+
+
+@pytest.mark.usefixtures("unchanged")
+def test_a_real_lab(host):
+    """On cgroup v2 and Btrfs, with systemd-resolved and a bind-mounted kubeconfig."""
+    host.run("mkdir -p .kube; touch outer .kube/config; sudo mount --bind outer .kube/config")
+    # With `patience`, the API server requests a whole CPU, and the guest has only one.
+    manifests = "control_plane/etc/kubernetes/manifests"
+    template = f"{manifests}/kube-apiserver.yaml.j2"
+    host.run(f"mkdir -p small/{manifests}")
+    host.run(f"sed 's/cpu: .*/cpu: 200m/' {guests.CLONE}/templates/{template} >small/{template}")
+    host.labtool("create 1-node --set patience=10 --set overrides=$PWD/small")
+    assert "labtool-1-node" in host.run("cat outer")
+    for protocol in ("+notcp", "+tcp"):
+        dig = f"dig +short {protocol} @10.96.0.10 intranet.example"
+        host.wait_for(f"docker exec 1-node-m1 {dig} | grep -x 192.0.2.77")
