@@ -1,0 +1,256 @@
+"""A non-root user with a fresh clone, on rootful Podman and on a dockerd in a simulated VM."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import signal
+import socket
+import subprocess
+import tempfile
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import httpx2
+import isolated_daemon
+import pace
+import pytest
+from harness import AGNHOST, RELEASE, execute, until
+
+from labtool import artifacts
+from labtool.artifacts import debian, missing_parts
+from labtool.console import Console
+from labtool.controller import image, session, vm
+from labtool.host import engine, host_facts
+from labtool.preflight import host_setup
+
+pytestmark = [
+    pytest.mark.e2e,
+    pytest.mark.engines,
+    pytest.mark.skipif(os.geteuid() != 0, reason="starting a daemon requires root"),
+]
+KIND_CONFIG = """\
+kind: Cluster
+apiVersion: kind.x-k8s.io/v1alpha4
+nodes:
+- extraPortMappings: [{{containerPort: 30080, hostPort: {port}}}]
+  extraMounts:
+  - {{hostPath: data, containerPath: /mnt/data}}
+  - {{hostPath: data/file, containerPath: /mnt/file, readOnly: true}}
+"""
+
+
+class User:
+    """Runs ./lab. Podman is local to the user; dockerd is reachable only through its socket."""
+
+    def __init__(self, home, daemon, *, local):
+        self.home, self.daemon, self.local = home, daemon, local
+        self.env = {k: v for k, v in os.environ.items() if k.startswith(("PIP_", "SSL_"))} | {
+            "HOME": str(home), "USER": "student", "PATH": "/usr/bin:/bin", "NO_COLOR": "1",
+            "DOCKER_HOST": daemon.url, "LABTOOL_SOURCE": "build",
+        }  # fmt: skip
+
+    def argv(self, *words, local=None):
+        """The command line, in the daemon's network namespace if `local`."""
+        enter = self.daemon.enter if (self.local if local is None else local) else ()
+        return (*enter, *isolated_daemon.as_user(self.home), str(self.home / "clone/lab"), *words)
+
+    def run(self, *words, local=None, **options):
+        """Run a command to completion."""
+        options = {"env": self.env, "cwd": self.home, "timeout": 1200, **options}
+        return execute(*self.argv(*words, local=local), **options)
+
+    @contextmanager
+    def lab(self, *words):
+        """Create a lab, and check afterwards that deleting it leaves nothing."""
+        try:
+            self.run("create", *words)
+            yield
+        finally:
+            self.run("delete", "--yes", code=None)
+        api = self.daemon.api
+        assert not api.containers(all=True)
+        assert not api.volumes()["Volumes"]
+        assert not api.networks(filters={"label": "labtool.lab"})
+        assert "labtool-" not in (self.home / ".kube/config").read_text()
+
+
+def controller_image():
+    """Build it on the host's daemon, which can reach the package mirrors."""
+    if not engine.has_image(image.tag()):
+        base = "labtool/controller-base:test"
+        execute("docker", "import", str(missing_parts.rootfs_entry().path / debian.ROOTFS), base)
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("LABTOOL_CONTROLLER_BASE", base)
+            image.ensure(Console())
+        execute("docker", "rmi", base)
+    return image.tag()
+
+
+@pytest.fixture(scope="module")
+def home(built):
+    if not (shutil.which("podman") and shutil.which("socat")):
+        packages = ["podman", "netavark", "aardvark-dns", "socat", "python3-venv"]
+        host_setup.install_packages(Console(), packages, "the tests need Podman", install=True)
+    with tempfile.TemporaryDirectory(prefix="labtool-", dir="/var/tmp") as name:
+        Path(name).chmod(0o755)
+        isolated_daemon.create_home(Path(name, "home"))
+        yield Path(name, "home")
+
+
+@pytest.fixture(scope="module", params=["dockerd", "podman"])
+def user(request, home):
+    directory = home.with_name(request.param)
+    directory.mkdir()
+    with isolated_daemon.running(request.param, directory) as daemon:
+        found = User(home, daemon, local=request.param == "podman")
+        found.run("--version", local=False)  # installs the Python environment
+        if not found.local:
+            daemon.copy_image(controller_image())
+        yield found
+    shutil.rmtree(directory)
+
+
+@pytest.fixture
+def vm_user(user):
+    if user.local:
+        pytest.skip("applies only to the controller container")
+    return user
+
+
+def get(port):
+    with suppress(httpx2.TransportError):
+        return httpx2.get(f"http://127.0.0.1:{port}/echo?msg=hi", trust_env=False, timeout=30).text
+    return ""
+
+
+def test_three_masters_pass_the_same_checks(user):
+    def statuses(**options):
+        rows = user.run("verify", "--json", **options).data["results"]
+        return {row["id"]: row["status"] for row in rows}
+
+    with user.lab("3-master"):
+        (network,) = user.daemon.api.networks(filters={"label": "labtool.lab"})
+        assert network["Id"][:12] not in execute("ip", "route").out
+        found = statuses()
+        assert "LB-HTTPS" in found
+        if not user.local:
+            user.run("kubeconfig", local=True)
+            assert statuses(local=True) == found
+
+
+def test_kernel_settings_are_applied_in_the_vm(vm_user, monkeypatch):
+    """Uses a per-namespace setting, because the simulated VM shares the host's kernel."""
+    monkeypatch.setenv("DOCKER_HOST", vm_user.daemon.url)
+    vm.run_as_root(["sysctl", "-w", "net.ipv4.ip_default_ttl=77"])
+    assert execute(*vm_user.daemon.enter, "sysctl", "-n", "net.ipv4.ip_default_ttl").out == "77\n"
+
+
+def test_a_port_in_use_outside_the_vm_is_reported(vm_user):
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        setting = f"ports={server.getsockname()[1]}:80"
+        assert "already in use" in vm_user.run("create", "--set", setting, code=1).err
+
+
+def test_an_unshared_directory_is_rejected(vm_user):
+    """The VM has its own /tmp, where the output would be lost."""
+    with tempfile.TemporaryDirectory(dir="/tmp") as directory:
+        for path in ("/tmp/labtool.bundle", f"{directory}/labtool.bundle"):
+            assert "not shared with the VM" in vm_user.run("bundle", "create", path, code=1).err
+    assert not vm_user.daemon.api.containers(all=True, filters={"label": session.LABEL})
+
+
+@pytest.fixture(scope="class")
+def web_port(user):
+    """The published port of a web server in a lab created from a kind configuration."""
+    port = host_facts.free_port()
+    (user.home / "kind.yaml").write_text(KIND_CONFIG.format(port=port))
+    (user.home / "data").mkdir(exist_ok=True)
+    (user.home / "data/file").write_text("from the host")
+    with user.lab("--config", "kind.yaml"):
+        for line in (
+            f"create deployment web --image={AGNHOST} -- /agnhost netexec",
+            "create service nodeport web --tcp=8080 --node-port=30080",
+            "rollout status deployment/web",
+        ):
+            user.run("kubectl", "--", *line.split())
+        yield port
+
+
+@pytest.mark.usefixtures("web_port")
+class TestOneNode:
+    """Tests that share one lab."""
+
+    # ruff: noqa: D102
+
+    def test_the_users_own_clients_reach_published_ports(self, user, web_port):
+        kubectl = artifacts.tool_path(RELEASE, "kubernetes", "kubectl")
+        config = user.home / ".kube/config"
+        assert config.stat().st_uid == isolated_daemon.UID
+        assert "server: https://127.0.0.1:" in config.read_text()
+        with user.daemon.published_ports():
+            until(lambda: get(web_port) == "hi", 60, "the NodePort")
+            assert (
+                execute(str(kubectl), f"--kubeconfig={config}", "get", "--raw=/readyz").out == "ok"
+            )
+
+    def test_mounts_streams_and_exit_code(self, user):
+        script = "cat /mnt/file; cat >/mnt/data/new; touch /mnt/file || exit 7"
+        done = user.run("shell", "1-node", "m1", "--", "sh", "-c", script, stdin="piped", code=7)
+        assert (done.out, (user.home / "data/new").read_text()) == ("from the host", "piped")
+        assert "Read-only file system" in done.err
+
+    def test_interactive_shell(self, user):
+        line = "stty rows 31 cols 97; " + shlex.join(user.argv("shell", "1-node", "m1"))
+        typed = "sleep 2; stty size; exit 5\n"
+        argv = ("script", "-qec", line, "/dev/null")
+        assert "31 97" in execute(*argv, stdin=typed, env=user.env, cwd=user.home, code=5).out
+
+    @pytest.mark.parametrize("stop", [signal.SIGTERM, signal.SIGKILL])
+    def test_port_forward_reaches_the_host_and_stops_with_the_client(self, vm_user, stop):
+        port, api = host_facts.free_port(), vm_user.daemon.api
+        argv = vm_user.argv("kubectl", "--", "port-forward", "deployment/web", f"{port}:8080")
+        with subprocess.Popen(argv, env=vm_user.env, cwd=vm_user.home) as client:
+            try:
+                until(lambda: get(port) == "hi", 90, "the forwarded port")
+            finally:
+                client.send_signal(stop)
+            assert client.wait(pace.here(60)) == (0 if stop == signal.SIGTERM else -stop)
+        until(lambda: not api.containers(all=True, filters={"label": session.LABEL}), 60, "removal")
+
+    def test_load_restores_the_lab_but_not_host_files(self, user, web_port):
+        user.run("save", "before")
+        user.run("kubectl", "--", "delete", "service", "web")
+        (user.home / "data/file").write_text("edited")
+        user.run("load", "before", "--yes")
+        assert (user.home / "data/file").read_text() == "edited"
+        with user.daemon.published_ports():
+            until(lambda: get(web_port) == "hi", 90, "the restored NodePort")
+
+    def test_learn(self, user):
+        argv = ("script", "-qec", shlex.join(user.argv("learn", "unknown-field")), "/dev/null")
+        screen = user.home / "screen"
+        with (
+            screen.open("wb") as out,
+            subprocess.Popen(
+                argv, stdin=subprocess.PIPE, stdout=out, bufsize=0, env=user.env, cwd=user.home
+            ) as terminal,
+        ):
+
+            def quit_():  # keys are discarded until the task is displayed
+                with suppress(BrokenPipeError):
+                    terminal.stdin.write(b"q")
+                return terminal.poll() is not None
+
+            until(quit_, 180, "labtool learn to exit")
+        assert terminal.returncode == 0, screen.read_text()
+        assert "hint" in screen.read_text().lower()
+        assert "error" not in user.run("scenario", "check", code=1).err
+        user.run("scenario", "reset")
+
+    def test_restart(self, user):
+        user.run("stop")
+        assert not user.daemon.api.containers()
+        user.run("start")
+        assert "0 changed" in user.run("create", "--config", "kind.yaml").err
