@@ -85,7 +85,8 @@ def test_a_healthy_kubeadm_cluster_passes_and_is_not_changed(kubeadm_lab, tmp_pa
     before = state(kubeadm_lab)
     groups = {"control_plane": ["m1 zone=a", "m2 zone=b", "m3 zone=c"], "workers": ["w1"]}
     found = audit(kubeadm_lab, tmp_path, groups)
-    assert not before ^ state(kubeadm_lab)
+    changed = before ^ state(kubeadm_lab)
+    assert not changed, sorted(map(str, changed))
     assert {*by_check(found, "skipped")} == {"S18"}
     assert {*by_check(found, "warning")} <= {"S9", "S11"}  # these depend on the host's load
     assert ET.parse(tmp_path / "check.xml").getroot().get("failures") == "0"  # noqa: S314
