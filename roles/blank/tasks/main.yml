@@ -7,3 +7,5 @@
     commands:
       - argv: [systemctl, enable, --quiet, kubelet.service]
         when_changed: /etc/systemd/system/kubelet.service
+      - argv: [systemd-tmpfiles, --create, /etc/tmpfiles.d/etcd.conf]
+        when_changed: /etc/tmpfiles.d/etcd.conf

@@ -1,0 +1,74 @@
+"""Clusters that are built and upgraded by hand with kubeadm, offline."""
+
+import pytest
+from harness import RELEASE
+from kubeadm import build_cluster, eventually, ssh
+
+pytestmark = [pytest.mark.e2e, pytest.mark.upgrade]
+
+
+def test_a_hand_built_control_plane_passes_verify(kubeadm_lab):
+    assert kubeadm_lab.ready_nodes() == {"m1", "m2", "m3", "w1"}
+    assert kubeadm_lab.voters("m3") == {"m1", "m2", "m3"}
+    assert "maxPerCore: 0" in ssh(
+        kubeadm_lab, "m1", "kubectl -n kube-system describe cm kube-proxy"
+    )
+    assert {"V-ETCD-HEALTH[m3]", "V-APISERVER-READYZ[m2]"} <= {
+        row["id"] for row in kubeadm_lab.verified()
+    }
+
+
+def test_labtool_leaves_a_hand_built_cluster_alone(kubeadm_lab):
+    lab, before = kubeadm_lab, kubeadm_lab.fingerprint()
+    assert "0 changed" in lab.create().err
+    for words in ("node add {} worker", "certs renew {}", "addon add {} metrics", "upgrade {}"):
+        assert "--blank" in lab.cli.run(*words.format(lab.name).split(), code=2).err
+    assert lab.fingerprint() == before
+
+
+def test_a_blank_lab_can_be_saved_and_initialized_again(labs):
+    lab = labs.create("1-node", "again", "--blank")
+    init = lab.created.err.partition(" -- ")[2].replace("\n", " ")
+    assert init.startswith("kubeadm init")
+    for command in ("verify", "status", "kubeconfig"):
+        assert "kubeadm init" in lab.run(command, code=1).err
+    lab.run("save", "empty")
+    build_cluster(lab)
+    lab.run("restart")
+    lab.run("status")
+    ssh(lab, "m1", f"kubeadm reset -f; {init}")
+    assert lab.kubectl("get", "nodes", "-o", "name").out == "node/m1\n"
+    lab.run("load", "empty", "--yes")
+    assert lab.run("status", "--json", code=1).data["api"] == "not initialized"
+    lab.delete()
+
+
+def install(lab, node, *packages):
+    names = " ".join(packages)
+    pinned = " ".join(f"{name}='{RELEASE.kubernetes[1:]}-*'" for name in packages)
+    ssh(
+        lab,
+        node,
+        f"sudo apt-mark unhold {names}; unshare --net sudo apt-get update\n"
+        f"unshare --net sudo apt-get install -y {pinned}; sudo apt-mark hold {names}",
+    )
+
+
+def test_upgrade_with_apt_and_kubeadm(labs):
+    new = RELEASE.kubernetes
+    lab = labs.create("1-master-1-worker", "apt", "--kubernetes", "1.36", timeout=3600)
+    lab.cli.run("packages", "add", lab.name, new, timeout=900)
+    assert len(ssh(lab, "w1", "apt-cache madison kubeadm").splitlines()) == 2
+    for node, steps in (("m1", [f"plan {new}", f"apply --yes {new}"]), ("w1", ["node"])):
+        install(lab, node, "kubeadm")
+        for step in steps:
+            ssh(lab, node, f"sudo kubeadm upgrade {step}")
+        ssh(lab, "m1", f"kubectl drain {node} --ignore-daemonsets")
+        install(lab, node, "kubelet", "kubectl")
+        ssh(lab, node, "sudo systemctl daemon-reload; sudo systemctl restart kubelet")
+        eventually(lab, f"kubectl get node {node} | grep ' Ready.*{new}'; kubectl uncordon {node}")
+    assert lab.kubectl("version", "-o", "json").data["serverVersion"]["gitVersion"] == new
+    lab.run("upgrade", "--to", new, timeout=1800)
+    assert ssh(lab, "w1", "apt-mark showhold").split() == ["kubeadm", "kubectl", "kubelet"]
+    assert ssh(lab, "w1", "readlink -f /usr/local/bin/kubelet") == "/usr/bin/kubelet\n"
+    lab.delete()
