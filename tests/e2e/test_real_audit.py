@@ -132,7 +132,9 @@ def test_each_planted_defect_is_found(kubeadm_lab, tmp_path):
         )
         plant("m2", f"{PKI}/sa.key", "openssl genrsa 2048")
         plant(
-            "m3", f"{PKI}/apiserver.crt", "openssl x509 -clrext -CA ca.crt -CAkey ca.key -days 90"
+            "m3",
+            f"{PKI}/apiserver.crt",
+            "openssl req -x509 -key apiserver.key -subj /CN=api -CA ca.crt -CAkey ca.key -days 90",
         )
         lab.script("m2", "chmod 755 /var/lib/etcd")
         undo.callback(lab.script, "m2", "chmod 700 /var/lib/etcd")
