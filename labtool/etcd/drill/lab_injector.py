@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from pathlib import Path
 
 from labtool import parallel
@@ -222,8 +222,10 @@ class LabInjector:
                 settled(self._target, seconds)
                 yield
         finally:
-            with suppress(WaitTimeoutError):  # a drill that broke the cluster reports that itself
+            try:
                 settled(self._target, seconds)
+            except WaitTimeoutError as error:  # raising would discard the drill's results
+                Console().warn(f"after restoring the settings of {name}: {error}")
 
     def shape(self, shapes: Mapping[Link, Shape], lifetime: float) -> AbstractContextManager[None]:
         """Simulate the network between sites."""

@@ -27,13 +27,15 @@ UNIT = "labtool-drill"
 # These hold the simulated network and the imported settings while faults come and go.
 NETWORK_UNIT, SETTINGS_UNIT = f"{UNIT}-network", f"{UNIT}-settings"
 MARGIN_SECONDS = 60
+# A node's default stop timeout of 2 s would kill the undo script while it restarts a member.
 _HOLD = """
 mkdir -p /run/labtool
 cat >{undo} <<'END'
 {heal}
 END
 systemctl stop {unit} 2>/dev/null || true
-systemd-run --quiet --collect --unit {unit} --property 'ExecStopPost=/bin/sh {undo}' sleep {seconds}
+systemd-run --quiet --collect --unit {unit} --property TimeoutStopSec=120 \\
+    --property 'ExecStopPost=/bin/sh {undo}' sleep {seconds}
 {harm}
 """
 # Stopping waits for what undoes it. Once more, for one whose unit was never made.
