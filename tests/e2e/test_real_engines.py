@@ -128,13 +128,13 @@ def get(port):
 def test_three_masters_pass_the_same_checks(user):
     def statuses(**options):
         rows = user.run("verify", "--json", **options).data["results"]
-        return {row["id"]: row["status"] for row in rows}
+        return {row["id"]: row["failure"] for row in rows}
 
     with user.lab("3-master"):
         (network,) = user.daemon.api.networks(filters={"label": "labtool.lab"})
         assert network["Id"][:12] not in execute("ip", "route").out
         found = statuses()
-        assert "LB-HTTPS" in found
+        assert any(name.startswith("V-LB-") for name in found)
         if not user.local:
             user.run("kubeconfig", local=True)
             assert statuses(local=True) == found
