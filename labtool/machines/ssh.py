@@ -50,7 +50,7 @@ class SshProvider:
 
     # Programs must lie on a machine before a role can start one.
     overlaps = False
-    touched = "equipped"
+    touched = "prepared"
 
     def __init__(self) -> None:
         self._connections: dict[Path, dict[str, Connection]] = {}
