@@ -23,7 +23,7 @@ from labtool.host import packages
 _SHOWN = 15
 # Inlining and debug information take about half of the compiler's time. The binaries are stripped
 # anyway, and the standard library (garbage collector, TLS, JSON) stays fully optimised.
-_COMPILER_FLAGS = ("-gcflags=all=-dwarf=false -l", "-gcflags=std=-dwarf=false")
+COMPILER_FLAGS = ("-gcflags=all=-dwarf=false -l", "-gcflags=std=-dwarf=false")
 _DIRECTIVE = re.compile(r"^go (\d+)\.(\d+)(?:\.(\d+))?", re.MULTILINE)
 _VERSION = re.compile(r"go(\d+)\.(\d+)(?:\.(\d+))?")
 
@@ -132,7 +132,7 @@ def build(part: Part, console: Console, title: str, seconds: float) -> None:
 
 
 def _build_go(part: Part, folder: Path, step: Step, seconds: float) -> dict[str, object]:
-    argv = ["go", "build", "-v", "-trimpath", *_COMPILER_FLAGS, "-ldflags", part.ldflags]
+    argv = ["go", "build", "-v", "-trimpath", *COMPILER_FLAGS, "-ldflags", part.ldflags]
     argv += ["-tags", part.tags] if part.tags else []
     argv += ["-o", f"{folder}/", *(binary.package for binary in part.binaries)]
     _Child(part, argv, go_environment(part)).run(step, seconds)

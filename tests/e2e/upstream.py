@@ -16,6 +16,7 @@ from xml.etree import ElementTree as ET
 from harness import RELEASE, ROOT, execute
 
 from labtool import artifacts
+from labtool.artifacts.builder import COMPILER_FLAGS
 from labtool.artifacts.digests import digest, rootfs_entry, tree
 from labtool.artifacts.images import STATIC, Image, Layer, images
 from labtool.artifacts.oci import Layout, Rootfs
@@ -49,7 +50,7 @@ def programs() -> Path:
 def _build(folder: Path) -> dict[str, object]:
     env = clean_environment({"CGO_ENABLED": "0", "GOFLAGS": "-mod=readonly -buildvcs=false"})
     for name, (*how, package) in _GO.items():
-        flags = ("-trimpath", "-ldflags", _LDFLAGS, "-o", str(folder / name))
+        flags = ("-trimpath", *COMPILER_FLAGS, "-ldflags", _LDFLAGS, "-o", str(folder / name))
         execute("go", *how, *flags, package, env=env, cwd=MODULES, timeout=3600)
     for name in ("who", "sh"):
         source = str(MODULES / f"{name}.c")
