@@ -38,7 +38,7 @@ _EACH_REGISTRY = "{registry}"
 _MODES = {"/etc/kubernetes/addons/": 0o600}
 # The role whose folder has one for each add-on; those of add-ons that the lab lacks are left out.
 _ADD_ONS = "addons"
-# A folder like `templates/` in a lab's state: kinds that the modules of its add-ons define.
+# A folder like `templates/` in a lab's state: upstream CRDs of its add-ons and CNI plugin.
 GIVEN = "templates"
 _ADD_ON = re.compile(r"/etc/kubernetes/addons/([^/]+)/")
 
@@ -177,8 +177,8 @@ def render_tree(
         LabtoolError: a template uses something undefined; names file and line. Or there is none.
     """
     roots = [asset("templates")]
-    if name == _ADD_ONS:
-        roots.append(Path(context["lab"]["state_dir"]) / GIVEN)
+    if (state := context.get("lab", {}).get("state_dir")) and Path(state, GIVEN, name).is_dir():
+        roots.insert(0, Path(state, GIVEN))
     if overrides:
         roots.insert(0, _there(Path(overrides)))
     # A role's own folder first; the whole for what two roles share by `include`.

@@ -13,9 +13,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labtool import pki
+from labtool import pki, render
 from labtool.ansible import inventory
 from labtool.ansible.playbook import Outcome, Playbook
+from labtool.artifacts import calico_crds
 from labtool.console import Console
 from labtool.etcd.drill import timed_faults
 from labtool.kube import image_load, name_servers, power
@@ -25,6 +26,7 @@ from labtool.lifecycle.switch_on import switch_on
 from labtool.machines import Provider
 from labtool.machines.remote import hosts
 from labtool.plan.addons import ADD_ONS
+from labtool.plan.cni.calico import CALICO
 from labtool.plan.restarted import Restarted
 from labtool.plan.topology import Topology
 from labtool.preflight import image_access, inspection
@@ -107,6 +109,8 @@ def bring_up(  # noqa: PLR0913 - the options are keyword-only
             _build_images(topology, console)
         provider.prepare(topology, console)
     state, store = _write_state(topology, console)
+    if new and topology.cni is CALICO:
+        calico_crds.install(state / render.GIVEN, console)
     # Also one that nobody waits for: the command that is to finish its member needs it.
     started, restarted = switch_on(topology, provider, console)
     if machines_only:

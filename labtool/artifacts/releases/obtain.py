@@ -109,6 +109,20 @@ def fetching(wanted: Mapping[Part, tuple[Source, ...]]) -> Iterator[Fetching]:
             at_work.stop()
 
 
+def download(address: str, sha256: str, target: Path) -> None:
+    """Download one file, through the configured mirrors.
+
+    Raises:
+        ArtifactError: its host is unreachable, or the download failed.
+    """
+    asked, source = downloads.chosen(), Source(address, sums=address)
+    if why := reach.unreachable([source]).get(source.host):
+        raise ArtifactError(f"cannot reach {source.host}", cause=why)
+    with closing(web.client(asked.ca)) as client:
+        fetcher = Fetcher(client, target.parent, Meter())
+        fetcher.get(reach.addresses(source, asked), sha256).rename(target)
+
+
 def _keep(part: Part, way: Sequence[Source], place: Entry, programs: Path) -> None:
     """Move a part's programs to where a build would have put them."""
     known = sources.digests()

@@ -1,0 +1,84 @@
+"""A new Calico lab gets upstream's CRDs if they can be downloaded, and minimal ones otherwise."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+from loopback import Upstream, digest, serving
+from plans import plan
+
+from labtool import render
+from labtool.ansible import inventory
+from labtool.artifacts import calico_crds, store
+from labtool.artifacts.releases import fetch
+from labtool.console import Console
+from labtool.host.host_facts import free_port
+from labtool.spec.versions import RELEASES
+
+CRDS = b"kind: CustomResourceDefinition\ndescription: '{{ not a template }}'\n"
+MINIMAL = b"x-kubernetes-preserve-unknown-fields"
+
+
+@pytest.fixture
+def upstream(monkeypatch):
+    server = Upstream()
+    server.files[calico_crds.ADDRESS] = CRDS
+    monkeypatch.setattr(calico_crds, "ENTRY", replace(calico_crds.ENTRY, digest=digest(CRDS)))
+    monkeypatch.setattr(fetch, "PAUSES", (0.0,))
+    with serving(server):
+        monkeypatch.setenv("LABTOOL_SOURCE", "auto")
+        monkeypatch.setenv("LABTOOL_MIRRORS", server.mirrors)
+        monkeypatch.setenv("LABTOOL_MIRRORS_ONLY", "1")
+        yield server
+
+
+def rendered(state, overrides=""):
+    lab = inventory.lab_variable(plan("1-node", cni="calico"), state)
+    context = {"lab": lab, "node": lab["masters"][0], "cni_calico_vni": 4096}
+    files = render.render_tree("cni_calico", context, overrides=overrides)
+    (content,) = (file.content for file in files if "crds" in file.path)
+    return content
+
+
+def new_lab(state):
+    calico_crds.install(state / render.GIVEN, Console())
+    return rendered(state)
+
+
+def test_the_pinned_version_is_that_of_the_images():
+    assert {release.calico for release in RELEASES.values()} == {calico_crds.ENTRY.version}
+
+
+def test_they_are_downloaded_once_and_stay_with_the_lab(upstream, tmp_path):
+    assert new_lab(tmp_path / "first") == CRDS
+    upstream.asked.clear()
+    assert new_lab(tmp_path / "second") == CRDS
+    assert not upstream.asked
+    assert MINIMAL in rendered(tmp_path / "older")
+    store.discard(calico_crds.ENTRY.path)
+    assert rendered(tmp_path / "first") == CRDS
+
+
+def test_an_override_takes_precedence(upstream, tmp_path):
+    new_lab(tmp_path)
+    override = tmp_path / "mine/cni_calico/etc/kubernetes/addons/calico-crds.yaml.j2"
+    override.parent.mkdir(parents=True)
+    override.write_text("mine")
+    assert rendered(tmp_path, str(tmp_path / "mine")) == b"mine"
+
+
+@pytest.mark.parametrize("fault", ["missing", "altered", "unreachable"])
+def test_a_failed_download_is_a_warning(upstream, tmp_path, monkeypatch, capsys, fault):
+    if fault == "unreachable":
+        monkeypatch.setenv("LABTOOL_MIRRORS", f"http://127.0.0.1:{free_port()}")
+    else:
+        upstream.files = {calico_crds.ADDRESS: CRDS + b"x"} if fault == "altered" else {}
+    assert MINIMAL in new_lab(tmp_path)
+    assert "failed to download the Calico CRDs" in capsys.readouterr().err
+
+
+def test_a_source_build_downloads_nothing(upstream, tmp_path, monkeypatch):
+    monkeypatch.setenv("LABTOOL_SOURCE", "build")
+    assert MINIMAL in new_lab(tmp_path)
+    assert not upstream.asked
