@@ -7,6 +7,7 @@ data, so that the decisions themselves can be tested without the host.
 from __future__ import annotations
 
 import ipaddress
+import os
 import platform
 import re
 import shutil
@@ -39,6 +40,7 @@ class HostFacts:
     routes: tuple[str, ...]
     nameservers: tuple[str, ...]
     kernel: str
+    cpus: int = 0  # unknown
 
 
 def gather() -> HostFacts:
@@ -46,6 +48,7 @@ def gather() -> HostFacts:
     return HostFacts(
         cgroup_version=2 if Path("/sys/fs/cgroup/cgroup.controllers").exists() else 1,
         memory_bytes=_memory_available(),
+        cpus=os.cpu_count() or 0,
         inotify_instances=_number("/proc/sys/fs/inotify/max_user_instances"),
         inotify_watches=_number("/proc/sys/fs/inotify/max_user_watches"),
         routes=_routes(),

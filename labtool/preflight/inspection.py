@@ -83,6 +83,7 @@ def checks(
         found.append(software_checks.check_storage(engine))
     if topology.name not in engine.labs:
         found += [
+            *room_checks.check_cpus(host),
             room_checks.check_memory(topology, host, engine),
             room_checks.check_port(topology, here),
         ]

@@ -103,6 +103,14 @@ def check_dns(topology: Topology) -> list[Finding]:
     return [Finding(Level.WARN, "dns", what, fix)]
 
 
+def check_cpus(host: HostFacts) -> list[Finding]:
+    """Like kubeadm, expect two CPUs: system pods request about one, and more with `patience`."""
+    if host.cpus != 1:
+        return []
+    what = "the host has 1 CPU but a lab needs 2, so pods may stay Pending with 'Insufficient cpu'"
+    return [Finding(Level.WARN, "cpus", what, "give the host or the Docker VM at least 2 CPUs")]
+
+
 def check_memory(topology: Topology, host: HostFacts, engine: EngineFacts) -> Finding:
     """Every machine of the lab fits into what is available now."""
     need = sum(MEMORY_MIB[n.role] for n in topology.nodes)

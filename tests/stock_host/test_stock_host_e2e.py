@@ -187,7 +187,8 @@ def test_a_real_lab(host):
     template = f"{manifests}/kube-apiserver.yaml.j2"
     host.run(f"mkdir -p small/{manifests}")
     host.run(f"sed 's/cpu: .*/cpu: 200m/' {guests.CLONE}/templates/{template} >small/{template}")
-    host.labtool("create 1-node --set patience=10 --set overrides=$PWD/small")
+    output = host.labtool("create 1-node --set patience=10 --set overrides=$PWD/small")
+    assert "the host has 1 CPU" in output
     assert "labtool-1-node" in host.run("cat outer")
     for protocol in ("+notcp", "+tcp"):
         dig = f"dig +short {protocol} @10.96.0.10 intranet.example"
