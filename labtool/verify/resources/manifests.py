@@ -156,8 +156,8 @@ def scheduled(topology: Topology) -> Made:
 
 
 def deployment(topology: Topology) -> Made:
-    """Two replicas that are replaced one by one."""
-    rolling = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0, "maxSurge": 1}}
+    """Two replicas that stay available until their replacements are ready."""
+    rolling = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0, "maxSurge": 2}}
     spec = pod_spec(pause(topology))
     return [(f"{APPS}/deployments", workload("Deployment", "web", 2, spec, strategy=rolling))]
 
