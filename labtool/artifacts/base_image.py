@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import functools
 import io
 import os
@@ -10,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-from labtool.artifacts import debian
+from labtool.artifacts import debian, tar_streams
 from labtool.artifacts import engine_images as engines
 from labtool.controller import image as controller_image
 from labtool.host import engine, location
@@ -83,12 +84,13 @@ def container(image: str, environment: Mapping[str, str], output: Path) -> Itera
                 running.put_archive("/", archive.getvalue())
             yield str(running.id)
             chunks, _ = running.get_archive(f"/{output.name}")
-            _extract(engines.Readable(chunks), output)
+            _extract(chunks, output)
         finally:
             running.remove(force=True)
 
 
-def _extract(archive: engines.Readable, output: Path) -> None:
-    with tarfile.open(fileobj=archive, mode="r|") as tar:  # type: ignore[call-overload]
-        tar.makefile(tar.next(), output)
-    archive.read()
+def _extract(chunks: Iterator[bytes], output: Path) -> None:
+    with tar_streams.reader(chunks) as tar:
+        for member in tar:
+            tar.makefile(member, output)
+    collections.deque(chunks, maxlen=0)

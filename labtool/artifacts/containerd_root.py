@@ -12,13 +12,15 @@ import tarfile
 import uuid
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
 from labtool.artifacts import engine_images as engines
-from labtool.artifacts.engine_images import Readable
+from labtool.artifacts import tar_streams
 from labtool.artifacts.oci import Layout
 from labtool.errors import ArtifactError
+from labtool.host import endpoint
 
 if TYPE_CHECKING:
     import docker
@@ -51,14 +53,17 @@ until $ctr version >/dev/null 2>&1; do
   [ $tries -lt 100 ] || { tail -n 20 /work/log; exit 1; }
   sleep 0.1
 done
-$ctr images import --local --snapshotter overlayfs /work/images.tar >/work/import 2>&1 ||
+tar -c -C /work oci-layout index.json blobs |
+  $ctr images import --local --snapshotter overlayfs - >/work/import 2>&1 ||
   { tail -n 20 /work/import /work/log; exit 1; }
-while read -r digest; do $ctr content rm "$digest" >/dev/null; done </layers
+xargs $ctr content rm </layers >/dev/null
 $ctr images ls -q | grep -v '^sha256:'
 kill $daemon
 wait $daemon || true
+cd /work/root/*.content/blobs
+tr : / </layers | xargs rm -f
 """
-_APPLETS = ("sh", "sleep", "tail", "grep")
+_APPLETS = ("sh", "sleep", "tail", "grep", "tar", "tr", "xargs", "rm")
 # What unpacking takes beyond the engine's usual set: mounting.
 _CAPABILITIES = ["SYS_ADMIN", "DAC_READ_SEARCH"]
 
@@ -96,15 +101,17 @@ def unpacked(
             volumes={name: {"bind": "/work", "mode": "rw"}},
         )
         try:
-            with engines.piped(_wrapped(layout)) as stream:
+            with engines.piped(layout.write) as stream:
                 container.put_archive("/work", stream)
             _run(container, layout.names)
-            chunks, _ = container.get_archive("/work/root", chunk_size=1 << 20)
-            try:
-                yield members(chunks, set(layout.layers))
-            finally:
-                # The engine holds the container until it has sent all.
-                collections.deque(chunks, maxlen=0)
+            # The SDK would decode the response in chunks of 32 KiB.
+            address = f"/containers/{container.id}/archive?path=/work/root"
+            with engines.piped(partial(endpoint.download, address)) as chunks:
+                try:
+                    yield members(chunks, set(layout.layers))
+                finally:
+                    # The engine holds the container until it has sent all.
+                    collections.deque(chunks, maxlen=0)
         finally:
             container.remove(force=True)
     finally:
@@ -143,7 +150,7 @@ def _tools(layout: Layout, programs: dict[str, Path]) -> Callable[[IO[bytes]], N
     texts = {"script": _SCRIPT, "config.toml": _CONFIG, "layers": "\n".join(layout.layers) + "\n"}
 
     def write(target: IO[bytes]) -> None:
-        with tarfile.open(fileobj=target, mode="w|", format=tarfile.GNU_FORMAT) as tar:
+        with tar_streams.writer(target) as tar:
             for name, path in programs.items():
                 info = tarfile.TarInfo(f"bin/{name}")
                 info.size, info.mode = path.stat().st_size, 0o755
@@ -163,38 +170,11 @@ def _tools(layout: Layout, programs: dict[str, Path]) -> Callable[[IO[bytes]], N
     return write
 
 
-def _wrapped(layout: Layout) -> Callable[[IO[bytes]], None]:
-    """The image archive inside the archive that the engine's copy takes."""
-
-    def write(target: IO[bytes]) -> None:
-        counter = Counter()
-        layout.write(counter)
-        with tarfile.open(fileobj=target, mode="w|", format=tarfile.GNU_FORMAT) as tar:
-            info = tarfile.TarInfo("images.tar")
-            info.size, info.mode = counter.size, 0o644
-            with engines.piped(layout.write) as chunks:
-                tar.addfile(info, Readable(chunks))
-
-    return write
-
-
 def add_bytes(tar: tarfile.TarFile, name: str, data: bytes, mode: int = 0o644) -> None:
     """Add a file that is in memory."""
     info = tarfile.TarInfo(name)
     info.size, info.mode = len(data), mode
     tar.addfile(info, io.BytesIO(data))
-
-
-class Counter:
-    """A file that only counts."""
-
-    def __init__(self) -> None:
-        self.size = 0
-
-    def write(self, data: bytes) -> int:
-        """Count."""
-        self.size += len(data)
-        return len(data)
 
 
 def members(
@@ -208,7 +188,7 @@ def members(
     """
     kept = (METADATA, f"{SNAPSHOTTER}/", f"{CONTENT}/")
     digests = {digest.removeprefix("sha256:") for digest in dropped}
-    with tarfile.open(fileobj=Readable(chunks), mode="r|") as tar:  # type: ignore[call-overload]
+    with tar_streams.reader(chunks) as tar:
         for member in tar:
             path = member.name.partition("/")[2]
             if not path.startswith(kept) or path.rpartition("/")[2] in digests:

@@ -159,7 +159,7 @@ class Rootfs:
         if member.islnk():
             member = self.members[clean(member.linkname)]
         file = self.tar.extractfile(member)
-        return file.read() if file else b""
+        return file.read(member.size) if file else b""
 
     def packages(self) -> dict[str, list[str]]:
         """Every installed package with those that it depends on."""

@@ -7,13 +7,13 @@ something has to be built.
 
 from __future__ import annotations
 
+import fcntl
 import hashlib
-import io
 import os
 import platform
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
@@ -160,6 +160,8 @@ def load_image(source: Path) -> None:
 def piped(write: Callable[[IO[bytes]], None]) -> Iterator[Iterator[bytes]]:
     """What `write` writes, as chunks, without a copy of it on disk or in memory."""
     reading, writing = os.pipe()
+    with suppress(OSError, AttributeError):  # only Linux can, and only within the user's quota
+        fcntl.fcntl(writing, fcntl.F_SETPIPE_SZ, _CHUNK)
     failures: list[BaseException] = []
 
     def work() -> None:
@@ -188,24 +190,6 @@ def piped(write: Callable[[IO[bytes]], None]) -> Iterator[Iterator[bytes]]:
     finally:
         source.close()
         thread.join()
-
-
-class Readable:
-    """Chunks as a file to read from, for tarfile."""
-
-    def __init__(self, chunks: Iterator[bytes]) -> None:
-        self._chunks = chunks
-        self._current = io.BytesIO()
-
-    def read(self, size: int = -1) -> bytes:
-        """At most `size` bytes; fewer only at the end."""
-        parts = [self._current.read(size)]
-        have = len(parts[0])
-        while (size < 0 or have < size) and (chunk := next(self._chunks, b"")):
-            self._current = io.BytesIO(chunk)
-            parts.append(self._current.read(size - have))
-            have += len(parts[-1])
-        return b"".join(parts)
 
 
 def labelled(engine: docker.DockerClient, value: str) -> list[Any]:

@@ -6,7 +6,6 @@ kept in the cache. The machine's own distribution gives it all else (roles/machi
 
 from __future__ import annotations
 
-import gzip
 import io
 import tarfile
 import tempfile
@@ -14,10 +13,12 @@ from collections.abc import Iterable
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO
+from typing import IO, cast
+
+from isal import igzip
 
 from labtool import paths
-from labtool.artifacts import debian, empty_snapshot, imported_images, store
+from labtool.artifacts import debian, empty_snapshot, imported_images, store, tar_streams
 from labtool.artifacts.debian import Rootfs
 from labtool.artifacts.digests import TEMPLATE, digest, node_digest, rootfs_entry
 from labtool.artifacts.images import Image, images
@@ -79,8 +80,8 @@ def _write(target: Path, versions: Versions, role: Role, step: Step, cni: str) -
     # inputs.
     with (
         target.open("wb") as file,
-        gzip.GzipFile(filename="", mode="wb", compresslevel=1, fileobj=file, mtime=0) as packed,
-        tarfile.open(fileobj=packed, mode="w|", format=tarfile.GNU_FORMAT) as tar,
+        igzip.IGzipFile("", "wb", compresslevel=1, fileobj=file, mtime=0) as packed,  # type: ignore[no-untyped-call]
+        tar_streams.writer(cast("IO[bytes]", packed)) as tar,
     ):
         for program in programs(versions, role):
             step.update(program.path)

@@ -6,7 +6,6 @@ linked, so images' base layers cost next to nothing.
 
 from __future__ import annotations
 
-import hashlib
 import io
 import tarfile
 from collections.abc import Iterator
@@ -15,7 +14,7 @@ from typing import IO
 import jinja2
 
 from labtool import paths
-from labtool.artifacts import archives, containerd_root
+from labtool.artifacts import archives, containerd_root, tar_streams
 from labtool.artifacts.debian import clean
 from labtool.artifacts.digests import TEMPLATE, tree
 from labtool.artifacts.oci import Layout
@@ -118,11 +117,11 @@ class NodeLayer:
             binary = self._files.pop(f"usr/local/bin/{name}")
             self._files |= {f"usr/bin/{name}": binary, f"{_ORIGINALS}/{name}": binary}
         self._texts = texts | _dpkg_database(self._rootfs.read(_DPKG_STATUS), versions)
-        self._stored: dict[tuple[str, int, int, int], str] = {}
+        self._stored: dict[tuple[int, ...], str] = {}
 
     def write(self, target: IO[bytes]) -> None:
         """Write the archive."""
-        with tarfile.open(fileobj=target, mode="w|", format=tarfile.PAX_FORMAT) as tar:
+        with tar_streams.writer(target, tarfile.PAX_FORMAT) as tar:
             self._write_rootfs(tar)
             for path in _FOLDERS:
                 if path not in self._rootfs.members or _dropped(path):
@@ -148,7 +147,7 @@ class NodeLayer:
             if file is None:
                 tar.addfile(member)
             else:
-                self._add(tar, member, file.read())
+                self._add(tar, member, file.read(member.size))
 
     def _write_shared(self, tar: tarfile.TarFile) -> None:
         for member, file in self._shared:
@@ -158,7 +157,8 @@ class NodeLayer:
             if file is None:
                 tar.addfile(member)
             else:
-                self._add(tar, member, file.read())
+                # Without a size, it would be read in blocks of 8 KiB.
+                self._add(tar, member, file.read(member.size))
 
     def _add(self, tar: tarfile.TarFile, info: tarfile.TarInfo, content: bytes) -> None:
         """Add a file, or a link to an equal one that is there already."""
@@ -167,8 +167,8 @@ class NodeLayer:
         if len(content) >= _WORTH_LINKING and not info.pax_headers.get(
             "SCHILY.xattr.security.capability"
         ):
-            digest = hashlib.sha256(content).hexdigest()
-            key = (digest, info.mode & 0o7777, info.uid, info.gid)
+            # Python's 64-bit SipHash is several times faster than SHA-256.
+            key = (hash(content), info.size, info.mode & 0o7777, info.uid, info.gid)
             first = self._stored.setdefault(key, info.name)
             if first != info.name:
                 info.type, info.linkname, info.size = tarfile.LNKTYPE, first, 0

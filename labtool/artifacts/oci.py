@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from labtool.artifacts import tar_streams
 from labtool.artifacts.archives import architecture
 from labtool.artifacts.debian import Rootfs
 from labtool.artifacts.images import ROOT_PATH, Image, Layer
@@ -45,7 +46,7 @@ class LayerWriter:
 
     def __init__(self, path: Path) -> None:
         # GNU's format holds long names without the extra headers of the POSIX one.
-        self._tar = tarfile.open(path, "w", format=tarfile.GNU_FORMAT)  # noqa: SIM115
+        self._tar = tarfile.TarFile(path, "w", format=tarfile.GNU_FORMAT, copybufsize=1 << 20)
         self._seen: set[str] = set()
 
     def close(self) -> None:
@@ -245,7 +246,7 @@ class Layout:
 
     def write(self, target: Any) -> None:
         """Write the archive to a file object."""
-        with tarfile.open(fileobj=target, mode="w|", format=tarfile.GNU_FORMAT) as tar:
+        with tar_streams.writer(target) as tar:
             for path, content in self.files():
                 info = tarfile.TarInfo(path)
                 info.mode = 0o644

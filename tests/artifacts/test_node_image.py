@@ -14,8 +14,9 @@ import pytest
 
 from labtool.artifacts import containerd_root, empty_snapshot, node_layer
 from labtool.artifacts.debian import Rootfs
-from labtool.artifacts.engine_images import Readable, piped
+from labtool.artifacts.engine_images import piped
 from labtool.artifacts.oci import Layout
+from labtool.artifacts.tar_streams import Readable
 from labtool.spec.versions import Versions
 
 BIG = "xt" * 4000
