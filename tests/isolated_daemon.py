@@ -118,10 +118,10 @@ def running(program: str, directory: Path):
                 os.kill(int(pid), signal.SIGKILL)
 
 
-def as_user(home: Path) -> tuple[str, ...]:
+def as_user(home: Path, group: int = UID) -> tuple[str, ...]:
     """The command prefix that runs a program as the user, whose account only it can see."""
     script = 'mount --bind "$0/../passwd" /etc/passwd && exec "$@"'
-    ids = (f"--reuid={UID}", f"--regid={UID}", "--clear-groups")
+    ids = (f"--reuid={UID}", f"--regid={UID}", f"--groups={group}")
     return ("unshare", "--mount", "sh", "-c", script, str(home), "setpriv", *ids)
 
 

@@ -1,4 +1,4 @@
-"""A non-root user with a fresh clone, on rootful Podman and on a dockerd in a simulated VM."""
+"""A non-root user with a fresh clone, on the local daemon, rootful Podman and a simulated VM."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import signal
 import socket
 import subprocess
 import tempfile
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 import httpx2
@@ -19,10 +19,10 @@ import pytest
 from harness import AGNHOST, RELEASE, execute, until
 
 from labtool import artifacts
-from labtool.artifacts import debian, missing_parts
+from labtool.artifacts import base_image, debian, meanwhile, missing_parts, store
 from labtool.console import Console
 from labtool.controller import image, session, vm
-from labtool.host import engine, host_facts
+from labtool.host import endpoint, engine, host_facts
 from labtool.preflight import host_setup
 
 pytestmark = [
@@ -46,15 +46,22 @@ class User:
 
     def __init__(self, home, daemon, *, local):
         self.home, self.daemon, self.local = home, daemon, local
+        self.url = daemon.url if daemon else endpoint.url()
         self.env = {k: v for k, v in os.environ.items() if k.startswith(("PIP_", "SSL_"))} | {
             "HOME": str(home), "USER": "student", "PATH": "/usr/bin:/bin", "NO_COLOR": "1",
-            "DOCKER_HOST": daemon.url, "LABTOOL_SOURCE": "build",
+            "DOCKER_HOST": self.url, "LABTOOL_SOURCE": "build",
         }  # fmt: skip
 
     def argv(self, *words, local=None):
         """The command line, in the daemon's network namespace if `local`."""
         enter = self.daemon.enter if (self.local if local is None else local) else ()
-        return (*enter, *isolated_daemon.as_user(self.home), str(self.home / "clone/lab"), *words)
+        group = Path(self.url.removeprefix("unix://")).stat().st_gid
+        return (
+            *enter,
+            *isolated_daemon.as_user(self.home, group),
+            str(self.home / "clone/lab"),
+            *words,
+        )
 
     def run(self, *words, local=None, **options):
         """Run a command to completion."""
@@ -123,6 +130,28 @@ def get(port):
     with suppress(httpx2.TransportError):
         return httpx2.get(f"http://127.0.0.1:{port}/echo?msg=hi", trust_env=False, timeout=30).text
     return ""
+
+
+def test_the_local_daemon(home):
+    user, name = User(home, None, local=False), f"e2e-student-{os.getpid()}"
+    try:
+        user.run("create", "3-master", "--name", name)
+        assert "checks passed" in user.run("verify", name).err
+    finally:
+        user.run("delete", name, "--yes", code=None)
+
+
+def test_the_root_file_system_is_built_in_a_container(built, monkeypatch, tmp_path):
+    monkeypatch.setenv(base_image.VARIABLE, controller_image())
+    monkeypatch.setenv("LABTOOL_CACHE", str(tmp_path))
+    (tmp_path / "mmdebstrap").symlink_to(shutil.which("false"))
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    entry = store.Entry("rootfs", debian.SUITE, "0")
+    with meanwhile.rootfs_made(entry, ["busybox"]) as build, Console().step("Build") as step:
+        build.finish(step)
+    with closing(debian.Rootfs(entry.path / debian.ROOTFS)) as rootfs:
+        assert "busybox" in rootfs.packages()
+        assert rootfs.read("etc/debian_version").startswith(b"12.")
 
 
 def test_three_masters_pass_the_same_checks(user):
