@@ -35,10 +35,12 @@ cannot() { echo "$*"; exit 75; }
 
 # soon SECONDS 'LINE': wait until a line of shell succeeds
 soon() {
+  local tries=0
   end=$(($(date +%s) + $1 * PACE)); shift
   until eval "$*" >/dev/null 2>&1; do
     if [ "$(date +%s)" -gt "$end" ]; then echo "timed out waiting for: $*"; return 1; fi
-    sleep 0.3
+    # Frequent polling takes CPU time from whatever is being waited for.
+    if ((++tries < 5)); then sleep 0.3; else sleep 1; fi
   done
 }
 
@@ -308,7 +310,8 @@ install_packages() {
 
 # reset_node: make a node blank again. The whole cluster is discarded, so its etcd member is not removed first.
 reset_node() {
+  rm -f /etc/kubernetes/admin.conf # or kubeadm queries an API server that may already be gone
   kubeadm reset phase cleanup-node --cleanup-tmp-dir
-  rm -rf /var/lib/etcd/member /etc/cni/net.d/* /var/lib/cni/networks /run/flannel/* /root/.kube/config
+  rm -rf /var/lib/etcd/member /etc/cni/net.d/* /var/lib/cni/networks /run/flannel/* /var/log/pods/* /root/.kube/config
   for link in cni0 flannel.1; do ip link delete $link 2>/dev/null || true; done
 }

@@ -259,4 +259,6 @@ def test(console: Console, words: tuple[str, ...], paths_: tuple[Path, ...], *, 
             outcome = "fails as expected" if proved.mistake else "passes"
             state = proved.wrong or f"{outcome}; start {begin:.0f} s, reset {end:.0f} s"
             console.show(Text(f"{scenario.id}: {proved.way}: {state}"))
+            for found in proved.found:
+                console.say(f"   {found}")
     return 1 if wrong else 0

@@ -31,6 +31,13 @@ RESET_SECONDS = 120
 GONE_SECONDS = 60
 # The variable, and the functions of words.sh that imply it.
 _NAMESPACED = re.compile(r"\$NS|\b(in_pod|expect_(json|rollout|access))\b")
+# The next scenario waits for this namespace. The namespace controller starts after 5 s and then
+# waits for the pods' grace periods, so delete the pods at once.
+_DELETE_NAMESPACE = """
+any_api
+kc delete namespace "$NS" --ignore-not-found --wait=false
+kc -n "$NS" delete pods --all --now --wait=false || true
+"""
 
 
 # -- beginning ---------------------------------------------------------------------------------
@@ -257,8 +264,7 @@ def _undo(stage: Stage, scenario: Scenario, game: Game) -> None:
         for node in stage.left(scenario.begin):
             stage.do_on(node, 'rm -rf "/srv/${NS:?}"')
     if scenario.has_namespace:
-        line = 'any_api; kc delete namespace "$NS" --ignore-not-found --wait=false'
-        stage.do_on(stage.topology.masters[0], line)
+        stage.do_on(stage.topology.masters[0], _DELETE_NAMESPACE)
 
 
 def _still_there(stage: Stage, scenario: Scenario, game: Game) -> list[Check]:

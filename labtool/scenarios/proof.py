@@ -30,12 +30,14 @@ class Proved:
         wrong: what is wrong with the scenario, empty if nothing.
         seconds: of the start, and of the reset.
         mistake: it is a wrong solution, which must fail.
+        found: what the failing checks reported for a mistake.
     """
 
     way: str
     wrong: str
     seconds: tuple[float, float]
     mistake: bool = False
+    found: tuple[str, ...] = ()
 
 
 def prove(
@@ -48,16 +50,18 @@ def prove(
         # Without a start time, a pass is not recorded as the user's progress.
         game = replace(play.start(topology, provider, scenario, console), began=0.0)
         started = time.monotonic() - began
+        found: tuple[str, ...] = ()
         try:
             wrong = _untouched(play.check(topology, provider, game))
             if not wrong:
                 solve(topology, provider, game, solution, console)
-                wrong = _settled(topology, provider, game, fails)
+                wrong, found = _settled(topology, provider, game, fails)
         except LabtoolError as error:
             wrong = str(error)
         finally:
             took = play.reset(topology, provider, game, console)
-        yield Proved(solution.name.en, wrong, (round(started, 1), round(took, 1)), bool(fails))
+        seconds = (round(started, 1), round(took, 1))
+        yield Proved(solution.name.en, wrong, seconds, bool(fails), found)
 
 
 def solve(
@@ -83,17 +87,24 @@ def _untouched(answers: list[Answer]) -> str:
     return ""
 
 
-def _settled(topology: Topology, provider: Provider, game: Game, fails: set[int]) -> str:
-    """Wait until exactly the given checks fail; return the discrepancy on timeout."""
+def _settled(
+    topology: Topology, provider: Provider, game: Game, fails: set[int]
+) -> tuple[str, tuple[str, ...]]:
+    """Wait until exactly the given checks fail.
+
+    Returns:
+        The discrepancy on timeout, and otherwise the messages of the failing checks.
+    """
     seen, problem = 0, ""
     for _ in poll(HEAL_SECONDS * topology.patience, every=2):
         seen += 1
-        for number, answer in enumerate(play.check(topology, provider, game), start=1):
+        answers = play.check(topology, provider, game)
+        for number, answer in enumerate(answers, start=1):
             if answer.state is not (State.NOT_YET if number in fails else State.RIGHT):
                 claim = answer.check.claim.en if answer.check else KEPT
                 expected = "fail" if number in fails else "pass"
                 seen, problem = 0, f"expected to {expected}: {claim} ({answer.found or 'passed'})"
         # A single failure may only mean that the change has not taken effect yet.
         if seen == (play.SEEN_TIMES if fails else 1):
-            return ""
-    return problem or "timed out waiting for a stable result"
+            return "", tuple(answer.found for answer in answers if answer.found)
+    return problem or "timed out waiting for a stable result", ()

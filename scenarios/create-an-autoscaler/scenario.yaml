@@ -60,6 +60,7 @@ solutions:
       - where: m1
         do: |
           kc -n "$NS" set resources deployment web --requests=cpu=50m
+          await_rollout web
           kc -n "$NS" autoscale deployment web --cpu=60% --min=1 --max=4
           kc -n "$NS" patch hpa web -p 'spec: {behavior: {scaleDown: {stabilizationWindowSeconds: 45}}}'
   - name:
@@ -69,6 +70,7 @@ solutions:
       - where: m1
         do: |
           kc -n "$NS" set resources deployment web --requests=cpu=50m
+          await_rollout web
           kc -n "$NS" apply -f - <<END
           apiVersion: autoscaling/v2
           kind: HorizontalPodAutoscaler

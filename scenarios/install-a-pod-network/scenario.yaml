@@ -79,7 +79,7 @@ mistakes:
       - where: m1
         do: |
           kc apply -f "/srv/$NS/flannel.yaml"
-          soon 90 'sleep 2; grep -r "contain.*PodCIDR" /var/log/pods/*flannel*'
+          soon 90 'grep -r "contain.*PodCIDR" /var/log/pods/*flannel*'
 explanation:
   en: >
     The container runtime calls the CNI plugin configured in /etc/cni/net.d for every pod. Flannel also connects the

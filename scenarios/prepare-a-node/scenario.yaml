@@ -21,7 +21,7 @@ prepare:
     do: |
       touch /etc/sysctl.conf
       tar -cPf "/srv/$NS/.before.tar" /etc/sysctl.conf /etc/sysctl.d /etc/containerd/config.toml
-      sed -i '/^net.ipv4.ip_forward/d' /etc/sysctl.conf /etc/sysctl.d/*.conf
+      sed -i --follow-symlinks '/^net.ipv4.ip_forward/d' /etc/sysctl.conf /etc/sysctl.d/*.conf
       sysctl -w net.ipv4.ip_forward=0
       systemctl disable --now kubelet containerd
       sed -i '/^disabled_plugins/{:a;/]/!{N;ba};d}' /etc/containerd/config.toml

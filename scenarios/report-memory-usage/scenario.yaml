@@ -23,7 +23,7 @@ prepare:
         deploy_server "$name" 0
         kc -n "$NS" patch deployment "$name" -p "spec: {replicas: 1, template: {spec: {containers: [{name: $name,
           resources: {requests: {memory: ${request}Mi}},
-          command: [sh, -c, 'head -c ${size}M /dev/zero >/dev/shm/data; exec /agnhost pause']}]}}}"
+          command: [sh, -c, 'head -c ${size}M /dev/zero >/dev/shm/data; exec sleep infinity']}]}}}"
         size=$((size / 4)) request=$((request * 2))
       done
       soon 120 'test "$(kc -n "$NS" top pods --no-headers | wc -l)" = 3'

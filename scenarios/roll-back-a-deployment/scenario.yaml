@@ -20,6 +20,7 @@ prepare:
   - where: m1
     do: |
       deploy_server web 0
+      await_rollout web
       for release in 1.4:approved 1.5:experiment 1.6:hotfix; do
         kc -n "$NS" patch deployment web -p "
           metadata: {annotations: {kubernetes.io/change-cause: ${release#*:}}}

@@ -30,6 +30,7 @@ cleanup:
   - where: m1
     undo: |
       install_packages "$VERSION" kubeadm kubelet kubectl
+      apt-mark unhold kubeadm kubelet kubectl
 checks:
   - points: 4
     where: m1
@@ -99,7 +100,7 @@ solutions:
           END
       - where: m1
         do: |
-          echo y | kubeadm upgrade apply --config "/srv/$NS/upgrade.yaml"
+          kubeadm upgrade apply --yes --config "/srv/$NS/upgrade.yaml"
       - where: m1
         do: |
           kc drain m1 --ignore-daemonsets

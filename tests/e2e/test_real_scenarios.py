@@ -58,14 +58,22 @@ def test_one_for_add_ons_is_fair(addons_lab: Lab, name: str) -> None:
     prove(addons_lab, name)
 
 
-def test_kubeadm_tasks_on_a_blank_lab(labs):
-    lab = labs.create("3-master-1-worker", "tasks", "--blank")
-    for one in library.everything():
-        if one.blank:
-            prove(lab, one.id)
+@pytest.mark.parametrize(
+    "scenario", [one for one in library.everything() if one.blank], ids=lambda one: one.id
+)
+def test_a_kubeadm_task_on_its_minimum_lab(labs, scenario):
+    lab = labs.create(scenario.topology, "blank", "--blank")
+    try:
+        prove(lab, scenario.id)
+    finally:
+        lab.delete()
+
+
+def test_a_kubeadm_task_requires_unused_nodes(labs):
+    lab = labs.create("1-node", "used", "--blank")
     # Reset would destroy the user's own cluster.
     lab.on("m1", "kubeadm", "init", "phase", "certs", "ca", "--config=/root/kubeadm-config.yaml")
-    assert "nodes without a cluster" in play(lab, "start", "join-a-worker", code=2).err
+    assert "nodes without a cluster" in play(lab, "start", "initialize-a-cluster", code=2).err
     lab.on("m1", "test", "-s", "/etc/kubernetes/pki/ca.key")
     lab.delete()
 
