@@ -10,6 +10,7 @@ from labtool.commands import _labs
 from labtool.commands._lab_argument import choose
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.kube import manual_upgrade
 from labtool.kube.drain import DRAIN_SECONDS, DrainOptions
 from labtool.plan.components import Role
 from labtool.plan.topology import Topology
@@ -62,6 +63,7 @@ def add_command(console: Console, words: tuple[str, ...], count: int, timeout: f
         there = ", ".join(r.value for r in _ROLES)
         raise UsageError(f"unknown role {word!r}; available roles: {there}")
     began = time.monotonic()
+    manual_upgrade.require_recorded(topology, _labs.of(topology))
     work = Work(_labs.of(topology), console, timeout)
     nodes = add(topology, work, Role(word), count)
     _done(console, topology, f"{', '.join(n.name for n in nodes)} added", began)
@@ -101,6 +103,7 @@ def remove_command(
     console.confirm(f"Remove {name} and all its data from lab {topology.name}?", yes=yes)
     began = time.monotonic()
     draining = DrainOptions(f"labtool node remove {topology.name} {name}", timeout, force)
+    manual_upgrade.require_recorded(topology, _labs.of(topology))
     gone = remove(topology, Work(_labs.of(topology), console), name, draining)
     _done(console, topology, f"{', '.join(n.name for n in gone)} removed", began)
 

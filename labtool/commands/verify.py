@@ -11,7 +11,7 @@ from labtool import verify
 from labtool.commands import _labs
 from labtool.commands._lab_argument import choose, tell_of_removed
 from labtool.console import Console, table
-from labtool.kube import blank
+from labtool.kube import blank, manual_upgrade
 from labtool.plan.topology import Topology
 
 
@@ -75,6 +75,8 @@ def command(  # noqa: PLR0913 - one for each option
     report = verify.run(topology, selection, console, report_dir, also, every=every)
     if as_json:
         console.data(report.as_dict())
+    if not (as_json or topology.blank) and "APISERVER-VERSION" in {r.name for r in report.failed}:
+        manual_upgrade.require_recorded(topology, _labs.of(topology))
     return 0 if report.passed else 1
 
 

@@ -2,6 +2,7 @@
 
 api_client.py   a client of it; retries.py says which requests it repeats
 blank.py        the cluster that a user built with kubeadm in a blank lab
+manual_upgrade.py  detects an upgrade that the user did with kubeadm
 readiness.py    whether a lab serves, and waiting for it
 stale_state.py  what is said of before its machines were started
 workloads.py    which pods should run

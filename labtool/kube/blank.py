@@ -6,13 +6,13 @@ from contextlib import suppress
 from dataclasses import replace
 
 from labtool.errors import LabtoolError, ProviderError
+from labtool.kube.manual_upgrade import READ_IMAGE, release_of
 from labtool.machines import Provider
 from labtool.paths import write_private
 from labtool.plan.node import Node
 from labtool.plan.planning import upgraded
-from labtool.plan.skew import release_in
 from labtool.plan.topology import Topology
-from labtool.spec.versions import RELEASES, resolve
+from labtool.spec.versions import RELEASES
 from labtool.state import lab
 
 # Names in the state directory, and the paths of the same files on a control-plane node.
@@ -21,8 +21,8 @@ _CA_FILES = {
     for path in ("ca", "front-proxy-ca", "etcd/ca")
     for suffix in ("crt", "key")
 }
-_READ = r"""
-grep -m1 ' image:' /etc/kubernetes/manifests/kube-apiserver.yaml 2>/dev/null || true
+_READ = rf"""
+{READ_IMAGE}
 for file; do printf '\0'; cat "$file"; done
 """
 
@@ -48,7 +48,7 @@ def connect(topology: Topology, provider: Provider) -> Topology | None:
             done = provider.execute(topology, node, ["sh", "-ec", _READ, "sh", *_CA_FILES.values()])
             image, *files = done.output.split("\0")
             if done.code == 0 and _import(topology, dict(zip(_CA_FILES, files, strict=True))):
-                release = resolve(release_in(image.rpartition(":")[2]))
+                release = release_of(image)
                 return upgraded(topology, RELEASES[release]) if release else topology
     return None
 

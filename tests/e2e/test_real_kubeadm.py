@@ -26,6 +26,14 @@ def test_labtool_leaves_a_hand_built_cluster_alone(kubeadm_lab):
     assert lab.fingerprint() == before
 
 
+def test_a_hand_built_cluster_survives_stop_and_start(kubeadm_lab):
+    kubeadm_lab.run("stop")
+    kubeadm_lab.run("start")
+    assert len(kubeadm_lab.healthy_members("m2")) == 3
+    kubeadm_lab.run_pod("after-start")
+    kubeadm_lab.remove_pod("after-start")
+
+
 def test_a_blank_lab_can_be_saved_and_initialized_again(labs):
     lab = labs.create("1-node", "again", "--blank")
     init = lab.created.err.partition(" -- ")[2].replace("\n", " ")
@@ -68,6 +76,12 @@ def test_upgrade_with_apt_and_kubeadm(labs):
         ssh(lab, node, "sudo systemctl daemon-reload; sudo systemctl restart kubelet")
         eventually(lab, f"kubectl get node {node} | grep ' Ready.*{new}'; kubectl uncordon {node}")
     assert lab.kubectl("version", "-o", "json").data["serverVersion"]["gitVersion"] == new
+    for done in (
+        lab.create(code=1),
+        lab.cli.run("node", "add", lab.name, "worker", code=1),
+        lab.run("verify", "APISERVER-VERSION", code=1),
+    ):
+        assert f"labtool upgrade {lab.name} --to" in " ".join(done.err.split())
     lab.run("upgrade", "--to", new, timeout=1800)
     assert ssh(lab, "w1", "apt-mark showhold").split() == ["kubeadm", "kubectl", "kubelet"]
     assert ssh(lab, "w1", "readlink -f /usr/local/bin/kubelet") == "/usr/bin/kubelet\n"
