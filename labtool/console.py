@@ -38,6 +38,11 @@ def table(titles: Iterable[str | Column], rows: Iterable[Iterable[str | Text]]) 
     return found
 
 
+def counted(number: int, noun: str) -> str:
+    """A number with its noun, such as `1 node` or `3 nodes`."""
+    return f"{number} {noun}{'' if number == 1 else 's'}"
+
+
 class Step:
     """A step at work; `update` says how far it is."""
 

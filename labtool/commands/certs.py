@@ -9,7 +9,7 @@ from rich.text import Text
 
 from labtool.commands import _labs
 from labtool.commands._lab_argument import choose
-from labtool.console import Console, table
+from labtool.console import Console, counted, table
 from labtool.errors import UsageError
 from labtool.plan.topology import Topology
 
@@ -145,5 +145,5 @@ def _renew(console: Console, topology: Topology, wanted: Wanted) -> None:
     from labtool.certs.renew import renew  # noqa: PLC0415 - as above
 
     done = renew(topology, _labs.of(topology), console, wanted)
-    issued = sum(len(one.issued) for one in done)
-    console.say(f"Lab {topology.name}: {issued} certificates issued on {len(done)} nodes.")
+    issued = counted(sum(len(one.issued) for one in done), "certificate")
+    console.say(f"Lab {topology.name}: {issued} issued on {counted(len(done), 'node')}.")

@@ -14,21 +14,18 @@ from labtool.artifacts import addon_images
 from labtool.console import Console, Step
 from labtool.errors import LabtoolError
 from labtool.kube import cloud_nodes, host_ports, image_load, readiness
+from labtool.kube.node_kubectl import kubectl
 from labtool.machines import Provider, programs, require_running
 from labtool.plan.addons import ADD_ONS, AddOn
-from labtool.plan.addons.cloud_controller import CLOUD_CONTROLLER
 from labtool.plan.node import Node
 from labtool.plan.planning import with_addons
 from labtool.plan.topology import Topology
 from labtool.state import lab, operations
 
 _FOLDER = "/etc/kubernetes/addons"
-_KUBECTL = ("kubectl", "--kubeconfig=/etc/kubernetes/super-admin.conf")
 _DELETE_SECONDS = 60
 # In the state folder.
 _BEGUN = "addons-begun"
-# What kubectl says besides, in one stream with the rest: while metrics-server is away, ten lines.
-_NOISE = re.compile(r"^(?:[EWI]\d{4} |Warning: ).*\n?", re.MULTILINE)
 # What `kubectl get` says of a kind that an interrupted command didn't define, or has removed.
 _UNKNOWN = re.compile(r" doesn't have a resource type |could not find the requested resource$")
 # What `kubectl delete` says where all is well: objects are gone with the definition of their kind.
@@ -99,7 +96,7 @@ def _remove(topology: Topology, provider: Provider, console: Console, add_on: Ad
         _delete(there, provider, add_on)
         without = with_addons(there, others)
         _deploy(without, step)
-        if add_on is CLOUD_CONTROLLER:
+        if add_on.cloud_provider:
             cloud_nodes.release(without, provider, step)
         _forget(there, provider, add_on)
         # Not before: what is interrupted here is resumed by the same command.
@@ -127,7 +124,7 @@ def _install(
             there = with_addons(there, {*names, *(one.name for one in there.addons)})
             _note_begun(there, _begun(there) | names)
             _deploy(there, step)
-            if CLOUD_CONTROLLER in some:
+            if any(one.cloud_provider for one in some):
                 cloud_nodes.initialize(there, provider, step)
             lab.save(there)
             _note_begun(there, _begun(there) - names)
@@ -201,7 +198,7 @@ def _check_unused(
     """
     if not add_on.used_by:
         return
-    code, said = _kubectl(topology, provider, "get", *add_on.used_by)
+    code, said = kubectl(topology, provider, "get", *add_on.used_by)
     if code and _all(_UNKNOWN, said):
         return
     if code:
@@ -221,13 +218,6 @@ def _check_unused(
         )
 
 
-def _kubectl(topology: Topology, provider: Provider, *words: str) -> tuple[int, str]:
-    """Run kubectl on the first master; its exit code, and what it said."""
-    done = provider.execute(topology, topology.masters[0], [*_KUBECTL, *words])
-    said = f"{done.output}\n{done.error}" if done.code else done.output
-    return done.code, _NOISE.sub("", said).strip()
-
-
 def _all(expected: re.Pattern[str], said: str) -> bool:
     """Whether kubectl said something, and nothing but what is expected."""
     return bool(said) and all(expected.search(line) for line in said.splitlines())
@@ -239,7 +229,7 @@ def _delete(topology: Topology, provider: Provider, add_on: AddOn) -> None:
         return
     words = ("delete", "-R", "-f", f"{_FOLDER}/{add_on.name}", "--ignore-not-found")
     timeout = f"--timeout={_DELETE_SECONDS * topology.patience}s"
-    code, said = _kubectl(topology, provider, *words, timeout)
+    code, said = kubectl(topology, provider, *words, timeout)
     if code and not _all(_GONE, said):
         raise LabtoolError(
             f"the objects of add-on {add_on.name} could not be deleted",

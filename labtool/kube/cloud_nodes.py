@@ -5,12 +5,12 @@ from __future__ import annotations
 from labtool.ansible.playbook import Playbook
 from labtool.console import Step
 from labtool.errors import LabtoolError
+from labtool.kube.node_kubectl import kubectl
 from labtool.machines import Provider
 from labtool.plan.addons.cloud_controller import MANAGER, UNINITIALIZED
 from labtool.plan.topology import Topology
 from labtool.state import lab
 
-_KUBECTL = ("kubectl", "--kubeconfig=/etc/kubernetes/super-admin.conf")
 _TIMEOUT_SECONDS = 120
 
 
@@ -25,11 +25,11 @@ def initialize(topology: Topology, provider: Provider, step: Step) -> None:
         ("taint", "nodes", *names, taint, "--overwrite"),
         ("wait", "nodes", *names, "--for=jsonpath={.spec.providerID}", timeout),
     ):
-        done = provider.execute(topology, topology.masters[0], [*_KUBECTL, *words])
-        if done.code:
+        code, output = kubectl(topology, provider, *words)
+        if code:
             raise LabtoolError(
                 f"{MANAGER} did not initialize the nodes of lab {topology.name}",
-                cause=done.error or done.output,
+                cause=output,
                 next_step=f"labtool logs {topology.name} {topology.masters[0].name} {MANAGER}",
             )
 
@@ -38,8 +38,7 @@ def release(topology: Topology, provider: Provider, step: Step) -> None:
     """Remove any taints that the controller did not clear before it was uninstalled."""
     _update_kubelets(topology, step)
     # kubectl exits with 1 for the usual case, a Node without the taint.
-    words = ("taint", "nodes", "--all", f"{UNINITIALIZED}-")
-    provider.execute(topology, topology.masters[0], [*_KUBECTL, *words])
+    kubectl(topology, provider, "taint", "nodes", "--all", f"{UNINITIALIZED}-")
 
 
 def _update_kubelets(topology: Topology, step: Step) -> None:

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from labtool import parallel
-from labtool.console import Console
+from labtool.console import Console, counted
 from labtool.errors import ProviderError
 from labtool.kube import blank
 from labtool.machines import Provider
@@ -64,6 +64,6 @@ def wait_ready(topology: Topology, console: Console, restarted: Restarted | None
         restarted = replace(restarted, nodes=restarted.nodes & names)
     with console.step("Cluster ready") as step:
         readiness.wait_ready(topology, step.update, restarted)
-        step.update(f"{len(topology.cluster_nodes)} nodes")
+        step.update(counted(len(topology.cluster_nodes), "node"))
     for remark in alarms.remarks(topology):
         console.warn(remark)

@@ -17,7 +17,7 @@ from labtool import pki, render
 from labtool.ansible import inventory
 from labtool.ansible.playbook import Outcome, Playbook
 from labtool.artifacts import calico_crds
-from labtool.console import Console
+from labtool.console import Console, counted
 from labtool.etcd.drill import timed_faults
 from labtool.kube import image_load, name_servers, power
 from labtool.lifecycle import migrate_nodes, rebuild
@@ -269,10 +269,9 @@ def _machines(topology: Topology, provider: Provider, console: Console) -> list[
 def _machines_title(topology: Topology) -> str:
     parts = [f"{len(topology.masters)} control-plane"]
     if topology.workers:
-        parts.append(f"{len(topology.workers)} worker{'s' if len(topology.workers) > 1 else ''}")
+        parts.append(counted(len(topology.workers), "worker"))
     if topology.etcd_external:
-        count = len(topology.etcd_members)
-        parts.append(f"{count} etcd node{'s' if count > 1 else ''}")
+        parts.append(counted(len(topology.etcd_members), "etcd node"))
     if topology.balancers:
         count = len(topology.balancers)
         parts.append("load balancer" if count == 1 else f"{count} load balancers")

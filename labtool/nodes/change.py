@@ -86,7 +86,7 @@ def play(work: Work, name: str, topology: Topology, nodes: Sequence[Node]) -> Ou
     """Have a playbook bring machines to what this lab wants of them."""
     state = lab.state(topology)
     inventory.write(topology, state)
-    title = "Roles" if len(nodes) > 1 else f"Configure {nodes[0].name}"
+    title = "Run Ansible roles" if len(nodes) > 1 else f"Configure {nodes[0].name}"
     with work.console.step(title) as step:
         playbook = Playbook(name, state, limit=[n.machine for n in nodes])
         # A joining member starts from labtool's configuration, whatever its node had before.

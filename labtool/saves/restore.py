@@ -10,7 +10,7 @@ from pathlib import Path
 
 from labtool import machines, parallel, pki
 from labtool.ansible import inventory
-from labtool.console import Console
+from labtool.console import Console, counted
 from labtool.errors import PreflightError, UsageError
 from labtool.host import engine, host_facts
 from labtool.host.resources import require_room
@@ -75,7 +75,7 @@ def load(save: Save, console: Console) -> Loaded:
                     made.result()
                     _fill(topology, save, paused, another=another)
                     paused.switch_off([n for n in topology.nodes if n not in ran])
-            step.update(f"{len(topology.nodes)} nodes")
+            step.update(counted(len(topology.nodes), "node"))
         restarted = power.power_on(topology, ran, provider, console)
         waited = not save.lacks
         if waited:

@@ -39,6 +39,7 @@ class AddOn:
         slow: whether its pods wait for something by themselves; then they start before others.
         pulled: its images are imported by the user or pulled by the nodes, never built.
         alternative: a command to suggest if those images are unavailable.
+        cloud_provider: it initializes Nodes, so installing or removing it reconfigures kubelets.
     """
 
     name: str
@@ -57,3 +58,4 @@ class AddOn:
     slow: bool = False
     pulled: bool = False
     alternative: str = ""
+    cloud_provider: bool = False

@@ -33,4 +33,5 @@ CLOUD_CONTROLLER = AddOn(
     checks="cloud_controller",
     memory_mib=60,
     gives="labtool kubectl -- get nodes -L topology.kubernetes.io/zone",
+    cloud_provider=True,
 )
