@@ -10,10 +10,18 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Annotated, Any, TypeAlias
 
-from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo, model_validator
+from pydantic import (
+    AfterValidator,
+    BeforeValidator,
+    Field,
+    ValidationInfo,
+    field_validator,
+    model_validator,
+)
 
 from labtool.errors import LabtoolError
 from labtool.paths import asset
+from labtool.spec import fixed_ports
 from labtool.spec.fields import (
     LoginFile,
     ProxyUrl,
@@ -147,6 +155,12 @@ class ExtraArgs(Strict):
         default={}, description="logging flags; kube-proxy ignores others"
     )
     flannel: Flags = Field({})
+
+    @field_validator("*")
+    @classmethod
+    def _keep_fixed_ports(cls, flags: Flags, info: ValidationInfo) -> Flags:
+        fixed_ports.require(str(info.field_name), flags)
+        return flags
 
 
 # -- registries and proxies ------------------------------------------------------------------

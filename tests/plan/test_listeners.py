@@ -5,6 +5,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from plans import plan
 
+from labtool.errors import SpecError
 from labtool.plan import components, listeners
 
 ETCD_READY = components.ETCD_READY
@@ -42,3 +43,20 @@ def test_malformed_urls_leave_the_other_ports_alone(parts):
     etcd = components.named("etcd", components.Role.MASTER)
     changed = listeners.configured(etcd, {"etcd": {"listen-metrics-urls": "".join(parts)}})
     assert changed.ports[:2] == etcd.ports[:2]
+
+
+@pytest.mark.parametrize(
+    ("section", "flag", "rejected", "accepted"),
+    [
+        ("apiserver", "secure-port", 8443, 6443),
+        ("apiserver", "bind-address", "127.0.0.1", "::"),
+        ("kubelet", "port", 11250, 10250),
+        ("etcd", "listen-client-urls", "https://[::]:12379", "https://[::]:1,https://[::]:2379"),
+        ("etcd", "listen-peer-urls", "http://0.0.0.0:2380", "https://0.0.0.0:2380"),
+        ("etcd", "listen-metrics-urls", "http://0.0.0.0:9379", "http://0.0.0.0:2381"),
+    ],
+)
+def test_fixed_ports_cannot_be_moved(section, flag, rejected, accepted):
+    plan(extra_args={section: {flag: accepted}})
+    with pytest.raises(SpecError, match=f"extra_args.{section}.*--{flag} must"):
+        plan(extra_args={section: {flag: rejected}})
