@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
+from collections.abc import Container
 from dataclasses import replace
 from pathlib import Path
 
@@ -33,8 +34,9 @@ def migrate(topology: Topology, provider: Provider, console: Console) -> None:
     if not isinstance(provider, DockerProvider):
         return
     known, directory = journal.with_all(topology), lab.state(topology) / "migration"
-    backed_up = {p.stem: json.loads(p.read_bytes())["image"] for p in directory.glob("*.json")}
-    images = provider.outdated(known) | backed_up
+    outdated = provider.outdated(known)
+    backed_up = _current_backups(known, provider, directory, outdated)
+    images = outdated | backed_up
     nodes = [node for node in known.nodes if node.name in images]
     if not nodes:
         return
@@ -48,9 +50,31 @@ def migrate(topology: Topology, provider: Provider, console: Console) -> None:
                 if node.name not in backed_up:
                     _back_up(paused, node, images[node.name], record)
                 provider.recreate(known, node, images[node.name])
-                _restore(paused, node, record)
+                _restore(paused, node, provider.instance(node)[0], record)
         shutil.rmtree(directory)
         step.update(", ".join(node.name for node in nodes))
+
+
+def _current_backups(
+    topology: Topology, provider: DockerProvider, directory: Path, outdated: Container[str]
+) -> dict[str, str]:
+    """Delete stale backups; return the image of each node that still needs its backup."""
+    images = {}
+    for record in sorted(directory.glob("*.json")):
+        name, data = record.stem, json.loads(record.read_bytes())
+        state = provider.states(topology).get(name)
+        # The original container may have run since the backup.
+        stale = state is None or name in outdated
+        if not stale and state != "missing":
+            # Another command, such as `node replace` or `load`, may have created this one.
+            container, started = provider.instance(topology.node(name))
+            stale = started and data.get("container", container) != container
+        if stale:
+            record.unlink()
+            record.with_suffix(".tar").unlink(missing_ok=True)
+        else:
+            images[name] = data["image"]
+    return images
 
 
 def _back_up(paused: PausedMachines, node: Node, image: str, record: Path) -> None:
@@ -63,13 +87,16 @@ def _back_up(paused: PausedMachines, node: Node, image: str, record: Path) -> No
         paused.switch_off([node])
     with archive.open("rb") as file:
         os.fsync(file.fileno())
-    text_file.replace(record, json.dumps({"image": image, "removed": changes.removed}).encode())
+    data = {"image": image, "removed": changes.removed, "container": ""}
+    text_file.replace(record, json.dumps(data).encode())
 
 
-def _restore(paused: PausedMachines, node: Node, record: Path) -> None:
+def _restore(paused: PausedMachines, node: Node, container: str, record: Path) -> None:
+    data = json.loads(record.read_bytes()) | {"container": container}
+    text_file.replace(record, json.dumps(data).encode())
     try:
         paused.hold([node])
-        paused.write(node, json.loads(record.read_bytes())["removed"], record.with_suffix(".tar"))
+        paused.write(node, data["removed"], record.with_suffix(".tar"))
+        record.unlink()
     finally:
         paused.switch_off([node])
-    record.unlink()

@@ -176,6 +176,11 @@ class DockerProvider:
             and int(c["Labels"].get(LABEL_ISOLATION, 0)) < docker_isolation.REVISION
         }
 
+    def instance(self, node: Node) -> tuple[str, bool]:
+        """The ID of a node's container, and whether it has ever been started."""
+        found = self._api.inspect_container(node.machine)
+        return found["Id"], not found["State"]["StartedAt"].startswith("0001")
+
     def recreate(self, topology: Topology, node: Node, image: str) -> None:
         """Replace a node's container with a new, stopped one that has the same volumes."""
         self._each(partial(docker_containers.remove, self._api), [node.machine])

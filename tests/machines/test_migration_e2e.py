@@ -27,26 +27,38 @@ def test_an_interrupted_migration_loses_nothing(monkeypatch, tmp_path):
     def run(script):
         return provider.execute(lab, lab.nodes[0], ["sh", "-c", script]).output
 
+    def interrupt(*step):
+        with (
+            mock.patch.object(*step, side_effect=KeyboardInterrupt),
+            pytest.raises(KeyboardInterrupt),
+        ):
+            migrate(lab, provider, console)
+
     try:
         lab = bare_lab.create(name, image)
-        run(f"{bare_lab.BOOTED}; echo a >/root/a; echo b >/var/lib/etcd/b; rm /usr/bin/jq")
+        run(f"{bare_lab.BOOTED}; echo stale >/root/a; echo b >/var/lib/etcd/b; rm /usr/bin/jq")
         machine_id = run("cat /etc/machine-id")
         assert not provider.outdated(lab)
         monkeypatch.setattr(docker_isolation, "REVISION", docker_isolation.REVISION + 1)
-        for step in (
-            (PausedMachines, "stage"),
-            (DockerProvider, "make"),
-            (PausedMachines, "write"),
-        ):
-            with (
-                mock.patch.object(*step, side_effect=KeyboardInterrupt),
-                pytest.raises(KeyboardInterrupt),
-            ):
-                migrate(lab, provider, console)
+        interrupt(PausedMachines, "stage")
+        interrupt(DockerProvider, "recreate")
+        # The original container runs again, so its backup is stale.
+        provider.start(lab, lab.nodes)
+        run(f"{bare_lab.BOOTED}; echo a >/root/a")
+        interrupt(DockerProvider, "make")
+        interrupt(PausedMachines, "write")
         migrate(lab, provider, console)
         provider.start(lab, lab.nodes)
         migrate(lab, provider, console)  # nothing is left to do, so the node keeps running
         kept = run("cat /root/a /var/lib/etcd/b /etc/machine-id; command -v jq")
         assert kept == f"a\nb\n{machine_id}"
+        # A container that another command created does not get its predecessor's files.
+        monkeypatch.setattr(docker_isolation, "REVISION", docker_isolation.REVISION + 1)
+        interrupt(PausedMachines, "write")
+        provider.recreate(lab, lab.nodes[0], image)
+        provider.start(lab, lab.nodes)
+        run(f"{bare_lab.BOOTED}; echo new >/root/a")
+        migrate(lab, provider, console)
+        assert run("cat /root/a") == "new\n"
     finally:
         provider.delete(name)
