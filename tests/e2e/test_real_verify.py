@@ -66,6 +66,16 @@ def test_edited_kubeconfigs_do_not_affect_verify(worker_lab, edit):
         assert worker_lab.verified(*areas)
 
 
+@pytest.mark.parametrize("lost", ["pki/etcd/healthcheck-client.crt", "scheduler.conf"])
+def test_a_missing_certificate_is_found_with_a_token_context(worker_lab, lost):
+    """kubeadm itself lists nothing then."""
+    do = f"tar -cPf /root/kept.tar {ADMIN} /etc/kubernetes/{lost}; rm /etc/kubernetes/{lost}\n"
+    do += f"export KUBECONFIG={ADMIN}\n{EDITS['token-context']}"
+    with changed(worker_lab, "m1", do, "tar -xPf /root/kept.tar; rm /root/kept.tar"):
+        (row,) = worker_lab.run("verify", "KUBEADM-CERTS", "--json", code=1).data["results"]
+    assert lost in row["failure"]["what"]
+
+
 @pytest.mark.parametrize(
     ("binary", "checks"),
     [

@@ -14,13 +14,14 @@ import yaml
 
 from labtool.verify.check_registry import check
 from labtool.verify.model import expect, masters, once
+from labtool.verify.node import cert_checks
 from labtool.verify.node.answers import said
 from labtool.verify.node.inspection import (
     KUBELET_CONFIG,
     read_yaml,
 )
 from labtool.verify.node.node_view import Lab, NodeView
-from labtool.verify.probing.probe_job import web
+from labtool.verify.probing.probe_job import PKI, web
 from labtool.verify.resources.objects import meta
 from labtool.verify.waits import wait
 
@@ -48,20 +49,21 @@ _SWITCHED_CONTEXT = re.compile(r"file (\S*admin\.conf) does not have an embedded
     on=masters,
 )
 def test_certs(node: NodeView) -> None:
-    # kubeadm stops at a current context that uses a token or a certificate file. That is no
-    # fault if the original certificate is still there, and PKI-EXPIRY checks the same dates.
-    switched = _SWITCHED_CONTEXT.search(node["kubeadm_certs"]["err"])
-    if switched and node["kubeconfigs"].get(switched[1], {}).get("client-certificate-data"):
-        return
-    text = node.output("kubeadm_certs")
-    if node.topology.blank:  # `kubeadm join` does not create this file
-        text = text.replace("!MISSING! super-admin.conf", "super-admin.conf")
     names = (
         "admin.conf", "super-admin.conf", "controller-manager.conf", "scheduler.conf",
         "apiserver", "apiserver-kubelet-client", "front-proxy-client", "ca", "front-proxy-ca",
         # Of an external etcd kubeadm renews nothing, not even the API server's client certificate.
         *(() if node.topology.etcd_external else ETCD_CERTIFICATES),
     )  # fmt: skip
+    # kubeadm stops at a current context that uses a token or a certificate file. That is no
+    # fault if the original certificate is still there, so read the same files directly.
+    switched = _SWITCHED_CONTEXT.search(node["kubeadm_certs"]["err"])
+    if switched and node["kubeconfigs"].get(switched[1], {}).get("client-certificate-data"):
+        _expect_unexpired(node, names)
+        return
+    text = node.output("kubeadm_certs")
+    if node.topology.blank:  # `kubeadm join` does not create this file
+        text = text.replace("!MISSING! super-admin.conf", "super-admin.conf")
     listed = {line.split()[0] for line in text.splitlines() if line.strip()}
     lost = [name for name in names if name not in listed]
     expect(
@@ -71,6 +73,24 @@ def test_certs(node: NodeView) -> None:
         tried="kubeadm certs check-expiration",
         got=text,
     )
+
+
+def _expect_unexpired(node: NodeView, names: tuple[str, ...]) -> None:
+    for name in names:
+        if name.endswith(".conf"):
+            path = f"/etc/kubernetes/{name}"
+            config = node["kubeconfigs"].get(path, {})
+            if not config and name == "super-admin.conf" and node.topology.blank:
+                continue
+            pem = base64.b64decode(config.get("client-certificate-data", "")).decode()
+        else:
+            path = f"{PKI}/{re.sub('^etcd-', 'etcd/', name)}.crt"
+            pem = node.text(path)
+        expect(
+            pem and cert_checks.days_left(cert_checks.load(pem)) > 0,
+            f"the certificate in {path} on {node.name} is missing or has expired",
+            tried=f"read {path}",
+        )
 
 
 @check(
