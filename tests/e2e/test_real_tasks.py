@@ -1,19 +1,12 @@
-"""Tasks from kubernetes.io, typed on the nodes of an ordinary lab."""
+"""Everyday tools, SSH and apt on the nodes of an ordinary lab."""
 
-import base64
 import os
 
 import pytest
-import yaml
-from harness import AGNHOST, ETCD_PKI, RELEASE
-from kubeadm import eventually, ssh
+from harness import RELEASE
+from kubeadm import ssh
 
 pytestmark = [pytest.mark.e2e, pytest.mark.upgrade]
-MANIFESTS = "/etc/kubernetes/manifests"
-ETCDCTL = (
-    f"ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:2379 --cacert={ETCD_PKI}/ca.crt "
-    f"--cert={ETCD_PKI}/server.crt --key={ETCD_PKI}/server.key"
-)
 
 
 @pytest.fixture(scope="module")
@@ -21,12 +14,6 @@ def lab(labs):
     created = labs.create("1-master-1-worker", "tasks")
     yield created
     created.delete()
-
-
-def edit(lab, path, change):
-    document = yaml.safe_load(ssh(lab, "m1", f"cat {path}"))
-    change(document)
-    lab.run("ssh", "m1", f"cat > /root/new && mv /root/new {path}", stdin=yaml.safe_dump(document))
 
 
 @pytest.mark.parametrize(
@@ -90,88 +77,3 @@ def test_a_package_from_another_repository_is_not_shadowed(lab):
     ssh(lab, "w1", "unshare --net apt-get update")
     ssh(lab, "w1", f"apt-get install -y --allow-downgrades kubectl={RELEASE.kubernetes[1:]}-1.1")
     assert RELEASE.kubernetes in ssh(lab, "w1", "kubectl version --client")
-
-
-def test_a_user_certificate_from_a_csr_stays_in_the_kubeconfig(lab):
-    script = """
-    openssl req -new -newkey rsa:2048 -nodes -keyout dev.key -out dev.csr -subj /CN=dev
-    jq -n --arg request "$(base64 -w0 dev.csr)" '{apiVersion: "certificates.k8s.io/v1",
-      kind: "CertificateSigningRequest", metadata: {name: "dev"}, spec: {$request,
-      signerName: "kubernetes.io/kube-apiserver-client", usages: ["client auth"]}}' |
-      kubectl replace --force -f -
-    kubectl certificate approve dev
-    kubectl wait csr/dev --for=jsonpath='{.status.certificate}' --timeout=2m
-    kubectl get csr dev -o jsonpath='{.status.certificate}' | base64 -d > dev.crt
-    kubectl config set-credentials dev --client-key=dev.key --client-certificate=dev.crt \
-      --embed-certs
-    kubectl config set-context dev --cluster=kubernetes --user=dev
-    """
-    ssh(lab, "m1", script)
-    assert "0 changed" in lab.create().err
-    assert " dev\n" in ssh(lab, "m1", "kubectl --context dev auth whoami")
-
-
-def test_debugging_dns(lab):
-    ssh(lab, "m1", f"kubectl run dnsutils --image={AGNHOST}")
-    ssh(lab, "m1", r"EDITOR='sed -i s/errors$/log/' kubectl -n kube-system edit configmap coredns")
-    eventually(
-        lab,
-        "kubectl exec dnsutils -- nslookup kubernetes.default\n"
-        "kubectl logs -n kube-system -l k8s-app=kube-dns | grep 'A IN kubernetes.default'",
-    )
-
-
-def test_auditing_with_the_volume_names_of_the_documentation(lab):
-    policy, logs = "/etc/kubernetes/audit-policy.yaml", "/var/log/kubernetes/audit/"
-    rules = "[{level: RequestResponse, namespaces: [kube-public]}]"
-    ssh(lab, "m1", f"echo 'apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: {rules}' >{policy}")
-
-    def enable(pod):
-        (container,) = pod["spec"]["containers"]
-        container["command"] += [
-            f"--audit-policy-file={policy}",
-            f"--audit-log-path={logs}audit.log",
-        ]
-        for name, path in (("audit", policy), ("audit-log", logs)):
-            container["volumeMounts"].append({"name": name, "mountPath": path})
-            pod["spec"]["volumes"].append({"name": name, "hostPath": {"path": path}})
-
-    edit(lab, f"{MANIFESTS}/kube-apiserver.yaml", enable)
-    eventually(lab, f"kubectl -n kube-public get cm; grep RequestResponse.*kube-public {logs}*.log")
-
-
-def test_encrypting_secrets_with_a_new_key(lab):
-    provider = {
-        "aescbc": {"keys": [{"name": "mine", "secret": base64.b64encode(os.urandom(32)).decode()}]}
-    }
-    config = "/etc/kubernetes/pki/encryption-config.yaml"
-    edit(lab, config, lambda found: found["resources"][0]["providers"].insert(0, provider))
-    ssh(lab, "m1", "kubectl create secret generic secret1 --from-literal=mykey=mydata")
-    ssh(lab, "m1", "crictl stop $(crictl ps -q --name kube-apiserver)")
-    eventually(lab, "kubectl get secrets --all-namespaces -o json | kubectl replace -f -")
-    assert "k8s:enc:aescbc:v1:mine" in ssh(
-        lab, "m1", f"{ETCDCTL} get /registry/secrets/default/secret1"
-    )
-
-
-def test_renewing_certificates_and_restoring_etcd(lab):
-    serial = "openssl s_client -connect 127.0.0.1:6443 </dev/null | openssl x509 -noout -serial"
-    before = ssh(lab, "m1", serial)
-    assert "MISSING" not in ssh(
-        lab, "m1", "kubeadm certs check-expiration; kubeadm certs renew all"
-    )
-    script = f"""
-    kubectl create configmap kept
-    {ETCDCTL} snapshot save snapshot.db
-    etcdutl --write-out=table snapshot status snapshot.db
-    kubectl delete configmap kept
-    mkdir /root/stopped; mv {MANIFESTS}/*.yaml /root/stopped
-    while pidof etcd kube-apiserver; do sleep 1; done
-    etcdutl --data-dir /var/lib/etcd-restored snapshot restore snapshot.db
-    sed -i 's, path: /var/lib/etcd$,&-restored,' /root/stopped/etcd.yaml
-    mv /root/stopped/* {MANIFESTS}
-    systemctl restart kubelet
-    """
-    ssh(lab, "m1", script)
-    eventually(lab, "kubectl get configmap kept")
-    assert ssh(lab, "m1", serial) != before

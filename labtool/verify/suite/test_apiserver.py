@@ -9,8 +9,8 @@ from labtool.plan.skew import is_patch
 from labtool.spec.networks import in_url
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
+from labtool.verify.model import CURE, expect, masters, with_pods
 from labtool.verify.model import cluster as cluster_nodes
-from labtool.verify.model import expect, masters, with_pods
 from labtool.verify.node import cert_checks
 from labtool.verify.node.answers import expect_ok, expect_status, failing_parts, is_ok, said
 from labtool.verify.node.inspection import (
@@ -22,6 +22,11 @@ from labtool.verify.resources.objects import HTTP, pod_on
 
 if TYPE_CHECKING:
     from labtool.verify.cluster.fixtures import Cluster
+
+_DECRYPTION_ERRORS = (
+    "crictl logs --tail=500 $(crictl ps -q --name '^kube-apiserver$') 2>&1 | grep -m1 -E "
+    "'no matching (prefix|key)|unable to transform key|tried to read encrypted data'"
+)
 
 
 def base_url(node: NodeView) -> str:
@@ -54,6 +59,16 @@ def _healthy(node: NodeView, what: str) -> None:
     on=masters,
 )
 def test_readyz(node: NodeView) -> None:
+    if "[-]informer-sync" in node["readyz"].get("body", ""):
+        log = node.host.run(_DECRYPTION_ERRORS).stdout
+        cure = f"{CURE}run labtool create again, which combines your keys with the lab's"
+        expect(
+            not log,
+            f"kube-apiserver on {node.name} cannot decrypt stored objects: its encryption "
+            f"configuration lacks their key{'' if node.topology.blank else cure}",
+            tried="search the API server's log",
+            got=log,
+        )
     _healthy(node, "readyz")
 
 

@@ -1,3 +1,6 @@
+# Auditing and encryption at rest are already enabled. If you repeat a flag, the last value wins.
+# If you switch to your own encryption configuration, copy the secretbox provider from the current
+# one, because existing Secrets need it. Or run `labtool create` afterwards, which combines both.
 apiVersion: v1
 kind: Pod
 metadata:
