@@ -15,6 +15,7 @@ from labtool import pki
 from labtool.ansible import inventory
 from labtool.certs.install import InstallStep, bring_up_to_date, reach_kubelet
 from labtool.console import Console
+from labtool.drift import keys
 from labtool.errors import UsageError
 from labtool.kube import power, readiness, restart_workloads
 from labtool.kubeconfig import user_config
@@ -85,6 +86,7 @@ def renew(
     """
     # Where certificates have ended, none of these can continue before they are renewed.
     with operations.lock(topology.name, {Kind.NODES, Kind.MEMBER, Kind.UPGRADE}):
+        keys.collect(topology, provider, open_store(topology), console)
         return within(topology, provider, console, wanted)
 
 

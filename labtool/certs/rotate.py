@@ -17,6 +17,7 @@ from labtool.ansible.playbook import Playbook
 from labtool.certs.install import InstallStep, bring_up_to_date
 from labtool.certs.renew import in_order, open_store, refresh_kubeconfigs
 from labtool.console import Console
+from labtool.drift import keys
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd_client import alarms
 from labtool.kube import power, readiness, restart_workloads
@@ -57,6 +58,7 @@ def rotate(topology: Topology, provider: Provider, console: Console, name: str) 
     behind: list[str] = []
     with operations.lock(topology.name, {Kind.ROTATION}, apart={Kind.SCENARIO}):
         store = open_store(topology)
+        keys.collect(topology, provider, store, console)
         rotation: Rotation | None = _under_way(topology, store, name)
         _require_whole(topology, provider)
         if name != "etcd":

@@ -3,84 +3,117 @@
 from __future__ import annotations
 
 import base64
-import re
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
-from cryptography.hazmat.primitives.serialization import load_pem_public_key
-
+from labtool import parallel
 from labtool.ansible import inventory
 from labtool.console import Console
 from labtool.drift import merge
-from labtool.drift.reports import Report, probe
-from labtool.errors import LabtoolError
+from labtool.drift.reports import Report, edited, probe
+from labtool.drift.signers import Signers
+from labtool.errors import LabtoolError, ProviderError
 from labtool.machines import Provider
 from labtool.pki import CertSpec, Pair, Store, encryption
-from labtool.pki.cert_specs import PKI, leaves_of
+from labtool.pki.cert_specs import leaves_of
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 
-_PUBLIC_KEY = re.compile(rb"-----BEGIN PUBLIC KEY-----.+?-----END PUBLIC KEY-----", re.DOTALL)
+_API_SERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 
 
-def collect(topology: Topology, provider: Provider, store: Store, console: Console) -> None:
-    """Adopt the keys of the running nodes, so that a new API server can read all stored data."""
-    adopt(topology, store, probe(topology, provider), console)
+def control_plane(topology: Topology, provider: Provider, console: Console) -> dict[Node, Report]:
+    """Probe the control-plane nodes. A broken node must not prevent its own replacement."""
+
+    def run(node: Node) -> dict[Node, Report]:
+        try:
+            return probe(replace(topology, nodes=(node,)), provider)
+        except ProviderError as error:
+            console.warn(f"{error.what}; keys that exist only there were not saved")
+            return {}
+
+    return dict(item for one in parallel.each(run, topology.masters) for item in one.items())
 
 
-def adopt(topology: Topology, store: Store, reports: dict[Node, Report], console: Console) -> None:
-    """Adopt added encryption keys, service account public keys and renewed certificates.
+def collect(
+    topology: Topology, provider: Provider, store: Store, console: Console, *, fresh: bool = False
+) -> None:
+    """Adopt keys before a command that keeps edits; `fresh` if it configures a new API server.
 
     Raises:
-        LabtoolError: a KMS provider was configured by hand.
+        LabtoolError: continuing could lose a key.
     """
     if topology.blank:
         return
-    for key in _encryption_keys(topology, store, reports):
+    reports = control_plane(topology, provider, console)
+    for node, report in reports.items():
+        # labtool 0.1 recorded no merge base, so an edited manifest may be overwritten.
+        manifest = edited(report).get(_API_SERVER)
+        if fresh or (manifest and "content" not in manifest):
+            _reject_kms(topology, node, report)
+    Signers(topology, store, reports).adopt(console, repair=False)
+    _adopt_added(topology, store, reports, console)
+
+
+def adopt(topology: Topology, store: Store, reports: dict[Node, Report], console: Console) -> None:
+    """Adopt keys before a repair.
+
+    Raises:
+        LabtoolError: continuing could lose a key.
+    """
+    if topology.blank:
+        return
+    for node, report in reports.items():
+        _reject_kms(topology, node, report)
+    Signers(topology, store, reports).adopt(console, repair=True)
+    _adopt_added(topology, store, reports, console)
+
+
+def encryption_on(reports: dict[Node, Report]) -> encryption.OnNodes:
+    """The encryption configurations in these reports."""
+    added, active = [], []
+    for report in reports.values():
+        for file in report["encryption"]:
+            config = encryption.parse(base64.b64decode(file["content"]))
+            added += [] if file["deployed"] else [config]
+            active += [config] if file["active"] else []
+    return encryption.OnNodes(tuple(added), tuple(active))
+
+
+def _adopt_added(
+    topology: Topology, store: Store, reports: dict[Node, Report], console: Console
+) -> None:
+    """Adopt added encryption keys and renewed certificates."""
+    found, own = encryption_on(reports), store.secrets["encryption_key"]
+    for key in encryption.retain(store.folder, own, found.added, found.writer):
         console.say(f"Keeping the manually added encryption key {key.name} ({key.provider}).")
     lab = inventory.lab_variable(topology, store.folder.parent)
     for node, report in reports.items():
-        edited = {row["path"]: row for row in report["files"] if "current" in row}
-        if row := edited.get(f"{PKI}/sa.pub"):
-            for pem in _PUBLIC_KEY.findall(base64.b64decode(row["current"])):
-                with suppress(ValueError):
-                    load_pem_public_key(pem)
-                    store.adopt(store.secrets["encryption_key"], pem + b"\n")
         for name, leaf in leaves_of(lab, inventory.node_variable(node)).items():
-            pair = _renewed(edited, name, leaf)
+            pair = _renewed(edited(report), name, leaf)
             if pair and store.adopt_leaf(node.name, leaf, pair):
                 console.say(f"Keeping the manually renewed certificate {name} on {node.name}.")
 
 
-def _encryption_keys(
-    topology: Topology, store: Store, reports: dict[Node, Report]
-) -> list[encryption.Key]:
-    found, writers = [], set()
-    for node, report in reports.items():
-        for file in report["encryption"]:
-            config = encryption.parse(base64.b64decode(file["content"]))
-            if file["active"]:
-                writers.add(config.writer)
-            if file["deployed"]:
-                continue
-            if file["active"] and config.kms and not topology.spec["overrides"]:
-                raise LabtoolError(
-                    f"{file['path']} on {node.name} uses a KMS provider; without it, encrypted "
-                    "data would become unreadable",
-                    next_step="add the configuration and the API server manifest to the lab's "
-                    "overrides (docs/overrides.md), then run labtool create again",
-                )
-            found.append(config)
-    writer = writers.pop() if len(writers) == 1 else None
-    return encryption.retain(store.folder, store.secrets["encryption_key"], found, writer)
+def _reject_kms(topology: Topology, node: Node, report: Report) -> None:
+    for file in () if topology.spec["overrides"] else report["encryption"]:
+        manual = file["active"] and not file["deployed"]
+        if manual and encryption.parse(base64.b64decode(file["content"])).kms:
+            raise LabtoolError(
+                f"{file['path']} on {node.name} uses a KMS provider; without it, encrypted "
+                "data would become unreadable",
+                next_step="add the configuration and the API server manifest to the lab's "
+                "overrides (docs/overrides.md), then run labtool create again",
+            )
 
 
-def _renewed(edited: dict[str, dict[str, Any]], name: str, leaf: CertSpec) -> Pair | None:
+def _renewed(rows: dict[str, dict[str, Any]], name: str, leaf: CertSpec) -> Pair | None:
     """The certificate and key in an edited file pair or kubeconfig."""
-    if row := edited.get(f"{leaf.path}.crt"):
+    if row := rows.get(f"{leaf.path}.crt"):
         return Pair(base64.b64decode(row["current"]), base64.b64decode(row["key"]))
     with suppress(LookupError, TypeError, ValueError):
-        (config,) = merge.documents(base64.b64decode(edited[f"/etc/kubernetes/{name}"]["current"]))
+        (config,) = merge.documents(base64.b64decode(rows[f"/etc/kubernetes/{name}"]["current"]))
         user = merge.by_name(config["users"])[leaf.common_name]["user"]
         return Pair(*(base64.b64decode(user[f"client-{k}-data"]) for k in ("certificate", "key")))
     return None

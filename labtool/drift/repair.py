@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from labtool.artifacts import missing_parts, node_archive
+from labtool.certs import distribute
 from labtool.console import Console
 from labtool.drift import keys, members, scan
 from labtool.drift.reports import installed_files
@@ -18,6 +19,7 @@ from labtool.machines import Provider
 from labtool.machines.archives import RECORDS
 from labtool.machines.files import put_file
 from labtool.nodes import change
+from labtool.nodes.etcd_members import Etcd
 from labtool.pki.cert_specs import PKI
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -57,6 +59,7 @@ class Repair:
         self.changed = 0
         self._provider = provider
         self._console = console
+        self._store = change.store(topology)
         self._found = scan.Scan()
 
     def before_roles(self) -> None:
@@ -68,11 +71,13 @@ class Repair:
         topology, console = self.topology, self._console
         with console.step("Check for manual changes", leaves=False):
             self._found = found = scan.scan(topology, self._provider)
-        keys.adopt(topology, change.store(topology), found.reports, console)
+        keys.adopt(topology, self._store, found.reports, console)
         todo = [one for one in found.differences if not one.kept]
         self._announce(todo)
         for node in found.reports:
             self._restore(node, [one for one in todo if one.node == node.name])
+        if found.reports and self._store.undistributed.exists():
+            distribute.to_nodes(topology, self._provider, console, found.reports)
         first = topology.masters[0]
         if first in found.reports and (found.unchecked or any(d.kind == "object" for d in todo)):
             self._run(first, ["touch", f"{RECORDS}/drifted"])
@@ -110,6 +115,9 @@ class Repair:
         for node in nodes:
             with self._console.step(f"Restart the kubelet and pods on {node.name}"):
                 self._run(node, ["sh", "-ec", _REREGISTER, "sh", str(seconds)])
+        if self._store.undistributed.exists():
+            distribute.to_pods(self.topology, self._store, self._console)
+            self.changed += 1
         return self.changed + len(nodes)
 
     def _announce(self, todo: list[Difference]) -> None:
@@ -129,6 +137,9 @@ class Repair:
             elif one.kind == "sysctl":
                 value = self._found.reports[node]["sysctls"][one.name][0]
                 self._run(node, ["sysctl", "-w", f"{one.name}={value}"])
+                self.changed += 1
+            elif one.name == scan.PEER_URL:
+                Etcd(self._provider, self.topology).restore_peer_url(node)
                 self.changed += 1
             elif one.kind == "unit":
                 self._run(node, ["systemctl", "unmask", one.name])

@@ -42,6 +42,11 @@ def probe(topology: Topology, provider: Provider) -> dict[Node, Report]:
     return {node: report for node, report in reports if report["roles"]}
 
 
+def edited(report: Report) -> dict[str, dict[str, Any]]:
+    """The rows of the deployed files whose content changed, by path."""
+    return {row["path"]: row for row in report["files"] if "current" in row}
+
+
 def installed_files(topology: Topology, node: Node) -> dict[str, Path]:
     """The files that a node gets from its image or archive, with their sources on this host."""
     versions = topology.versions

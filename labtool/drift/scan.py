@@ -28,6 +28,7 @@ from labtool.spec.networks import host_port
 from labtool.state import lab
 
 ETCD_DATA = "data directory"
+PEER_URL = "peer URL"
 CNI_CONFIG = "/etc/cni/net.d"
 KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
 _CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
@@ -148,6 +149,12 @@ def _etcd_members(
     if not with_data:
         return
     listed = {m.peer: m for m in Etcd(provider, replace(topology, nodes=with_data)).members()}
+    if len(listed) == len(topology.etcd_members) == 1:
+        # By default, `etcdutl snapshot restore` sets it to http://localhost:2380.
+        (node,), (peer,) = topology.etcd_members, listed
+        if peer != peer_url(node):
+            yield Difference(node.name, "etcd", PEER_URL, "modified", f"{peer_url(node)} -> {peer}")
+        return
     for node in topology.etcd_members:
         member = listed.pop(peer_url(node), None)
         if not member or member.learner:

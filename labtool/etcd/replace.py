@@ -15,7 +15,7 @@ from labtool.etcd.health.machine_facts import DATA
 from labtool.kube import power
 from labtool.nodes import retire, voter_change
 from labtool.nodes.add import Standing, clear_the_way, promote, standing
-from labtool.nodes.change import Work, alone, play
+from labtool.nodes.change import Work, alone, play, save_keys
 from labtool.nodes.etcd_members import Etcd
 from labtool.plan.node import Node, initial_cluster
 from labtool.plan.topology import Topology
@@ -38,6 +38,7 @@ def replace(topology: Topology, work: Work, name: str) -> Node:
     """
     with alone(topology, work.console, beside=(Kind.MEMBER,)) as there:
         node = _asked(there, work, name)
+        save_keys(work, there, node.role)
         clear_the_way(work, there, node)
         operations.keep(there.name, Kind.MEMBER, {"member": name})
         etcd = Etcd(work.provider, there, but=name)

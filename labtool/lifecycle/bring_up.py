@@ -152,7 +152,7 @@ def _before_roles(
     from labtool.drift.repair import Repair  # noqa: PLC0415 - as above
 
     if not repair:
-        keys.collect(topology, provider, store, console)
+        keys.collect(topology, provider, store, console, fresh=True)
         return None
     repairs = Repair(topology, provider, console)
     repairs.before_roles()

@@ -9,7 +9,7 @@ from typing import Any
 from labtool.errors import LabtoolError
 from labtool.etcd_client import alarms
 from labtool.nodes import journal, node_objects, retire, topology_change, voter_change
-from labtool.nodes.change import Work, alone, converge, play, wait_for_balancers
+from labtool.nodes.change import Work, alone, converge, play, save_keys, wait_for_balancers
 from labtool.nodes.etcd_members import Etcd, Member
 from labtool.nodes.journal import NodeChange, Verb
 from labtool.plan.components import Role
@@ -58,6 +58,7 @@ def add(topology: Topology, work: Work, role: Role, count: int) -> tuple[Node, .
     """
     with alone(topology, work.console) as there:
         alarms.require_writes(there, "adding a node")
+        save_keys(work, there, role)
         change = journal.read(there)
         if change is None:
             change = _begin(work, there, topology_change.following(there, role, count))

@@ -76,6 +76,11 @@ def alone(
         yield lab.current(topology)
 
 
+def save_keys(work: Work, topology: Topology, new: Role | None = None) -> None:
+    """Adopt manually added keys before any node changes; `new` is the role of a node to set up."""
+    keys.collect(topology, work.provider, store(topology), work.console, fresh=new is Role.MASTER)
+
+
 def running(work: Work, topology: Topology) -> Topology:
     """The lab, as far as its machines run."""
     states = work.provider.states(topology)
@@ -119,8 +124,6 @@ def converge(
             f"{', '.join(down)} is not running; to update it, run the original `labtool create` "
             "command again"
         )
-    if any(node.role is Role.MASTER for node in fresh):
-        keys.collect(there, work.provider, store(topology), work.console)
     outcome = play(work, "create", topology, there.nodes)
     if outcome.rekeyed - {n.machine for n in fresh}:
         certified.use_new_keys(there, work.provider, store(topology), work.console)

@@ -123,6 +123,11 @@ class Etcd:
         """Add a machine's member as a learner."""
         self._patiently("member", "add", node.name, "--learner", f"--peer-urls={peer_url(node)}")
 
+    def restore_peer_url(self, node: Node) -> None:
+        """Make the only member advertise its node's address."""
+        (member,) = self.members()
+        self._patiently("member", "update", member.id, f"--peer-urls={peer_url(node)}")
+
     def remove(self, member: Member) -> None:
         """Remove a member; fine where it is gone already."""
         self._patiently("member", "remove", member.id)

@@ -12,7 +12,7 @@ from labtool.kube import drain
 from labtool.kube.drain import DrainOptions
 from labtool.nodes import journal, node_objects, retire, topology_change, voter_change
 from labtool.nodes.add import clear_the_way, come
-from labtool.nodes.change import Work, alone, converge
+from labtool.nodes.change import Work, alone, converge, save_keys
 from labtool.nodes.etcd_members import Etcd
 from labtool.nodes.journal import NodeChange, Verb
 from labtool.plan.components import CLUSTER
@@ -33,6 +33,7 @@ def remove(topology: Topology, work: Work, name: str, draining: DrainOptions) ->
     """
     with alone(topology, work.console, journal.beside(topology, name)) as there:
         alarms.require_writes(there, "removing a node")
+        save_keys(work, there)
         change = journal.read(there)
         if change is None:
             node = there.node(name)
@@ -69,6 +70,7 @@ def replace(topology: Topology, work: Work, name: str, draining: DrainOptions) -
         change = journal.read(there)
         if change is None:
             node = there.node(name)
+            save_keys(work, there, node.role)
             _check(work, there, node)
             if topology_change.holds_member(there, node):
                 clear_the_way(work, there, node)

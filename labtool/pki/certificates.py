@@ -75,13 +75,12 @@ def issue(
             has passed (the kubelet does) acts as in earnest.
     """
     expires = expires or _now() + LEAF_LIFE - BACKDATE
-    issuer = x509.AuthorityKeyIdentifier.from_issuer_public_key(ca.key.public_key())
     builder = (
         _builder(_subject(leaf), ca.certificate.subject, key, expires, LEAF_LIFE)
         .add_extension(_key_usage(signs=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage(leaf.usages), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(issuer, critical=False)
+        .add_extension(_identifier(ca), critical=False)
     )
     if leaf.names:
         names = x509.SubjectAlternativeName([_general_name(n) for n in leaf.names])
@@ -143,6 +142,15 @@ def public_pem(key: PrivateKey) -> bytes:
     return key.public_key().public_bytes(
         serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo
     )
+
+
+def _identifier(ca: Authority) -> x509.AuthorityKeyIdentifier:
+    """OpenSSL requires the CA's own key identifier, which Go computes with another hash."""
+    try:
+        own = ca.certificate.extensions.get_extension_for_class(x509.SubjectKeyIdentifier)
+    except x509.ExtensionNotFound:
+        return x509.AuthorityKeyIdentifier.from_issuer_public_key(ca.key.public_key())
+    return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(own.value)
 
 
 def _key_usage(*, signs: bool) -> x509.KeyUsage:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import base64
 import json
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -50,6 +50,30 @@ class Config:
     resources: tuple[str, ...] = ()
     writer: Key | None = None
     kms: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class OnNodes:
+    """The configurations on a lab's nodes.
+
+    Attributes:
+        added: those that users wrote or edited.
+        active: those that the API servers use.
+    """
+
+    added: tuple[Config, ...] = ()
+    active: tuple[Config, ...] = ()
+
+    @property
+    def writer(self) -> Key | None:
+        """The key that all API servers encrypt with, if they agree."""
+        writers = {config.writer for config in self.active}
+        return writers.pop() if len(writers) == 1 else None
+
+
+def own_key(secret: str) -> Key:
+    """The key that labtool generated, as its template names it."""
+    return Key("secretbox", "key1", secret)
 
 
 def parse(content: bytes) -> Config:
@@ -106,12 +130,31 @@ def load(store: Path) -> Config:
     """Read the added keys from a PKI store's directory."""
     if not (store / _FILE).exists():
         return Config()
-    data = json.loads((store / _FILE).read_bytes())
-    writer = Key(*data["writer"]) if data["writer"] else None
-    return Config(tuple(Key(*key) for key in data["keys"]), tuple(data["resources"]), writer)
+    return from_json(json.loads((store / _FILE).read_bytes()))
 
 
-def retain(store: Path, own_secret: str, found: list[Config], writer: Key | None) -> list[Key]:
+def from_json(data: dict[str, Any]) -> Config:
+    """The inverse of `asdict`.
+
+    Raises:
+        ValueError: the API server would reject a key or a resource name.
+    """
+    keys, resources = tuple(Key(*key) for key in data["keys"]), tuple(data["resources"])
+    if _valid(keys) != keys or not all(map(_RESOURCE.fullmatch, resources)):
+        raise ValueError("invalid encryption key or resource name")
+    return Config(keys, resources, Key(*data["writer"]) if data["writer"] else None)
+
+
+def combined(own_secret: str, configs: Sequence[Config], writer: Key | None = None) -> Config:
+    """What these configurations add to labtool's own."""
+    keys = tuple(dict.fromkeys(k for one in configs for k in one.keys if k != own_key(own_secret)))
+    resources = {r for one in configs for r in one.resources} - {"secrets"}
+    # The API server rejects a rule that an earlier wildcard masks.
+    ordered = tuple(sorted(resources, key=lambda name: (name.count("*"), name)))
+    return Config(keys, ordered, writer if writer in keys else None)
+
+
+def retain(store: Path, own_secret: str, found: Sequence[Config], writer: Key | None) -> list[Key]:
     """Add keys and resources to the store; return the keys that are new.
 
     Args:
@@ -120,13 +163,8 @@ def retain(store: Path, own_secret: str, found: list[Config], writer: Key | None
         found: configurations from the nodes.
         writer: the key that all API servers encrypt with, if they agree.
     """
-    own, old = Key("secretbox", "key1", own_secret), load(store)
-    keys = tuple(dict.fromkeys(k for one in (old, *found) for k in one.keys if k != own))
-    resources = {r for one in (old, *found) for r in one.resources} - {"secrets"}
-    # The API server rejects a rule that an earlier wildcard masks.
-    ordered = tuple(sorted(resources, key=lambda name: (name.count("*"), name)))
-    writer = writer or old.writer
-    new = Config(keys, ordered, writer if writer in keys else None)
+    old = load(store)
+    new = combined(own_secret, (old, *found), writer or old.writer)
     if new != old:
         write_private(store / _FILE, json.dumps(asdict(new)).encode(), lasting=True)
-    return [key for key in keys if key not in old.keys]
+    return [key for key in new.keys if key not in old.keys]

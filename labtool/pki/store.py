@@ -6,6 +6,7 @@ leaf whose names, issuer or age no longer fit is renewed.
     <name>.crt, .key            a CA as machines get it: what is trusted, the key of its first
     <name>-next.crt, .key       the CA that takes over, while rotation.json says so
     nodes/<node>/*.crt, .key    leaves; one whose end was set on purpose has a .aged beside it
+    replaced/                   CAs and service account keys that a user's own have replaced
 """
 
 from __future__ import annotations
@@ -101,6 +102,29 @@ class Store:
         if service_account_keys not in known:
             write_private(self.folder / "sa.pub", known + service_account_keys, lasting=True)
 
+    @property
+    def undistributed(self) -> Path:
+        """A marker that exists until all nodes and system pods use a replaced CA."""
+        return self.folder / "undistributed"
+
+    def replace_authority(self, name: str, pair: Pair) -> None:
+        """Sign with another CA from now on."""
+        self._cas[name] = Authority.load(pair.certificate, pair.key)
+        # The certificate comes last, so that an interrupted replacement is detected again.
+        self._replace({f"{name}.key": pair.key, f"{name}.crt": pair.certificate})
+
+    def replace_service_account(self, pair: Pair) -> None:
+        """Sign tokens with another key from now on; existing tokens stay valid."""
+        others = self.service_account().certificate.replace(pair.certificate, b"")
+        self._replace({"sa.pub": pair.certificate + others, "sa.key": pair.key})
+
+    def _replace(self, files: dict[str, bytes]) -> None:
+        archive, now = private_dir(self.folder / "replaced"), dt.datetime.now(dt.UTC)
+        for name, content in files.items():
+            path = self.folder / name
+            write_private(archive / f"{now:%Y%m%d-%H%M%S}-{name}", path.read_bytes(), lasting=True)
+            write_private(path, content, lasting=True)
+
     def leaf(self, node: str, leaf: CertSpec) -> Pair:
         """The leaf as it is kept, or a new one where there is none that fits."""
         kept = self.kept(node, leaf)
@@ -134,16 +158,17 @@ class Store:
         return pair
 
     def adopt_leaf(self, node: str, leaf: CertSpec, pair: Pair) -> bool:
-        """Store a certificate that was renewed on a node, if it is valid and expires later."""
-        kept = self.kept(node, leaf)
-        if not kept or not fits(pair.certificate, leaf, self._cas[leaf.authority]):
+        """Store a certificate that was renewed on a node, if it is valid and supersedes ours."""
+        kept, ca = self.kept(node, leaf), self._cas[leaf.authority]
+        if not kept or not fits(pair.certificate, leaf, ca):
             return False
         try:
             new, old = (Authority.load(one.certificate, one.key) for one in (pair, kept))
         except (ValueError, TypeError):
             return False
         later = new.certificate.not_valid_after_utc > old.certificate.not_valid_after_utc
-        if not later or new.certificate.public_key() != new.key.public_key():
+        supersedes = later or not fits(kept.certificate, leaf, ca)
+        if not supersedes or new.certificate.public_key() != new.key.public_key():
             return False
         self._write_leaf(node, leaf, pair)
         self._base(node, leaf, ".aged").unlink(missing_ok=True)

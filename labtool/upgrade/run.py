@@ -11,6 +11,7 @@ from labtool import pki, verify
 from labtool.ansible import inventory
 from labtool.artifacts import node_archive
 from labtool.console import Console
+from labtool.drift import keys
 from labtool.errors import LabtoolError, WaitTimeoutError
 from labtool.etcd import target
 from labtool.etcd.backup import snapshot
@@ -107,6 +108,8 @@ def _prepare(topology: Topology, provider: Provider, console: Console, asked: As
     lab.require_keys(topology)
     require_running(topology, provider, [n.name for n in topology.nodes])
     state = lab.state(topology)
+    store = pki.Store(state / "pki", topology.spec["pki"]["algorithm"])
+    keys.collect(topology, provider, store, console)
     inventory.write(topology, state)
     with console.step("Wait for the API servers"):
         _wait_for_api_servers(topology)
@@ -116,7 +119,6 @@ def _prepare(topology: Topology, provider: Provider, console: Console, asked: As
     for role in dict.fromkeys(n.role for n in topology.nodes):
         if made := node_archive.ensure(asked.versions, role, console, topology.spec["cni"]):
             there[role] = made
-    store = pki.Store(state / "pki", topology.spec["pki"]["algorithm"])
     then = upgraded(topology, asked.versions)
     return Change(topology, then, provider, store, there, asked.draining)
 

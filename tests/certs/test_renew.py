@@ -6,6 +6,7 @@ import datetime as dt
 import shutil
 from collections.abc import Callable
 from typing import Any, cast
+from unittest import mock
 
 import pytest
 from cryptography import x509
@@ -14,6 +15,7 @@ from labtool.certs import renew, rotate
 from labtool.certs.install import InstallStep
 from labtool.certs.renew import Wanted
 from labtool.console import Console
+from labtool.drift import keys
 from labtool.errors import LabtoolError, UsageError
 from labtool.kube import readiness, restart_workloads
 from labtool.kubeconfig import user_config
@@ -77,6 +79,7 @@ def world(planned: Topology, store: Store, monkeypatch: pytest.MonkeyPatch) -> W
     """A lab that serves; store and state folder are real."""
     made = World(planned)
     assert store.folder.exists()
+    monkeypatch.setattr(keys, "collect", lambda *_: None)
     monkeypatch.setattr(renew, "bring_up_to_date", made.bring)
     monkeypatch.setattr(renew, "reach_kubelet", lambda _, node: made.note(f"reach {node.name}")())
     monkeypatch.setattr(rotate, "bring_up_to_date", made.bring)
@@ -323,3 +326,12 @@ def test_the_state_folder_is_needed(planned: Topology) -> None:
     with pytest.raises(LabtoolError, match="state directory is missing"):
         renew.open_store(planned)
     assert not (lab.state(planned) / "pki").exists()
+
+
+def test_manual_keys_are_collected_before_the_first_step(world, monkeypatch):
+    monkeypatch.setattr(keys, "collect", mock.Mock(side_effect=LabtoolError("mine")))
+    with pytest.raises(LabtoolError, match="mine"):
+        run(world, Wanted())
+    with pytest.raises(LabtoolError, match="mine"):
+        turn(world)
+    assert world.did == []

@@ -127,7 +127,7 @@ def test_create_keeps_keys_and_credentials(ha_lab):
         lab.script("m1", f"{local} delete secret mine")
 
 
-def test_node_and_certs_commands_keep_edits(ha_lab):
+def test_node_certs_and_addon_commands_keep_edits(ha_lab):
     lab = ha_lab
     with lab.broken():
         lab.script("m1", edit_config_map("coredns", f"s/^        ready$/&\\n        {REWRITE}/"))
@@ -137,6 +137,8 @@ def test_node_and_certs_commands_keep_edits(ha_lab):
             ("node", "add", "worker"),
             ("node", "remove", "w1", "--yes"),
             ("certs", "renew", "admin.conf", "--node", "m1"),
+            ("addon", "add", "storage"),
+            ("addon", "remove", "storage"),
         ):
             assert "overwrote" not in lab.cli.run(noun, verb, lab.name, *words).err
         found = differences(lab, 1)

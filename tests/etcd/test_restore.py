@@ -147,7 +147,7 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
     of = made_up.target()
     etcd = replace(of, provider=cast("Provider", FakeProvider(made)))
 
-    def prepare(*words: Any, keep: bool) -> RestoreState:
+    def prepare(*words: Any, keep: bool, **_: Any) -> RestoreState:
         made.do(f"try out {words[2]}")
         digest = restore_state.sha256(words[1])
         return RestoreState(

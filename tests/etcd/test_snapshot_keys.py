@@ -15,7 +15,8 @@ from nacl.secret import SecretBox
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd.backup import snapshot_keys
 from labtool.etcd_client.client import Client
-from labtool.pki import Store
+from labtool.pki import Store, encryption
+from labtool.pki.encryption import Config, Key, OnNodes
 from labtool.state import lab
 
 OTHER = base64.b64encode(b"k" * 32).decode()
@@ -42,10 +43,12 @@ def store() -> Store:
     return Store(lab.state(made_up.LAB) / "pki")
 
 
-def require(served: Served, source: Path) -> Path:
+def require(served: Served, source: Path, *active: Config) -> Path:
     """Look for the key; where what is to be adopted would lie."""
     kept = lab.state(made_up.LAB) / "kept.db"
-    snapshot_keys.require(made_up.LAB, cast("Client", served), source, kept)
+    snapshot_keys.require(
+        made_up.LAB, cast("Client", served), source, kept, OnNodes(active, active)
+    )
     return snapshot_keys.beside(kept)
 
 
@@ -107,10 +110,30 @@ def test_a_file_that_holds_no_keys_is_refused(tmp_path: Path) -> None:
 
 def test_what_travels_is_no_private_key_of_a_lab(store: Store, tmp_path: Path) -> None:
     """The key of its Secrets, and what verifies tokens; nobody else may read them."""
-    file = snapshot_keys.write(made_up.LAB, tmp_path / "s.db")
+    file = snapshot_keys.write(made_up.LAB, tmp_path / "s.db", OnNodes())
     assert stat.S_IMODE(file.stat().st_mode) == 0o600
     assert "PRIVATE" not in file.read_text()
     found = snapshot_keys.read(tmp_path / "s.db")
     assert found
     assert found.encryption_key == store.secrets["encryption_key"]
     assert found.service_account_keys.startswith("-----BEGIN PUBLIC KEY-----")
+
+
+@pytest.mark.parametrize("key", [Key("aescbc", "mine", OTHER), Key("secretbox", "key1", OTHER)])
+def test_added_keys_are_installed_only_if_an_api_server_lacks_them(store, tmp_path, key):
+    source, mine = tmp_path / "s.db", Config((key,), ("configmaps",))
+    served = Served(OTHER, f"k8s:enc:{key.provider}:v1:{key.name}:".encode())
+    snapshot_keys.write(made_up.LAB, source, OnNodes((mine,)))
+    assert not require(served, source, mine).exists()
+    newer = Key("aesgcm", "newer", OTHER)
+    require(served, source, Config((newer,)))
+    assert snapshot_keys.adopt(made_up.LAB, lab.state(made_up.LAB) / "kept.db")
+    assert encryption.load(store.folder) == Config((newer, key), ("configmaps",))
+
+
+@pytest.mark.parametrize("keys", [[["aescbc", "short", "YQ=="]], [["aescbc"]], 7])
+def test_invalid_added_keys_are_rejected(tmp_path, keys):
+    added = {"keys": keys, "resources": [], "writer": None}
+    (tmp_path / "s.db.keys").write_text(json.dumps({"encryption_key": OTHER, "added": added}))
+    with pytest.raises(UsageError, match="not a valid snapshot key file"):
+        snapshot_keys.read(tmp_path / "s.db")

@@ -202,7 +202,7 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
         monkeypatch.setattr(module, "Etcd", FakeEtcd)
     monkeypatch.setattr(power, "wait_ready", lambda *_: made.do("ready"))
     monkeypatch.setattr(inspection, "restore_settings", lambda *_: None)
-    monkeypatch.setattr(change.keys, "collect", lambda *_: None)
+    monkeypatch.setattr(change.keys, "collect", lambda *_, **__: None)
     monkeypatch.setattr(change, "store", lambda _: None)
     monkeypatch.setattr(
         pods_and_units, "wait_for_balancers", lambda *a: made.do(f"balanced {a[2].name}")

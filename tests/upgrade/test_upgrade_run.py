@@ -6,6 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, NoReturn, cast
+from unittest import mock
 
 import pytest
 from plans import plan
@@ -14,6 +15,7 @@ from labtool import verify
 from labtool.artifacts import node_archive
 from labtool.artifacts.node_archive import Bundle
 from labtool.console import Console
+from labtool.drift import keys
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
 from labtool.etcd.target import Target
 from labtool.etcd_client.credentials import ClientTLS
@@ -80,6 +82,7 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
     (folder / "pki").mkdir()
     (folder / "pki" / "ca.key").write_text("")
     kinds = dict.fromkeys(run._ON_MACHINE)
+    monkeypatch.setattr(keys, "collect", lambda *_: None)
     monkeypatch.setattr(run, "_ON_MACHINE", {kind: there.step(kind) for kind in kinds})
     monkeypatch.setattr(machine_step, "add_ons", there.step(Kind.ADD_ONS))
     monkeypatch.setattr(machine_step, "settle", there.step(Kind.SETTLE))
@@ -210,3 +213,10 @@ def test_before_anything_is_changed(world: World, monkeypatch: pytest.MonkeyPatc
         world.upgrade()
     assert world.did == []
     assert Record.of(world.made) is None
+
+
+def test_manual_keys_are_collected_before_the_first_step(world, monkeypatch):
+    monkeypatch.setattr(keys, "collect", mock.Mock(side_effect=LabtoolError("mine")))
+    with pytest.raises(LabtoolError, match="mine"):
+        world.upgrade()
+    assert world.did == []

@@ -87,7 +87,7 @@ def recover(
         source = str(wanted.file) if wanted.file else _survivors(sight)
         wanted.confirm(source + _given_up(sight))
         file = wanted.file or _from_survivor(etcd, sight, console)
-        plan = prepare(topology, file, source, console, sight, keep=wanted.keep)
+        plan = prepare(topology, file, source, console, sight, provider=provider, keep=wanted.keep)
         plan = beside(plan, sight)
         plan.write(topology)
         return carry_out(etcd, plan, console)

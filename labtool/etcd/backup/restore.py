@@ -25,6 +25,7 @@ from pathlib import Path
 from labtool.ansible import inventory
 from labtool.ansible.playbook import Playbook
 from labtool.console import Console
+from labtool.drift.keys import control_plane, encryption_on
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import programs, target
 from labtool.etcd.backup import database_copy, restore_proof, snapshot_check, snapshot_keys
@@ -100,7 +101,7 @@ def within(
                 next_step=f"labtool etcd restore {topology.name} FILE",
             )
         sight = look(etcd)
-        plan = prepare(topology, file, str(file), console, sight, keep=keep)
+        plan = prepare(topology, file, str(file), console, sight, provider=provider, keep=keep)
         plan = _mark(etcd, plan, sight)
         plan.write(topology)
     else:
@@ -148,6 +149,7 @@ def prepare(  # noqa: PLR0913 - all that a plan is made of
     console: Console,
     sight: ClusterStatus,
     *,
+    provider: Provider,
     keep: bool,
 ) -> RestoreState:
     """Try a snapshot out and keep it; nothing is written to the lab yet.
@@ -163,6 +165,7 @@ def prepare(  # noqa: PLR0913 - all that a plan is made of
     found = programs.find(topology)
     if file != kept:
         database_copy.to_snapshot(file, kept)
+    nodes = encryption_on(control_plane(topology, provider, console))
     with console.step("Test the snapshot locally") as step:
         status = snapshot_check.status_of(found, kept)
         newest = max((s.status.revision for s in sight.answering if s.status), default=0)
@@ -170,7 +173,7 @@ def prepare(  # noqa: PLR0913 - all that a plan is made of
         with snapshot_check.restored(found, kept, bump) as client:
             revision = client.status().revision
             expected = client.hash_kv(revision)
-            snapshot_keys.require(topology, client, file, kept)
+            snapshot_keys.require(topology, client, file, kept, nodes)
         step.update(f"{status.keys} keys, revision {status.revision}")
     return RestoreState(
         id=plans.new_id(),

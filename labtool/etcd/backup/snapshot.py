@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from labtool.console import Console
+from labtool.drift.keys import control_plane, encryption_on
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import programs
 from labtool.etcd.backup import snapshot_check, snapshot_keys
@@ -86,8 +87,9 @@ def save(target: Target, file: Path, console: Console) -> Saved:
             sha256 = take(target, seen, partial)
             step.update(size_text(partial.stat().st_size))
         saved = _prove(target, seen, partial, sha256, console)
-        if target.topology:
-            saved = replace(saved, keys_file=str(snapshot_keys.write(target.topology, file)))
+        if target.topology and target.provider:
+            nodes = encryption_on(control_plane(target.topology, target.provider, console))
+            saved = replace(saved, keys_file=str(snapshot_keys.write(target.topology, file, nodes)))
         partial.rename(file)
     finally:
         partial.unlink(missing_ok=True)

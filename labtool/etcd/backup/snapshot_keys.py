@@ -11,7 +11,7 @@ from __future__ import annotations
 import base64
 import json
 from collections.abc import Iterable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from nacl.exceptions import CryptoError
@@ -20,12 +20,11 @@ from nacl.secret import SecretBox
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd_client.client import LONG_SECONDS, Client, encode
 from labtool.paths import write_private
-from labtool.pki import Store
+from labtool.pki import Store, encryption
 from labtool.plan.topology import Topology
 from labtool.state import lab
 
-# As the API server writes what templates/control_plane has it encrypt. What another provider of the
-# user's own has encrypted is theirs to bring.
+# As the API server writes what templates/control_plane has it encrypt.
 _SEALED = b"k8s:enc:secretbox:v1:key1:"
 _SECRETS, _BEHIND = "/registry/secrets/", "/registry/secrets0"
 
@@ -37,10 +36,12 @@ class Keys:
     Attributes:
         encryption_key: as an EncryptionConfiguration has it: base64.
         service_account_keys: public, PEM; empty where nobody kept them.
+        added: the encryption keys and resources that users added.
     """
 
     encryption_key: str
     service_account_keys: str = ""
+    added: encryption.Config = field(default_factory=encryption.Config)
 
 
 def beside(snapshot: Path) -> Path:
@@ -48,11 +49,13 @@ def beside(snapshot: Path) -> Path:
     return snapshot.with_name(f"{snapshot.name}.keys")
 
 
-def write(topology: Topology, snapshot: Path) -> Path:
+def write(topology: Topology, snapshot: Path, nodes: encryption.OnNodes) -> Path:
     """Write a lab's keys beside a snapshot of it."""
     store = _store(topology)
     accounts = store.service_account().certificate.decode()
-    _write(beside(snapshot), Keys(store.secrets["encryption_key"], accounts))
+    own = store.secrets["encryption_key"]
+    added = encryption.combined(own, (encryption.load(store.folder), *nodes.added))
+    _write(beside(snapshot), Keys(own, accounts, added))
     return beside(snapshot)
 
 
@@ -66,29 +69,39 @@ def read(snapshot: Path) -> Keys | None:
     try:
         kept = json.loads(file.read_text(encoding="utf-8"))
         base64.b64decode(kept["encryption_key"], validate=True)
-        return Keys(kept["encryption_key"], kept.get("service_account_keys", ""))
+        added = encryption.from_json(kept["added"]) if "added" in kept else encryption.Config()
+        return Keys(kept["encryption_key"], kept.get("service_account_keys", ""), added)
     except FileNotFoundError:
         return None
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise UsageError(f"{file} is not a valid snapshot key file: {error!r}") from error
 
 
-def require(topology: Topology, client: Client, source: Path, kept: Path) -> None:
-    """Find the key that opens what a snapshot holds; keep it where it isn't the lab's present one.
+def require(
+    topology: Topology, client: Client, source: Path, kept: Path, nodes: encryption.OnNodes
+) -> None:
+    """Find the keys that decrypt a snapshot, and keep them if an API server lacks any.
 
     Args:
         topology: the lab into which it is restored.
         client: of a member that serves the snapshot's data.
         source: the snapshot.
         kept: its copy, beside which the keys are kept.
+        nodes: the lab's current encryption configurations.
 
     Raises:
         LabtoolError: nobody has that key; nothing was changed.
     """
-    brought, own = read(source), _store(topology).encryption_keys()
+    store = _store(topology)
+    own = store.encryption_keys()
+    brought = read(source) or Keys(own[0])
     beside(kept).unlink(missing_ok=True)  # of an earlier restore
-    sealed, known = _sealed(client), [*own, *([brought.encryption_key] if brought else [])]
-    found = next((key for key in known if _opens(key, sealed)), None)
+    configs = (encryption.load(store.folder), *nodes.added, brought.added)
+    added = encryption.combined(own[0], configs)
+    # A user's key can have the same provider and name as labtool's.
+    namesakes = [key.secret for key in added.keys if key == encryption.own_key(key.secret)]
+    sealed = [one for one in _sealed(client) if not any(_opens(key, [one]) for key in namesakes)]
+    found = next((key for key in (brought.encryption_key, *own) if _opens(key, sealed)), None)
     if found is None:
         raise LabtoolError(
             f"the Secrets in {source} are encrypted with a key that lab {topology.name} does "
@@ -97,16 +110,21 @@ def require(topology: Topology, client: Client, source: Path, kept: Path) -> Non
             "same directory. For a snapshot from an older labtool, copy "
             "pki/secrets.json from the source lab's state directory to that name",
         )
-    if found != own[0]:
-        accounts = brought.service_account_keys if brought else ""
-        _write(beside(kept), Keys(found, accounts))
+    needed = {*brought.added.keys, *([encryption.own_key(found)] if sealed else [])}
+    resources = set(brought.added.resources)
+    if found != own[0] or any(
+        needed - set(config.keys) or resources - set(config.resources) for config in nodes.active
+    ):
+        _write(beside(kept), Keys(found, brought.service_account_keys, added))
 
 
 def adopt(topology: Topology, kept: Path) -> bool:
     """Make the keys beside a snapshot's copy the lab's own; whether there are any."""
     found = read(kept)
     if found:
-        _store(topology).adopt(found.encryption_key, found.service_account_keys.encode())
+        store = _store(topology)
+        store.adopt(found.encryption_key, found.service_account_keys.encode())
+        encryption.retain(store.folder, found.encryption_key, [found.added], None)
     return found is not None
 
 

@@ -1,0 +1,52 @@
+"""Moves a whole lab to the CAs in its store, after a CA was replaced by hand.
+
+Unlike a rotation, this has no stage in which both CAs are trusted, so components restart without
+waiting for each other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from labtool.ansible.playbook import Playbook
+from labtool.certs.install import InstallStep
+from labtool.certs.observe import look
+from labtool.certs.renew import open_store, refresh_kubeconfigs
+from labtool.console import Console
+from labtool.kube import restart_workloads
+from labtool.machines import Provider
+from labtool.pki import Store
+from labtool.pki.cert_specs import identity_leaves
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.restart.pods_and_units import Restart
+
+
+def to_nodes(
+    topology: Topology, provider: Provider, console: Console, nodes: Collection[Node]
+) -> None:
+    """Write the CAs and matching certificates, and restart the components that read them."""
+    store = open_store(topology)
+    step = InstallStep(provider, topology, store, "certs", patient=False)
+    # A worker's bootstrapped client certificate may be from the other CA.
+    for node in topology.workers:
+        store.leaf(node.name, identity_leaves(node.name)["kubelet.conf"])
+    refresh_kubeconfigs(step)
+    with console.step("Install the CAs on all nodes") as shown:
+        playbook = Playbook(step.playbook, step.state, limit=[node.machine for node in nodes])
+        playbook.start(overwrite=True).follow(shown.update)
+        for node in nodes:
+            seen = look(provider, store, topology, node)
+            restart = Restart(provider, topology, node, step.patient)
+            restart.components({*seen.stale, *seen.absent}, shown.update)
+        shown.update("")
+
+
+def to_pods(topology: Topology, store: Store, console: Console) -> None:
+    """Publish the CAs in the API and restart the system pods."""
+    with console.step("Update ConfigMaps and restart system pods") as shown:
+        restart_workloads.publish(topology, store, shown.update)
+        restart_workloads.forget_old(topology, store)
+        restart_workloads.restart(topology, shown.update)
+    console.warn("a CA changed; restart your own pods if they cannot reach the API server")
+    store.undistributed.unlink()

@@ -1,0 +1,163 @@
+"""Adopts CAs and service account keys that were replaced by hand."""
+
+from __future__ import annotations
+
+import base64
+import re
+from collections.abc import Collection
+from contextlib import suppress
+
+from cryptography import x509
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.serialization import load_pem_private_key, load_pem_public_key
+
+from labtool.console import Console
+from labtool.drift.reports import Report, edited
+from labtool.errors import LabtoolError
+from labtool.pki import Pair, Store, x509_info
+from labtool.pki.cert_specs import PKI
+from labtool.pki.certificates import PrivateKey, public_pem
+from labtool.plan.components import Role
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+
+_CAS = {"ca": f"{PKI}/ca", "etcd-ca": f"{PKI}/etcd/ca", "front-proxy-ca": f"{PKI}/front-proxy-ca"}
+_SA = f"{PKI}/sa"
+_PUBLIC_KEY = re.compile(rb"-----BEGIN PUBLIC KEY-----.+?-----END PUBLIC KEY-----", re.DOTALL)
+_CREATE = "run the labtool create command that created the lab"
+
+
+class Signers:
+    """The signing keys on a lab's nodes, compared with those in its store."""
+
+    def __init__(self, topology: Topology, store: Store, reports: dict[Node, Report]) -> None:
+        self._lab = topology.name
+        self._store = store
+        self._reports = {n: report for n, report in reports.items() if n.role is not Role.WORKER}
+
+    def adopt(self, console: Console, *, repair: bool) -> None:
+        """Make valid replacements the lab's own.
+
+        Raises:
+            LabtoolError: the nodes disagree, or only a repair can distribute the replacement.
+                The store is unchanged.
+        """
+        if not repair and self._store.undistributed.exists():
+            raise LabtoolError(
+                f"the replacement of a CA in lab {self._lab} was interrupted", next_step=_CREATE
+            )
+        # During labtool's own rotation, nodes differ from the store by design.
+        names = () if self._store.rotation else _CAS
+        cas = {name: pair for name in names if (pair := self._ca(name, repair=repair))}
+        account = self._service_account(repair=repair)
+        if repair and (cas or any(map(self._distrusted, names))):
+            self._store.undistributed.touch(mode=0o600)
+        for name, pair in cas.items():
+            self._store.replace_authority(name, pair)
+            console.say(f"Keeping the manually replaced CA {_CAS[name]}.crt.")
+        if account:
+            self._store.replace_service_account(account)
+            console.say("Keeping the manually replaced service account key.")
+        for pem in _PUBLIC_KEY.findall(b"".join(self._contents(f"{_SA}.pub").values())):
+            with suppress(ValueError, UnsupportedAlgorithm):
+                load_pem_public_key(pem)
+                self._store.adopt(self._store.secrets["encryption_key"], pem + b"\n")
+
+    def _ca(self, name: str, *, repair: bool) -> Pair | None:
+        base, own = _CAS[name], self._store.authority(name)
+        files, keys = self._contents(f"{base}.crt"), self._contents(f"{base}.crt", "key")
+        pairs = {node: Pair(files[node], keys[node]) for node in files}
+        known = [None, *_certificates(own.certificate)]
+        pairs = {node: pair for node, pair in pairs.items() if _signer(pair) not in known}
+        if not pairs:
+            return None
+        pair = next(iter(pairs.values()))
+        bundle = _certificates(pair.certificate)
+        same = {node for node in files if _certificates(files[node]) == bundle}
+        if odd := (self._holders(f"{base}.crt") | set(pairs)) - same:
+            raise self._conflict(base, pairs, f"copy {base}.crt and its key to {_names(odd)}")
+        # The controller manager cannot sign with a bundle.
+        if len(bundle) > 1:
+            raise self._conflict(base, pairs, f"remove the other certificates from {base}.crt")
+        if not repair:
+            raise self._needs_repair(f"{base}.crt", pairs)
+        return pair
+
+    def _distrusted(self, name: str) -> bool:
+        """Whether every control-plane node trusts another CA instead of the lab's."""
+        path, own = f"{_CAS[name]}.crt", _certificates(self._store.authority(name).certificate)[0]
+        bundles = {node: _certificates(pem) for node, pem in self._contents(path).items()}
+        foreign = {node for node, bundle in bundles.items() if bundle and own not in bundle}
+        return bool(foreign) and foreign >= self._holders(path)
+
+    def _service_account(self, *, repair: bool) -> Pair | None:
+        own = _private_key(self._store.service_account().key)
+        pairs = {
+            node: Pair(public_pem(key), pem)
+            for node, pem in self._contents(f"{_SA}.key").items()
+            if (key := _private_key(pem)) and not (own and key.public_key() == own.public_key())
+        }
+        if len({pair.certificate for pair in pairs.values()}) > 1:
+            raise self._conflict(_SA, pairs, "copy one key to the other control-plane nodes")
+        if pairs and not repair and self._holders(f"{_SA}.key") - set(pairs):
+            raise self._needs_repair(f"{_SA}.key", pairs)
+        return next(iter(pairs.values()), None)
+
+    def _contents(self, path: str, field: str = "current") -> dict[Node, bytes]:
+        rows = {node: edited(report).get(path) for node, report in self._reports.items()}
+        return {node: base64.b64decode(row[field]) for node, row in rows.items() if row}
+
+    def _holders(self, path: str) -> set[Node]:
+        """The control-plane nodes on which a deployed file still exists."""
+        return {
+            node
+            for node, report in self._reports.items()
+            if node.role is Role.MASTER
+            and not any((r["path"], r["change"]) == (path, "missing") for r in report["files"])
+        }
+
+    def _conflict(self, base: str, nodes: Collection[Node], finish: str) -> LabtoolError:
+        moves = (f"labtool shell {self._lab} {n.name} -- mv -b {base}.key /root" for n in nodes)
+        return LabtoolError(
+            f"the manual replacement of {base}.key on {_names(nodes)} is incomplete; "
+            "nothing was changed",
+            next_step=f"to keep your key, {finish}. To return to the lab's key, run "
+            f"`{'; '.join(moves)}`. Then {_CREATE}",
+        )
+
+    def _needs_repair(self, path: str, nodes: Collection[Node]) -> LabtoolError:
+        return LabtoolError(
+            f"{path} was replaced on {_names(nodes)}, but lab {self._lab} still signs with the "
+            "old one; nothing was changed",
+            next_step=f"{_CREATE}, which installs yours on all nodes; then retry",
+        )
+
+
+def _names(nodes: Collection[Node]) -> str:
+    return ", ".join(sorted(node.name for node in nodes))
+
+
+def _certificates(pem: bytes) -> list[x509.Certificate]:
+    try:
+        return x509.load_pem_x509_certificates(pem)
+    except ValueError:
+        return []
+
+
+def _private_key(pem: bytes) -> PrivateKey | None:
+    """The key, if Kubernetes can sign with it."""
+    try:
+        key = load_pem_private_key(pem, password=None)
+    except (ValueError, TypeError, UnsupportedAlgorithm):
+        return None
+    return key if isinstance(key, PrivateKey) else None
+
+
+def _signer(pair: Pair) -> x509.Certificate | None:
+    """The unexpired CA certificate that belongs to the key."""
+    key = _private_key(pair.key)
+    for one in _certificates(pair.certificate):
+        valid = x509_info.is_ca(one) and x509_info.days_left(one) > 0
+        if valid and key and one.public_key() == key.public_key():
+            return one
+    return None

@@ -1,0 +1,169 @@
+"""Key material from the nodes is adopted, or the command stops before it changes the store."""
+
+import base64
+import subprocess
+
+import pytest
+from plans import plan
+
+from labtool.console import Console
+from labtool.drift import keys
+from labtool.errors import LabtoolError, ProviderError
+from labtool.pki import Pair, Store, encryption
+from labtool.pki.cert_specs import PKI, identity_leaves
+from labtool.pki.certificates import certificate_pem, key_pem, new_key, public_pem, self_signed
+
+LAB, QUIET = plan(), Console(quiet=True)
+LEAF = identity_leaves("m1")["admin.conf"]
+
+
+def b64(data):
+    return base64.b64encode(data).decode()
+
+
+def new_ca():
+    ca = self_signed("mine", new_key("ecdsa"))
+    return Pair(certificate_pem(ca.certificate), key_pem(ca.key))
+
+
+def row(name, content, key=b""):
+    return {"path": f"{PKI}/{name}", "change": "modified", "current": b64(content), "key": b64(key)}
+
+
+def reports(*rows):
+    """One changed file, or None, for each control-plane node."""
+    return {
+        node: {"files": [one] if one else [], "encryption": []}
+        for node, one in zip(LAB.masters, rows, strict=True)
+    }
+
+
+def files(store):
+    return {path: path.read_bytes() for path in store.folder.rglob("*") if path.is_file()}
+
+
+CA, OTHER = new_ca(), new_ca()
+MINE = row("ca.crt", CA.certificate, CA.key)
+
+
+@pytest.fixture
+def store(tmp_path):
+    return Store(tmp_path / "pki")
+
+
+@pytest.fixture
+def collect(store, monkeypatch):
+    def run(found, **options):
+        def probe(topology, _):
+            (node,) = topology.nodes
+            if node not in found:
+                raise ProviderError("no response")
+            return {node: found[node]}
+
+        monkeypatch.setattr(keys, "probe", probe)
+        keys.collect(LAB, None, store, QUIET, **options)
+
+    return run
+
+
+@pytest.mark.parametrize("third", [MINE, {"path": MINE["path"], "change": "missing"}])
+def test_a_replaced_ca_is_adopted_and_the_old_key_is_archived(store, third):
+    old = store.authority("ca")
+    keys.adopt(LAB, store, reports(MINE, MINE, third), QUIET)
+    assert store.signing("ca") == Store(store.folder).signing("ca") == CA
+    assert old.key in files(store).values()
+    assert store.undistributed.exists()
+
+
+@pytest.mark.parametrize(
+    ("rows", "advice"),
+    [
+        ((MINE, None, None), "its key to m2, m3"),
+        ((MINE, MINE, row("ca.crt", OTHER.certificate, OTHER.key)), "its key to m3"),
+        ([row("ca.crt", OTHER.certificate + CA.certificate, CA.key)] * 3, "other certificates"),
+        ((row("sa.key", CA.key), row("sa.key", OTHER.key), None), "copy one key"),
+    ],
+)
+def test_an_incomplete_replacement_stops_the_repair(store, rows, advice):
+    before = files(store)
+    with pytest.raises(LabtoolError, match="incomplete") as error:
+        keys.adopt(LAB, store, reports(*rows), QUIET)
+    assert advice in error.value.next_step
+    assert f"labtool shell {LAB.name} m1 -- mv" in error.value.next_step
+    assert files(store) == before
+
+
+def test_unusable_files_are_ordinary_edits(store):
+    leaf, own, before = store.leaf("m1", LEAF), store.authority("ca"), files(store)
+    for one in (
+        row("ca.crt", b"garbage", CA.key),
+        row("ca.crt", CA.certificate, OTHER.key),
+        row("ca.crt", leaf.certificate, leaf.key),
+        row("ca.crt", CA.certificate + own.certificate, own.key),
+        row("sa.key", b"garbage"),
+    ):
+        keys.adopt(LAB, store, reports(one, None, None), QUIET)
+    assert files(store) == before
+
+
+def test_the_labs_ca_is_distributed_again_after_the_users_key_was_moved_away(store):
+    own = store.authority("ca")
+    keys.adopt(LAB, store, reports(*[row("ca.crt", CA.certificate)] * 3), QUIET)
+    assert store.authority("ca") == own
+    assert store.undistributed.exists()
+
+
+def test_a_service_account_key_is_adopted_and_old_tokens_stay_valid(store):
+    key, old = new_key("ecdsa"), store.service_account()
+    for _ in range(2):
+        keys.adopt(LAB, store, reports(None, row("sa.key", key_pem(key)), None), QUIET)
+    assert store.service_account() == Pair(public_pem(key) + old.certificate, key_pem(key))
+
+
+@pytest.mark.parametrize("rows", [[MINE] * 3, [row("sa.key", CA.key), None, None]])
+def test_other_commands_name_create(store, collect, rows):
+    before = files(store)
+    with pytest.raises(LabtoolError, match="labtool create"):
+        collect(reports(*rows))
+    assert files(store) == before
+
+
+def test_other_commands_stop_after_an_interrupted_adoption(store, collect):
+    keys.adopt(LAB, store, reports(MINE, MINE, MINE), QUIET)
+    with pytest.raises(LabtoolError, match="labtool create"):
+        collect(reports(None, None, None))
+
+
+def with_provider(provider, *rows):
+    content = b64(f"resources: [{{resources: [secrets], providers: [{provider}]}}]".encode())
+    file = {"path": "/enc.yaml", "content": content, "active": True, "deployed": False}
+    return {LAB.masters[0]: {"files": rows, "encryption": [file]}}
+
+
+def test_keys_are_collected_even_if_other_nodes_are_broken(store, collect):
+    secret = b64(b"k" * 32)
+    collect(with_provider(f"aescbc: {{keys: [{{name: a, secret: {secret}}}]}}"))
+    assert encryption.load(store.folder).keys == (("aescbc", "a", secret),)
+
+
+def test_kms_stops_only_commands_that_could_drop_it(collect):
+    path = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+    without_base = {"path": path, "change": "modified", "current": ""}
+    collect(with_provider("kms: {}", without_base | {"content": ""}))
+    for rows, fresh in (([without_base], False), ([], True)):
+        with pytest.raises(LabtoolError, match="KMS"):
+            collect(with_provider("kms: {}", *rows), fresh=fresh)
+
+
+def test_openssl_accepts_certificates_from_a_ca_with_any_key_identifier(store, tmp_path):
+    def openssl(words):
+        return subprocess.check_output(["openssl", *words.split()], cwd=tmp_path)
+
+    (tmp_path / "key").write_bytes(CA.key)
+    openssl(
+        "req -x509 -key key -out ca -subj /CN=ca -addext subjectKeyIdentifier=0102 "
+        "-addext authorityKeyIdentifier=none"
+    )
+    store.replace_authority("ca", Pair((tmp_path / "ca").read_bytes(), CA.key))
+    (tmp_path / "leaf").write_bytes(store.leaf("m1", LEAF).certificate)
+    assert openssl("verify -CAfile ca leaf") == b"leaf: OK\n"
