@@ -4,8 +4,11 @@ labtool's own provider knows nothing of them. Each has a NAT interface first and
 lab's second, as virtual machines on a workstation often have, and a host name with
 capitals and dots.
 
-    python molecule/ssh/machines.py up NAME FOLDER ROLE=COUNT...     writes FOLDER/hosts.yml
+    python molecule/ssh/machines.py up NAME FOLDER [--prepared] ROLE=COUNT...
     python molecule/ssh/machines.py down NAME
+
+`up` writes two inventories: FOLDER/hosts.yml, and the minimal FOLDER/hosts.ini, which uses only the
+NAT interface. With --prepared, the packages of the machine role are already installed.
 """
 
 from __future__ import annotations
@@ -21,6 +24,7 @@ import docker
 import yaml
 from docker.types import IPAMConfig, IPAMPool, Mount
 
+from labtool import paths
 from labtool.artifacts import debian
 from labtool.host import host_facts
 from labtool.host.host_facts import gather
@@ -44,9 +48,10 @@ _DISKS = ("/var/lib/containerd", "/var/lib/kubelet", "/var/lib/etcd")
 _MASKED = ("systemd-udevd", "systemd-udev-trigger", "console-getty", "getty@tty1", "e2scrub_reap")
 
 
-def image(client: docker.DockerClient) -> str:
+def image(client: docker.DockerClient, *, prepared: bool = False) -> str:
     """The machine's disk, made from Debian's packages once."""
-    if not client.images.list(IMAGE):
+    name = f"{IMAGE}-prepared" if prepared else IMAGE
+    if not client.images.list(name):
         mask = " ".join(f"/etc/systemd/system/{unit}.service" for unit in _MASKED)
         hooks = [
             f'for unit in {mask}; do ln -sf /dev/null "$1$unit"; done',
@@ -57,6 +62,11 @@ def image(client: docker.DockerClient) -> str:
         ]
         argv = ["mmdebstrap", "--variant=minbase", f"--include={PACKAGES}"]
         argv += ['--aptopt=APT::Install-Recommends "false"']
+        if prepared:
+            role = yaml.safe_load((paths.asset("roles") / "machine/defaults/main.yml").read_bytes())
+            packages = role["machine_node_packages"] + role["machine_balancer_packages"]
+            argv.append(f"--include={','.join(packages)}")
+            hooks.append('chroot "$1" systemctl disable haproxy')
         argv += [f"--customize-hook={hook}" for hook in hooks]
         with tempfile.TemporaryDirectory() as folder:
             archive = f"{folder}/disk.tar"
@@ -70,14 +80,15 @@ def image(client: docker.DockerClient) -> str:
                 check=True,
                 stderr=subprocess.DEVNULL,
             )
-            repository, _, tag = IMAGE.partition(":")
+            repository, _, tag = name.partition(":")
             client.api.import_image_from_file(archive, repository=repository, tag=tag)
-    return IMAGE
+    return name
 
 
-def up(name: str, folder: Path, counts: dict[str, int]) -> Path:
+def up(name: str, folder: Path, counts: dict[str, int], *, prepared: bool = False) -> Path:
     """Make machines, with an inventory that reaches them; return the inventory's path."""
     client = docker.from_env(timeout=120)
+    disk = image(client, prepared=prepared)
     provider = DockerProvider()
     folder.mkdir(parents=True, exist_ok=True)
     key = folder / "key"
@@ -92,8 +103,7 @@ def up(name: str, folder: Path, counts: dict[str, int]) -> Path:
         for number in range(1, count + 1):
             machine = f"{name}-{prefix}{number}"
             address = subnet.replace(".0/24", f".{next(addresses)}")
-            hostname = f"{prefix.upper()}{number}.Lab.Example"
-            reached = start(client, name, machine, hostname, nat)
+            reached = start(client, name, machine, disk, nat)
             own.connect(machine, ipv4_address=address)
             hosts[machine] = {"ansible_host": reached, "node_address": address}
     public = key.with_suffix(".pub").read_text(encoding="ascii").strip()
@@ -103,7 +113,26 @@ def up(name: str, folder: Path, counts: dict[str, int]) -> Path:
     file = folder / "hosts.yml"
     tree = {"all": {"vars": ways, "children": inventory}}
     file.write_text(yaml.safe_dump(tree, sort_keys=False), encoding="utf-8")
+    write_ini(client, folder, inventory, ways)
     return file
+
+
+def write_ini(
+    client: docker.DockerClient, folder: Path, groups: dict[str, Any], variables: dict[str, str]
+) -> None:
+    """Write an inventory like the one in docs/collection.md, and the host keys that it trusts."""
+    lines, keys = [], []
+    for group, members in groups.items():
+        lines.append(f"[{group}]")
+        for machine, host in members["hosts"].items():
+            container: Any = client.containers.get(machine)
+            key = container.exec_run(["cat", "/etc/ssh/ssh_host_ed25519_key.pub"]).output.decode()
+            keys.append(f"{host['ansible_host']} {key}")
+            lines.append(host["ansible_host"])
+    lines += ["[all:vars]", *(f"{name}={value}" for name, value in variables.items())]
+    lines.append(f"ansible_ssh_common_args=-o UserKnownHostsFile={folder}/known_hosts")
+    (folder / "known_hosts").write_text("".join(keys), encoding="utf-8")
+    (folder / "hosts.ini").write_text("\n".join(lines) + "\n", encoding="utf-8")
 
 
 def network(
@@ -124,7 +153,7 @@ def network(
     return made, free.subnet
 
 
-def start(client: docker.DockerClient, name: str, machine: str, hostname: str, nat: Any) -> str:
+def start(client: docker.DockerClient, name: str, machine: str, disk: str, nat: Any) -> str:
     """Start one machine; return its NAT address."""
     disks = [Mount(path, None, type="volume") for path in _DISKS]
     script = Mount("/entrypoint", str(_ENTRYPOINT), type="bind", read_only=True)
@@ -134,15 +163,15 @@ def start(client: docker.DockerClient, name: str, machine: str, hostname: str, n
         cgroupns="private",
         network_mode=nat.name,
         **docker_isolation.privileges(
-            client.api, image(client), host_facts.gather().cgroup_version
+            client.api, disk, host_facts.gather().cgroup_version
         ),
     )
     host_config["MaskedPaths"] = host_config["ReadonlyPaths"] = []
     client.api.create_container(
-        image(client),
+        disk,
         ["sh", "-c", "ssh-keygen -A >/dev/null; exec sh /entrypoint"],
         name=machine,
-        hostname=hostname,
+        hostname=f"{machine.rpartition('-')[2].upper()}.Lab.Example",
         labels={LABEL: name},
         environment={"container": "docker"},
         stop_signal="SIGRTMIN+3",
@@ -183,9 +212,11 @@ def main(words: list[str]) -> None:
     if words[0] == "down":
         down(words[1])
         return
-    counts = {kind: int(count) for kind, _, count in (w.partition("=") for w in words[3:])}
+    pairs = (word.split("=") for word in words[3:] if word != "--prepared")
+    counts = {kind: int(count) for kind, count in pairs}
     down(words[1])
-    sys.stdout.write(f"{up(words[1], Path(words[2]).absolute(), counts)}\n")
+    inventory = up(words[1], Path(words[2]).absolute(), counts, prepared="--prepared" in words)
+    sys.stdout.write(f"{inventory}\n")
 
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
 """A real virtual machine with stock Debian, run by QEMU; for a lab over SSH.
 
-Its disk is made from Debian's packages: a kernel, systemd, sshd, sudo and Python. It has one
-interface, behind QEMU's NAT; SSH and the API are forwarded to 127.0.0.1. Where the processor
-can't be virtualised it is emulated, ten to twenty times slower (docs/ssh.md).
+Its disk has a kernel, systemd, sshd, sudo, Python and the packages of the machine role. Each boot
+starts from a clean disk. The guest cannot connect to anything outside; SSH and the API are
+forwarded from 127.0.0.1. The CPU is emulated, which is ten to twenty times slower.
 
     python molecule/vm/machine.py up FOLDER       writes FOLDER/hosts.yml and FOLDER/lab.yaml
     python molecule/vm/machine.py down FOLDER
@@ -22,15 +22,16 @@ from pathlib import Path
 
 import yaml
 
+from labtool import paths
 from labtool.artifacts import debian
 from labtool.host.host_facts import free_port
 
 PACKAGES = (
-    *("systemd-sysv", "udev", "dbus", "systemd-timesyncd", "iproute2"),
+    *("systemd-sysv", "udev", "dbus"),
     *("openssh-server", "sudo", "python3", "linux-image-cloud-amd64"),
 )
 USER = "ops"
-ADDRESS = "10.0.2.15"  # what QEMU's own DHCP server gives
+ADDRESS = "10.0.2.15"  # the target of QEMU's port forwarding
 DISK_SIZE = "16G"
 MEMORY_MIB = 6144
 CORES = 2
@@ -40,7 +41,7 @@ PATIENCE = 10  # for a lab on an emulated processor
 PROCESSOR = "max,erms=off,fsrm=off,la57=off"
 # Without the TSC each look at the clock asks an emulated HPET; Go's programs do little else then.
 KERNEL = "root=/dev/nvme0n1 rw console=ttyS0 quiet mitigations=off tsc=reliable"
-_NETWORK = "[Match]\nName=en* eth*\n[Network]\nDHCP=yes\n"
+_NETWORK = f"[Match]\nName=en* eth*\n[Network]\nAddress={ADDRESS}/24\nGateway=10.0.2.2\n"
 _NAMESERVER = "nameserver 10.0.2.3\n"
 
 
@@ -48,8 +49,12 @@ def disk(folder: Path) -> None:
     """Make the disk, with its kernel and initial file system beside it."""
     root = folder / "root"
     key = folder / "key"
+    shutil.rmtree(root, ignore_errors=True)  # left by an interrupted build
+    key.unlink(missing_ok=True)
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
-    argv = ["mmdebstrap", "--variant=minbase", f"--include={','.join(PACKAGES)}"]
+    role = yaml.safe_load((paths.asset("roles") / "machine/defaults/main.yml").read_bytes())
+    packages = ",".join([*PACKAGES, *role["machine_node_packages"]])
+    argv = ["mmdebstrap", "--variant=minbase", f"--include={packages}"]
     argv += ['--aptopt=APT::Install-Recommends "false"']
     sources = debian.debian_sources()
     subprocess.run([*argv, debian.SUITE, root, *sources], check=True)
@@ -62,12 +67,12 @@ def disk(folder: Path) -> None:
     keys = root / f"home/{USER}/.ssh/authorized_keys"
     write(keys, key.with_suffix(".pub").read_text(encoding="ascii"))
     subprocess.run(["chroot", root, "chown", "-R", f"{USER}:", f"/home/{USER}"], check=True)
-    units = ["systemd-networkd", "systemd-timesyncd"]
-    subprocess.run(["systemctl", f"--root={root}", "-q", "enable", *units], check=True)
+    subprocess.run(["systemctl", f"--root={root}", "-q", "enable", "systemd-networkd"], check=True)
     for name in ("vmlinuz", "initrd.img"):
         shutil.copy(next((root / "boot").glob(f"{name}-*")), folder / name)
-    raw = folder / "disk.raw"
+    raw = folder / "disk.partial"
     subprocess.run(["mke2fs", "-q", "-t", "ext4", "-d", root, raw, DISK_SIZE], check=True)
+    raw.rename(folder / "disk.raw")
     shutil.rmtree(root)
 
 
@@ -85,9 +90,10 @@ def start(folder: Path, ssh: int, api: int) -> None:
     argv += ["-smp", str(CORES), "-m", str(MEMORY_MIB)]
     argv += ["-kernel", str(folder / "vmlinuz"), "-initrd", str(folder / "initrd.img")]
     argv += ["-append", KERNEL]
-    argv += ["-drive", f"file={folder / 'disk.raw'},format=raw,if=none,id=disk,cache=unsafe"]
+    argv += ["-drive", f"file={folder / 'disk.raw'},format=raw,if=none,id=disk,snapshot=on"]
     argv += ["-device", "nvme,drive=disk,serial=lab"]
-    argv += ["-netdev", f"user,id=net,{forwards}", "-device", "virtio-net-pci,netdev=net"]
+    argv += ["-netdev", f"user,id=net,restrict=on,{forwards}"]
+    argv += ["-device", "virtio-net-pci,netdev=net"]
     argv += ["-display", "none", "-serial", f"file:{folder / 'console.log'}", "-monitor", "none"]
     argv += ["-daemonize", "-pidfile", str(folder / "pid")]
     subprocess.run(argv, check=True)
@@ -135,10 +141,15 @@ def up(folder: Path) -> None:
     )
 
 
-def down(folder: Path) -> None:
-    """Switch the machine off, and remove its folder."""
+def stop(folder: Path) -> None:
+    """Power off the guest and keep its disk for the next `up`."""
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
         os.kill(int((folder / "pid").read_text(encoding="ascii")), signal.SIGTERM)
+
+
+def down(folder: Path) -> None:
+    """Power off the guest and remove its directory."""
+    stop(folder)
     shutil.rmtree(folder, ignore_errors=True)
 
 
