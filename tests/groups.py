@@ -17,6 +17,7 @@ GROUPS = frozenset(
         "saves",
         "upgrade",
         "ssh",
+        "vm",
         "cni",
         "drill",
         "learn",

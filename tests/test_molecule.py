@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -79,6 +80,8 @@ def test_scenario(scenario: str, environment: dict[str, str]) -> None:
     )
     end = "\n".join(line[-3000:] for line in done.stdout.splitlines()[-60:])
     assert done.returncode == 0, end
+    # Molecule also succeeds if the verifier finds no tests.
+    assert re.search(r"\d+ passed", done.stdout), end
     assert f'"{settings(scenario)["LAB_NAME"]}"' not in labtool(environment, "list", "--json")
 
 
@@ -88,8 +91,8 @@ def test_scenarios_differ_only_in_their_lab(scenario: str) -> None:
     text = (ROOT / "molecule" / scenario / "molecule.yml").read_text(encoding="utf-8")
     lab = settings(scenario)
     assert lab["LAB_NAME"] == f"molecule-{scenario}"
-    directory = "machines" if scenario in STANDALONE else f"labs/{lab['LAB_NAME']}/inventory"
-    assert f"{directory}/hosts.yml" in text
+    generated = f"labs/{lab['LAB_NAME']}/inventory/hosts.yml"
+    assert ("machines/hosts.ini" if scenario in STANDALONE else generated) in text
     content = yaml.safe_load(text)
     for playbook in content["ansible"]["playbooks"].values():
         assert (ROOT / "molecule" / scenario / playbook).exists()

@@ -12,27 +12,32 @@ from pathlib import Path
 
 import pytest
 
-from labtool import __version__
+from labtool import __version__, process
 
 ROOT = Path(__file__).resolve().parent.parent
 ASSETS = ("roles", "playbooks", "templates", "inventory", "artifacts")
 
 
 @pytest.fixture(scope="module")
-def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Built from a copy of the project that has secrets lying about in it."""
+def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A copy of the project that has secrets lying about in it."""
     copy = tmp_path_factory.mktemp("project") / "labtool"
     caches = (".git", ".venv", ".cache", ".*_cache", ".hypothesis", "__pycache__")
     skip = shutil.ignore_patterns(*caches, "reports", "dist")
-    shutil.copytree(ROOT, copy, ignore=skip)
+    shutil.copytree(ROOT, copy, ignore=skip, symlinks=True)
     shutil.copy(ROOT / ".gitignore", copy)
     for folder in ("artifacts", "roles", "templates"):
         (copy / folder).mkdir(exist_ok=True)
         (copy / folder / "secret.key").write_text("s", encoding="utf-8")
         (copy / folder / "ca.pem").write_text("s", encoding="utf-8")
+    return copy
+
+
+@pytest.fixture(scope="module")
+def wheel(project: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     out = tmp_path_factory.mktemp("dist")
     build = [sys.executable, "-m", "hatchling", "build", "--target", "wheel", "--directory", out]
-    done = subprocess.run(build, cwd=copy, capture_output=True, text=True, check=False)
+    done = subprocess.run(build, cwd=project, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     (built,) = out.glob("*.whl")
     return built
@@ -58,6 +63,31 @@ def test_nothing_secret_and_no_tests_are_in_the_wheel(wheel: Path) -> None:
     inside = zipfile.ZipFile(wheel).namelist()
     assert not [n for n in inside if n.endswith((".key", ".pem", ".srl")) or "secret.key" in n]
     assert not [n for n in inside if n.split("/")[0] in {"tests", "molecule", "bench", "docs"}]
+
+
+def test_ansible_galaxy_builds_a_complete_collection(project: Path, tmp_path: Path) -> None:
+    """galaxy.yml and meta/requirements.txt must have the version of the package."""
+    env = process.clean_environment({"ANSIBLE_HOME": str(tmp_path)})
+
+    def ansible(*words: str, cwd: Path = tmp_path) -> str:
+        return process.run([sys.executable, "-m", "ansible", *words], env=env, cwd=cwd).stdout
+
+    ansible("galaxy", "collection", "build", f"--output-path={tmp_path}", cwd=project)
+    ansible("galaxy", "collection", "install", "--offline", f"labtool-node-{__version__}.tar.gz")
+    installed = tmp_path / "collections/ansible_collections/labtool/node"
+
+    def files(root: Path) -> set[Path]:
+        return {p.relative_to(root) for p in root.rglob("*") if "__pycache__" not in p.parts}
+
+    shipped = {"meta", "playbooks", "plugins", "roles", "templates"}
+    for folder in shipped:
+        assert files(installed / folder) == files(ROOT / folder)
+    assert {p.name for p in installed.iterdir() if p.is_dir()} == {*shipped, "labtool"}
+    assert [p.name for p in (installed / "labtool").iterdir()] == ["collections"]
+    assert (installed / "meta/requirements.txt").read_text() == f"labtool=={__version__}\n"
+    for playbook in ("cluster", "etcd"):
+        tasks = ansible("playbook", "--list-tasks", f"labtool.node.{playbook}")
+        assert "etcd : Write the etcd member's files" in tasks
 
 
 def test_the_lock_file_lacks_nothing() -> None:

@@ -37,7 +37,7 @@ _SECTIONS = {
     "Operate a cluster": ("node", "addon", "upgrade", "packages", "certs", "etcd"),
     "Practise": ("learn", "scenario", "exam"),
     "Save and restore": ("save", "load", "saves"),
-    "Set up the host": ("doctor", "artifacts", "bundle", "collection"),
+    "Set up the host": ("doctor", "artifacts", "bundle"),
 }
 _SECTION_OF = {name: title for title, names in _SECTIONS.items() for name in names}
 _MODULES = paths.modules("labtool.commands")

@@ -1,5 +1,5 @@
 ---
-# Three control-plane nodes on stock SSH hosts, from the built and installed collection.
+# Three control-plane nodes on SSH hosts, from the built and installed collection.
 dependency:
   name: galaxy
   enabled: false
@@ -7,22 +7,26 @@ ansible:
   executor:
     args:
       ansible_playbook:
-        - --inventory=${MOLECULE_EPHEMERAL_DIRECTORY}/machines/hosts.yml
+        - --inventory=${MOLECULE_EPHEMERAL_DIRECTORY}/machines/hosts.ini
         - --extra-vars=lab_name=molecule-cluster
   env:
     LAB_NAME: molecule-cluster
-    LAB_HOSTS: m=3
+    LAB_HOSTS: m=3 lb=1
     LABTOOL_HOME: ${MOLECULE_EPHEMERAL_DIRECTORY}/labtool
     LABTOOL_CACHE: ${LABTOOL_CACHE:-~/.cache/labtool}
     ANSIBLE_COLLECTIONS_PATH: ${MOLECULE_EPHEMERAL_DIRECTORY}/installed
-    ANSIBLE_SSH_COMMON_ARGS: -o UserKnownHostsFile=${MOLECULE_EPHEMERAL_DIRECTORY}/machines/known_hosts
   playbooks:
     create: ../collection/create.yml
     converge: converge.yml
-    verify: verify.yml
     destroy: ../collection/destroy.yml
 prerun: false
 scenario:
   test_sequence: [destroy, create, converge, idempotence, verify, destroy]
 verifier:
-  name: ansible
+  name: testinfra
+  options:
+    hosts: ansible://all
+    sudo: true
+    ansible-inventory: ${MOLECULE_EPHEMERAL_DIRECTORY}/machines/hosts.ini
+  env:
+    PYTEST_ADDOPTS: --pyargs labtool.verify.suite

@@ -6,39 +6,18 @@
   vars:
     scratch: "{{ lookup('env', 'MOLECULE_EPHEMERAL_DIRECTORY') }}"
   tasks:
-    - name: Start stock Debian hosts
-      ansible.builtin.command:
-        argv:
-          - "{{ ansible_playbook_python }}"
-          - "{{ playbook_dir }}/../ssh/machines.py"
-          - up
-          - "{{ lab_name }}"
-          - "{{ scratch }}/machines"
-          - "{{ lookup('env', 'LAB_HOSTS') }}"
+    - name: Start Debian hosts
+      ansible.builtin.command: >-
+        {{ ansible_playbook_python | quote }} {{ playbook_dir | quote }}/../ssh/machines.py
+        up {{ lab_name }} {{ scratch | quote }}/machines --prepared {{ lookup('env', 'LAB_HOSTS') }}
       changed_when: true
 
-    - name: Build the collection
-      ansible.builtin.command:
-        argv:
-          - "{{ ansible_playbook_python }}"
-          - -m
-          - labtool
-          - collection
-          - --output={{ scratch }}
-      register: built
-      changed_when: true
-
-    - name: Install the collection
-      ansible.builtin.command:
-        argv:
-          - "{{ ansible_playbook_python }}"
-          - -m
-          - ansible
-          - galaxy
-          - collection
-          - install
-          - --force
-          - --offline
-          - --collections-path={{ scratch }}/installed
-          - "{{ built.stdout }}"
+    - name: Build and install the collection
+      ansible.builtin.shell:
+        cmd: |
+          set -e
+          ansible-galaxy collection build --force {{ playbook_dir | dirname | dirname | quote }}
+          ansible-galaxy collection install --force --offline --collections-path=installed labtool-node-*.tar.gz
+          rm labtool-node-*.tar.gz
+        chdir: "{{ scratch }}"
       changed_when: true

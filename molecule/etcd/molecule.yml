@@ -1,5 +1,5 @@
 ---
-# Three etcd members on stock SSH hosts, from the built and installed collection.
+# Three etcd members on SSH hosts, from the built and installed collection.
 dependency:
   name: galaxy
   enabled: false
@@ -7,7 +7,7 @@ ansible:
   executor:
     args:
       ansible_playbook:
-        - --inventory=${MOLECULE_EPHEMERAL_DIRECTORY}/machines/hosts.yml
+        - --inventory=${MOLECULE_EPHEMERAL_DIRECTORY}/machines/hosts.ini
         - --extra-vars=lab_name=molecule-etcd
   env:
     LAB_NAME: molecule-etcd
@@ -15,14 +15,16 @@ ansible:
     LABTOOL_HOME: ${MOLECULE_EPHEMERAL_DIRECTORY}/labtool
     LABTOOL_CACHE: ${LABTOOL_CACHE:-~/.cache/labtool}
     ANSIBLE_COLLECTIONS_PATH: ${MOLECULE_EPHEMERAL_DIRECTORY}/installed
-    ANSIBLE_SSH_COMMON_ARGS: -o UserKnownHostsFile=${MOLECULE_EPHEMERAL_DIRECTORY}/machines/known_hosts
   playbooks:
     create: ../collection/create.yml
     converge: converge.yml
-    verify: verify.yml
     destroy: ../collection/destroy.yml
 prerun: false
 scenario:
   test_sequence: [destroy, create, converge, idempotence, verify, destroy]
 verifier:
-  name: ansible
+  name: testinfra
+  options:
+    hosts: ansible://all
+    sudo: true
+    ansible-inventory: ${MOLECULE_EPHEMERAL_DIRECTORY}/machines/hosts.ini

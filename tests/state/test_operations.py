@@ -175,7 +175,7 @@ REFUSED = {
 }
 # These touch no lab's machines or state folder.
 ABOUT_NO_LAB = (
-    *("artifacts ", "bundle ", "collection ", "doctor ", "etcd judge ", "saves "),
+    *("artifacts ", "bundle ", "doctor ", "etcd judge ", "saves "),
     *("scenario list ", "scenario new ", "scenario lint ", "scenario sheet ", "exam table "),
     # By `scenario start` and `reset`, and on a terminal alone.
     "learn ",

@@ -44,7 +44,7 @@ class ActionModule(ActionBase):
         args = options.known("labtool.node.plan", self._task.args, {"groups", "config"})
         groups = {name: list(task_vars["groups"].get(name, [])) for name in args["groups"]}
         groups, config = json.loads(json.dumps([groups, args.get("config", {})]))
-        source = Path(task_vars["ansible_inventory_sources"][0])
+        source = _source(task_vars)
         try:
             roles = hosts.roles(groups).items()
             machines = [_machine(name, role, task_vars["hostvars"][name]) for name, role in roles]
@@ -52,6 +52,13 @@ class ActionModule(ActionBase):
         except LabtoolError as error:
             raise AnsibleActionFail(str(error)) from None
         return {**result, "changed": False, **json.loads(json.dumps(planned))}
+
+
+def _source(task_vars: Mapping[str, Any]) -> Path:
+    """The inventory file or directory that lists this host; there may be several sources."""
+    file = Path(task_vars["inventory_file"])
+    sources = (Path(source).absolute() for source in task_vars["ansible_inventory_sources"])
+    return next((source for source in sources if file.is_relative_to(source)), file)
 
 
 def _machine(name: str, role: Role, variables: Mapping[str, Any]) -> Machine:

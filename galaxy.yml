@@ -1,0 +1,40 @@
+namespace: labtool
+name: node
+version: 0.2.0
+readme: labtool/collections/ansible_collections/labtool/node/README.md
+authors:
+  - The labtool authors
+description: Highly available Kubernetes and etcd clusters with the kubeadm layout
+tags: [infrastructure, kubernetes, etcd]
+license:
+  - Apache-2.0
+build_ignore:
+  - ".*"
+  - "*.ini"
+  - "*.key"
+  - "*.pem"
+  - CONTRIBUTING.md
+  - README.md
+  - SECURITY.md
+  - artifacts
+  - bench
+  - build
+  - dist
+  - docs
+  - hatch_build.py
+  - inventory
+  - lab
+  - lab.yaml
+  - mkdocs.yml
+  - molecule
+  - pyproject.toml
+  - reports
+  - requirements.lock
+  - scenarios
+  - site
+  - tests
+  - venv
+  # Everything in labtool/ except collections/, which the symlinks plugins and meta point into.
+  - labtool/[!c]*
+  - labtool/c[!o]*
+  - labtool/co[!l]*

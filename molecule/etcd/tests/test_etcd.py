@@ -1,0 +1,37 @@
+"""The etcd playbook creates one cluster that requires certificates and survives a member's loss."""
+
+import json
+
+PKI = "/etc/kubernetes/pki/etcd"
+ANONYMOUS = f"etcdctl --cacert={PKI}/ca.crt"
+ETCDCTL = f"{ANONYMOUS} --cert={PKI}/healthcheck-client.crt --key={PKI}/healthcheck-client.key"
+
+
+def test_the_member_runs_as_a_unit(host):
+    assert host.service("etcd").is_running
+    assert host.service("etcd").is_enabled
+    assert host.socket(f"tcp://{host.backend.hostname}:2380").is_listening
+
+
+def test_keys_and_data_are_private(host):
+    assert host.file(f"{PKI}/server.key").mode == 0o600
+    assert host.file("/var/lib/etcd").mode == 0o700
+    assert not host.file(f"{PKI}/ca.key").exists
+
+
+def test_clients_need_a_certificate(host):
+    assert host.run(f"{ETCDCTL} get key").succeeded
+    assert host.run(f"{ANONYMOUS} --command-timeout=2s get key").failed
+
+
+def test_a_stopped_member_catches_up_with_writes(host):
+    address = host.backend.hostname
+    members = json.loads(host.check_output(f"{ETCDCTL} member list -w json"))["members"]
+    others = {member["clientURLs"][0] for member in members} - {f"https://{address}:2379"}
+    assert len(others) == 2
+    host.check_output("systemctl stop etcd")
+    try:
+        host.check_output(f"{ETCDCTL} --endpoints={','.join(others)} put {address} written")
+    finally:
+        host.check_output("systemctl start etcd")
+    assert host.check_output(f"{ETCDCTL} get --print-value-only {address}") == "written"
