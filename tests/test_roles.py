@@ -149,8 +149,11 @@ def units(value: Any) -> Iterator[dict[str, Any]]:
     """The systemd units that a role's tasks speak of, wherever they stand in them."""
     if isinstance(value, dict) and str(value.get("name")).endswith(".service"):
         yield value
-    elif isinstance(value, dict) and isinstance(value.get("watch"), dict):
-        yield from ({"name": name, "restart_on": paths} for name, paths in value["watch"].items())
+    elif isinstance(value, dict) and (watch := value.get("watch")):
+        if isinstance(watch, str):  # {{ {unit: paths} if condition else {} }}
+            watch = yaml.safe_load(re.findall(r"{'.*?}", watch)[0])
+        yield from ({"name": name, "restart_on": paths} for name, paths in watch.items())
+        yield from value.get("units", [])
     elif isinstance(value, dict | list):
         for inner in value.values() if isinstance(value, dict) else value:
             yield from units(inner)
@@ -160,7 +163,7 @@ def test_units_start_again_for_what_overrides_add_to_their_own_files() -> None:
     """A drop-in of one's own (docs/overrides.md)."""
     found = [unit for role in ROLES for unit in units(read(role, "tasks/main.yml"))]
     restarted = [unit for unit in found if "restart_on" in unit]
-    assert len(restarted) >= 5
+    assert len(restarted) >= 7
     for unit in restarted:
         assert f"/etc/systemd/system/{unit['name']}" in unit["restart_on"]
 
@@ -173,10 +176,9 @@ def test_a_misspelt_kernel_parameter_of_the_users_own_is_named(
     line: str, code: int, tmp_path: Path
 ) -> None:
     """Unless a hyphen says that a kernel may lack it, as ours do."""
-    (task,) = read("node", "tasks/main.yml")
     for name in ("ours", "mine"):
         (tmp_path / name).write_text(f"-{name}.lacks.this = 1\n" if name == "ours" else f"{line}\n")
-    argv = [*task["vars"]["node_load_parameters"], *map(str, tmp_path.iterdir())]
+    argv = ["sh", "-eu", ROOT / "roles/node/files/load-sysctls.sh", *tmp_path.iterdir()]
     done = subprocess.run(argv, capture_output=True, text=True, check=False)
     assert bool(done.returncode) == bool(code), done.stderr
     assert ("no/such/key" in done.stderr) == bool(code)

@@ -162,9 +162,7 @@ def start(client: docker.DockerClient, name: str, machine: str, disk: str, nat: 
         tmpfs={"/run": "exec", "/tmp": "exec"},  # noqa: S108 - inside the machine
         cgroupns="private",
         network_mode=nat.name,
-        **docker_isolation.privileges(
-            client.api, disk, host_facts.gather().cgroup_version
-        ),
+        **docker_isolation.privileges(client.api, disk, host_facts.gather().cgroup_version),
     )
     host_config["MaskedPaths"] = host_config["ReadonlyPaths"] = []
     client.api.create_container(

@@ -1,16 +1,26 @@
 ---
-# Each file of templates/load_balancer/ comes to its path on the node.
-- name: Configure haproxy and start it
+# Each file in templates/load_balancer/ is written to the same path on the node.
+- name: Write the configuration, and start or reload HAProxy
   labtool.node.deploy:
     role: load_balancer
-    units: "{{ [load_balancer_haproxy] + ([load_balancer_keepalived] if lab.virtual_address else []) }}"
-  vars:
-    load_balancer_haproxy:
-      name: haproxy.service
-      restart_on: [/etc/haproxy/, /etc/systemd/system/haproxy.service]
-      # New processes take new connections; the old ones keep theirs (haproxy -Ws).
-      reloads: true
-    # Tracks haproxy, and so comes after it.
-    load_balancer_keepalived:
-      name: keepalived.service
-      restart_on: [/etc/keepalived/, /etc/systemd/system/keepalived.service]
+    # A reload keeps open connections. It is not a handler, because the next run can detect an
+    # interrupted restart but not an interrupted reload.
+    units:
+      - name: haproxy.service
+        restart_on: [/etc/haproxy/, /etc/systemd/system/haproxy.service]
+        reloads: true
+    watch: >-
+      {{ {'keepalived.service': ['/etc/keepalived/', '/etc/systemd/system/keepalived.service']}
+         if lab.virtual_address else {} }}
+  register: _load_balancer_files
+  notify: Restart keepalived
+
+- name: Apply pending restarts
+  ansible.builtin.meta: flush_handlers
+
+- name: Enable and start keepalived
+  ansible.builtin.systemd_service:
+    name: keepalived.service
+    enabled: true
+    state: started
+  when: lab.virtual_address is truthy

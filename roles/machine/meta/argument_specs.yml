@@ -57,3 +57,7 @@ argument_specs:
         - vxlan
         - nf_tables
         description: Kernel modules to load, unless they are built in.
+      machine_contain_traffic:
+        type: bool
+        default: true
+        description: Keep packets for the pod and Service CIDRs off the default route.

@@ -1,13 +1,60 @@
 ---
-- name: Install missing packages, write /etc/hosts, load kernel modules
+# Unlike ansible.builtin.apt, this needs no python3-apt and records what `labtool delete` must purge.
+- name: Install missing packages
   labtool.node.bootstrap:
     packages: >-
       {{ {'etcd': machine_etcd_packages, 'load_balancer': machine_balancer_packages}
          .get(node.role, machine_node_packages) }}
-    machines: "{{ groups['remote'] | map('extract', hostvars, 'node') | list }}"
-    kernel_modules: "{{ machine_kernel_modules if node.role in ['master', 'worker'] else [] }}"
 
-# Each file of templates/machine/ comes to its path on the machine.
-- name: Load the kernel modules at boot
+- name: Add the node names to /etc/hosts
+  ansible.builtin.blockinfile:
+    path: /etc/hosts
+    marker: "# {mark} labtool"
+    block: |
+      {% for peer in groups['remote'] | map('extract', hostvars, 'node') | sort(attribute='name') %}
+      {{ peer.address }} {{ peer.name }}
+      {% endfor %}
+    unsafe_writes: true  # in a container, the file is a mount point
+
+- name: Load the kernel modules
+  ansible.builtin.command:
+    argv: "{{ ['modprobe', '--all', '--verbose'] + machine_kernel_modules }}"
+  register: _machine_modprobe
+  changed_when: "'insmod' in _machine_modprobe.stdout and _machine_modprobe.rc == 0"
+  failed_when: false  # a module may be built in; verify reports what the kernel lacks
+  when: _machine_runs_pods
+
+# Containing such a CIDR would lock the user out.
+- name: Look for SSH clients in the pod and Service CIDRs
+  ansible.builtin.command: ss --no-header --tcp --numeric --processes state established dst {{ item }}
+  loop: ["{{ lab.pod_cidr }}", "{{ lab.service_cidr }}"]
+  register: _machine_connections
+  changed_when: false
+  check_mode: false
+  ignore_errors: "{{ ansible_check_mode }}"  # ss may not be installed yet
+  when: _machine_runs_pods
+
+# Each file in templates/machine/ is written to the same path on the host.
+- name: Write the module list and the containment unit
   labtool.node.deploy:
     role: machine
+    watch: >-
+      {{ {'labtool-containment.service': ['/etc/systemd/system/labtool-containment.service']}
+         if _machine_runs_pods else {} }}
+  vars:
+    _machine_ssh_cidrs: >-
+      {{ _machine_connections.results | selectattr('stdout', 'defined') | selectattr('stdout', 'search', '"sshd')
+         | map(attribute='item') }}
+  register: _machine_files
+  notify: Restart the containment unit
+
+- name: Apply pending restarts
+  ansible.builtin.meta: flush_handlers
+
+- name: Keep pod and Service traffic off the default route
+  ansible.builtin.systemd_service:
+    name: labtool-containment.service
+    enabled: true
+    state: started
+  when: _machine_runs_pods
+  ignore_errors: "{{ ansible_check_mode }}"  # the unit file may not exist yet

@@ -5,21 +5,10 @@
     role: node
     modes:
       /usr/local/sbin/: "0755"
+    # As handlers, these would cost two module runs on every new node and be lost after an interruption.
     commands:
-      # Ours alone: a machine's owner may have other values now than files say, or a file that the
-      # kernel refuses.
-      - argv: "{{ node_load_parameters }}"
+      - argv: [sh, -euc, "{{ lookup('ansible.builtin.file', 'load-sysctls.sh') }}", load]
         when_changed: /etc/sysctl.d/
         takes_files: true
       - argv: [systemd-tmpfiles, --create, /etc/tmpfiles.d/flannel.conf]
         when_changed: /etc/tmpfiles.d/
-  vars:
-    # A hyphen stands before what this kernel may lack (sysctl.d(5)). To sysctl a missing key is an error
-    # there, too, and with --ignore it is none anywhere: not where somebody misspelt it.
-    node_load_parameters:
-      - sh
-      - -euc
-      - |
-        grep -hv '^ *-' "$@" | sysctl --quiet --load -
-        grep -h '^ *-' "$@" | sysctl --quiet --ignore --load -
-      - load

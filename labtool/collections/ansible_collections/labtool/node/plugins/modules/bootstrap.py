@@ -142,7 +142,8 @@ def main() -> None:
     )
     given = module.params
     new = install(module, given["packages"])
-    named = name(module, [f"{m['address']} {m['name']}" for m in given["machines"]])
+    lines = [f"{m['address']} {m['name']}" for m in given["machines"]]
+    named = bool(lines) and name(module, lines)
     modules = load(module, given["kernel_modules"])
     module.exit_json(changed=bool(new or named or modules), installed=new)
 

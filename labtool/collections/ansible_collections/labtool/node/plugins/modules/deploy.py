@@ -619,10 +619,11 @@ def deploy(wanted: dict[str, Any], *, check_mode: bool, diff: bool = False) -> d
     follow(pending, wanted["commands"], before=False, check_mode=check_mode)
     if stopped:
         systemctl("start", "kubelet.service")
-    moved = [u["name"] for u in wanted["units"] if ensure(u, pending, check_mode=check_mode)]
     stale = stale_units(name, watch, pending)
+    moved = [u["name"] for u in wanted["units"] if ensure(u, pending, check_mode=check_mode)]
     if not check_mode:
-        record(name, edits.records, [*(unit["name"] for unit in wanted["units"]), *watch], stale)
+        units = dict.fromkeys([*(unit["name"] for unit in wanted["units"]), *watch])
+        record(name, edits.records, list(units), stale)
     report |= {"stale_units": list(stale)} if watch else {}
     report |= {"changed_paths": changed, "changed_units": moved}
     return {"changed": bool(changed or moved or stale), **report}

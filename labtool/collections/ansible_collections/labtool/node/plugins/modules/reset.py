@@ -66,7 +66,12 @@ TOOLS = Path("/usr/local/lib/labtool")
 BIN = Path("/usr/local/bin")
 COMPLETIONS = Path("/usr/local/share/bash-completion/completions")
 # What a machine of each kind has of ours; anything else on it is its owner's, whenever it came.
-_NODE = ("kubelet.service", "containerd.service", "network-policies.service")
+_NODE = (
+    "kubelet.service",
+    "containerd.service",
+    "network-policies.service",
+    "labtool-containment.service",
+)
 UNITS = {
     "master": (*_NODE, "etcd-begin.service"),
     "worker": _NODE,

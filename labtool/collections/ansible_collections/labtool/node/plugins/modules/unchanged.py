@@ -138,7 +138,7 @@ def differences(wanted: dict[str, Any]) -> list[str]:
     found += idle_units(units)
     if DRIFTED.exists():
         found.append("labtool found manual changes")
-    # To a machine over SSH they come as a file, which labtool.node.images removes.
+    # To a machine over SSH they come as a file, which the node_images role removes.
     if (RECORDS / "images.tar").exists():
         found.append("images have not been imported")
     if wanted["objects"] and not found:

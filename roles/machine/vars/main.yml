@@ -1,0 +1,2 @@
+---
+_machine_runs_pods: "{{ node.role in ['master', 'worker'] }}"
