@@ -95,7 +95,7 @@ def _causes(
         seen = lab_status.look(topology, provider) if running else {}
         states = {one["kube-apiserver"] for one in seen.get("components", {}).values()}
         states |= {member["role"] for member in seen.get("etcd", {}).values()}
-        down = topology.reached_directly and bool(states - {*_GOOD, "learner"})
+        down = bool(states - {*_GOOD, "learner"})
         if not down or {*provider.states(topology).values()} != {"running"}:
             break
     # That was asked with more patience.

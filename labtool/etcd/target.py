@@ -8,10 +8,14 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from labtool.errors import LabtoolError, UsageError
+from labtool.errors import LabtoolError, ProviderError, UsageError
+from labtool.etcd import remote_call
+from labtool.etcd_client import port_probe
 from labtool.etcd_client.client import Client
 from labtool.etcd_client.credentials import ClientTLS, Session
+from labtool.etcd_client.tls import Shown, inspect_tls
 from labtool.machines import Provider
+from labtool.machines.remote import tunnel
 from labtool.plan.node import Node, client_url
 from labtool.plan.topology import Topology
 from labtool.state import lab
@@ -56,7 +60,22 @@ class Target:
         if self.nodes:
             return Client(url, relay=self.nodes)
         context = self.proof.context() if url.startswith("https:") else None
-        return Client(url, context, session=self.session)
+        relay = tunnel.transport(self.topology, url, context) if self.topology else None
+        return Client(url, context, session=self.session, relay=relay)
+
+    def inspect(self, url: str) -> Shown:
+        """Probe a port without credentials; from a node if this host has no route to it."""
+        if self.nodes:
+            return self.nodes.inspect(url)
+        if self.routable or not (self.topology and self.provider):
+            return inspect_tls(url)
+        members = self.topology.etcd_members
+        node = next((n for n in members if n.address == urlsplit(url).hostname), members[0])
+        python = remote_call.on_lab(self.topology, self.provider, node)
+        try:
+            return Shown.read(remote_call.call(python, port_probe.inspect, url))
+        except ProviderError as error:
+            return Shown(url, error.what)
 
     def command(self, words: str) -> str:
         """The labtool command with these words after `etcd`, for this etcd."""

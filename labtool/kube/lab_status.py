@@ -25,6 +25,7 @@ from labtool.etcd_client.client import Client
 from labtool.etcd_client.credentials import ClientTLS
 from labtool.kube import api_client, readiness, workloads
 from labtool.machines import Provider
+from labtool.machines.remote import tunnel
 from labtool.plan.components import ELECTED
 from labtool.plan.node import API_PORT, Node, client_url
 from labtool.plan.topology import Topology
@@ -34,6 +35,8 @@ from labtool.state import lab, operations
 _T = TypeVar("_T")
 SECONDS = 1.5
 _STATS_PORT = 8404
+# SSH hosts may not have curl.
+_GET = "import sys, urllib.request as r; print(r.urlopen(sys.argv[1], timeout=2).read().decode())"
 SILENT = "no answer"
 
 
@@ -113,10 +116,10 @@ def _server(topology: Topology, node: Node) -> str:
     """One API server's own word, past the load balancer."""
 
     def ask() -> str:
-        with httpx2.Client(
-            verify=api_client.trust(topology), trust_env=False, timeout=SECONDS
-        ) as direct:
-            answer = direct.get(f"https://{node.url_host}:{API_PORT}/readyz")
+        url, trust = f"https://{node.url_host}:{API_PORT}/readyz", api_client.trust(topology)
+        relay = tunnel.transport(topology, url, trust)
+        with httpx2.Client(verify=trust, transport=relay, trust_env=False) as server:
+            answer = server.get(url, timeout=SECONDS)
         return "ready" if answer.status_code == httpx2.codes.OK else "not ready"
 
     return _or_silent(ask, SILENT)
@@ -127,7 +130,8 @@ def _member(topology: Topology, node: Node) -> Status | None:
     ca, cert, key = lab.etcd_client(topology, node)
 
     def ask() -> Status | None:
-        with Client(client_url(node), ClientTLS(ca, cert, key).context()) as member:
+        url, context = client_url(node), ClientTLS(ca, cert, key).context()
+        with Client(url, context, relay=tunnel.transport(topology, url, context)) as member:
             return member.status()
 
     return _or_silent(ask, None)
@@ -160,9 +164,10 @@ def _judged(status: Status | None) -> dict[str, Any]:
 def _backends(topology: Topology, provider: Provider, node: Node) -> dict[str, str]:
     """haproxy's word for each master; empty where it says nothing."""
     url = f"http://{in_url(topology.loopback)}:{_STATS_PORT}/stats;csv"
+    get = ["python3", "-ISc", _GET] if topology.over_ssh else ["curl", "-sfg", "-m", "1"]
 
     def ask() -> dict[str, str]:
-        said = provider.execute(topology, node, ["curl", "-sfg", "-m", "1", url])
+        said = provider.execute(topology, node, [*get, url])
         return backends(said.output) if said.code == 0 else {}
 
     return _or_silent(ask, {})

@@ -20,7 +20,7 @@ from labtool.etcd.health.machine_facts import Machine
 from labtool.etcd.health.observe import ClusterStatus, MemberStatus, look
 from labtool.etcd.target import Target
 from labtool.etcd_client.answers import Hash
-from labtool.etcd_client.tls import Shown, inspect_tls
+from labtool.etcd_client.tls import Shown
 
 TRIES = 3
 _TRY_EVERY = 1.0
@@ -111,8 +111,7 @@ def _ports(sight: ClusterStatus) -> tuple[dict[str, Shown], dict[str, Shown]]:
     """What client and peer ports show, by the member's name."""
     clients = [(s.name, s.url) for s in sight.seen if s.status or s.there]
     peers = [(str(m), url) for m in sight.members for url in m.peer_urls[:1]]
-    inspect = sight.target.nodes.inspect if sight.target.nodes else inspect_tls
-    shown = parallel.each(lambda row: inspect(row[1]), [*clients, *peers])
+    shown = parallel.each(lambda row: sight.target.inspect(row[1]), [*clients, *peers])
     by_name = [(row[0], what) for row, what in zip([*clients, *peers], shown, strict=True)]
     return dict(by_name[: len(clients)]), dict(by_name[len(clients) :])
 

@@ -17,7 +17,7 @@ from typing import IO, NoReturn
 
 from labtool import paths
 from labtool.errors import ProviderError
-from labtool.process import Executed, clean_environment
+from labtool.process import Executed, clean_environment, run
 
 _CHUNK = 1 << 18
 # As Debian's login shells have it for root; a command over SSH may get less. What a machine's
@@ -47,6 +47,7 @@ def client(config: Path, *options: str, lasting: bool = False) -> list[str]:
     if lasting:
         sockets = paths.control_dir(config.parent)
         shared = ["-oControlMaster=auto", "-oControlPersist=60s", f"-oControlPath={sockets}/%C"]
+        shared.append("-oStreamLocalBindUnlink=yes")  # ssh leaves forwarded sockets behind
     return ["ssh", "-F", str(config), *shared, *options]
 
 
@@ -114,6 +115,26 @@ class Connection:
         if self._root is None:
             self._root = self.plain("id -u").output.strip() == "0"
         return [*([] if self._root else ["sudo", "-n"]), *_ENVIRONMENT]
+
+    # -- ports ------------------------------------------------------------------------
+
+    def socket(self, destination: str) -> Path:
+        """The private Unix socket that `forward` connects to an `address:port`."""
+        return paths.control_dir(self._config.parent) / destination.replace(":", "_")
+
+    def forward(self, destination: str) -> None:
+        """Forward a socket through this host for as long as the shared SSH connection lasts.
+
+        Raises:
+            ProviderError: the host is unreachable, or the socket cannot be created.
+        """
+        self.plain("true")  # opens the shared connection
+        request = ("-O", "forward", "-L", f"{self.socket(destination)}:{destination}")
+        done = run([*client(self._config, *request, lasting=True), self.machine], check=False)
+        if done.returncode:
+            raise ProviderError(
+                f"{self.machine}: failed to forward {destination}: {done.stderr.strip()}"
+            )
 
     # -- files ------------------------------------------------------------------------
 

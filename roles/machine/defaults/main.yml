@@ -31,3 +31,5 @@ machine_kernel_modules:
 - br_netfilter
 - vxlan
 - nf_tables
+# Keep packets for the pod and Service CIDRs off the default route.
+machine_contain_traffic: true

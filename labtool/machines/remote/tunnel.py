@@ -1,0 +1,50 @@
+"""HTTPS to the nodes of a lab behind `ssh.api`, whose addresses this host cannot route to."""
+
+from __future__ import annotations
+
+import ssl
+
+import httpx2
+
+from labtool.errors import ProviderError
+from labtool.machines.remote.connection import Connection
+from labtool.plan.topology import Topology
+from labtool.state import lab
+
+
+def transport(topology: Topology, url: str, context: ssl.SSLContext | None) -> Tunnel | None:
+    """The transport for a URL on a node, or None if this host can connect directly."""
+    return None if topology.reached_directly else Tunnel(topology, httpx2.URL(url), context)
+
+
+class Tunnel(httpx2.HTTPTransport):
+    """Connects through the node's SSH server. TLS remains end to end."""
+
+    def __init__(self, topology: Topology, url: httpx2.URL, context: ssl.SSLContext | None) -> None:
+        node = next((n for n in topology.nodes if n.address == url.host), topology.masters[0])
+        self._ssh = Connection(node.machine, lab.state(topology) / "ssh_config")
+        self._destination = url.netloc.decode()
+        self._patience = topology.patience
+        socket = self._ssh.socket(self._destination)
+        super().__init__(verify=context or False, uds=str(socket), trust_env=False)
+
+    def handle_request(self, request: httpx2.Request) -> httpx2.Response:
+        """Send a request, and set up the forwarding if the SSH connection does not have it."""
+        timeouts = request.extensions["timeout"].items()
+        request.extensions["timeout"] = {k: v and v * self._patience for k, v in timeouts}
+        try:
+            return super().handle_request(request)
+        except httpx2.ConnectError:
+            try:
+                self._ssh.forward(self._destination)
+            except ProviderError as error:
+                raise httpx2.ConnectError(error.what) from error
+        try:
+            return super().handle_request(request)
+        except httpx2.ConnectError as error:
+            if "CERTIFICATE" in str(error):
+                raise
+            # In both cases, ssh accepts the connection and then closes it.
+            raise httpx2.ConnectError(
+                f"the port is closed, or sshd on {self._ssh.machine} does not allow TCP forwarding"
+            ) from error
