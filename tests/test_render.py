@@ -598,7 +598,8 @@ def test_t12_every_component_is_told_of_both_families(trees: dict[str, list[Rend
 def test_kernel_modules_are_loaded_again_after_a_machines_reboot() -> None:
     """Services within a node need br_netfilter; a machine without pods needs none of them."""
     variables = yaml.safe_load((ROOT / "roles/machine/defaults/main.yml").read_text("utf-8"))
-    (file,) = render.render_tree("machine", {"node": {"role": "worker"}, **variables})
+    variables["lab"] = {"pod_cidr": "10.244.0.0/16", "service_cidr": "10.96.0.0/12"}
+    file, _ = render.render_tree("machine", {"node": {"role": "worker"}, **variables})
     assert file.path == "/etc/modules-load.d/kubernetes.conf"
     lines = [line for line in file.content.decode().splitlines() if not line.startswith("#")]
     assert "br_netfilter" in lines

@@ -134,6 +134,16 @@ def test_pod_and_service_traffic_stays_on_the_host(root, address):
     root(CONNECT.format("10.96.0.1"))
 
 
+def test_a_cidr_with_an_ssh_client_is_not_contained(lab, root):
+    client = "socat -u TCP:127.0.0.1:22,bind=10.100.0.1 /dev/null"
+    root(f"ip address add 10.100.0.1/32 dev lo; systemd-run --unit=client {client}")
+    play = lab.state / "machine.yml"
+    play.write_text("- {hosts: all, roles: [machine]}")
+    env = lab.cli.env | {"ANSIBLE_CONFIG": str(lab.state / "ansible.cfg")}
+    execute(sys.executable, "-m", "ansible", "playbook", str(play), env=env)
+    assert root("ip route show dev labtool0 | cut -d' ' -f1").split() == ["10.244.0.0/16"]
+
+
 def test_a_stopped_etcd_member_is_reported(lab, root):
     root("systemctl stop kubelet; kill -KILL $(pidof etcd)")
     assert "the port is closed" in " ".join(

@@ -4,6 +4,7 @@ argument_specs:
     short_description: Installs the operating system prerequisites on an SSH host.
     description:
     - Installs packages, loads kernel modules and adds the node names to a marked block in /etc/hosts.
+    - Keeps pod and Service traffic off the default route.
     options:
       lab:
         type: dict
