@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from harness import ROOT, Lab, execute
+from harness import ROOT, Lab, execute, until
 
 from labtool import paths
 from labtool.console import Console
@@ -32,7 +32,7 @@ CONNECT = "timeout 3 bash -c '</dev/tcp/{}/443'"
 COUNTER = """
 nft add table ip t
 nft add chain ip t c '{ type filter hook postrouting priority 200; }'
-nft add rule ip t c oifname '"e*"' ip daddr '{ 10.244.0.0/16, 10.96.0.0/12 }' counter drop
+nft add rule ip t c oifname '"e*"' ip daddr '{ 10.244.0.0/16, 10.96.0.0/16 }' counter drop
 """
 
 
@@ -95,7 +95,8 @@ def root(lab, tmp_path_factory):
 def test_status_sees_every_component(lab):
     status = lab.run("status", "--json").data
     assert [node["kubernetes"] for node in status["nodes"]] == ["Ready"]
-    assert status["causes"] == []
+    # The readiness of a static pod can lag behind `create`.
+    until(lambda: not lab.run("status", "--json").data["causes"], 120, "status reports no cause")
 
 
 def test_etcd_status_sees_the_leader(lab):
@@ -135,8 +136,8 @@ def test_pod_and_service_traffic_stays_on_the_host(root, address):
 
 
 def test_a_cidr_with_an_ssh_client_is_not_contained(lab, root):
-    client = "socat -u TCP:127.0.0.1:22,bind=10.100.0.1 /dev/null"
-    root(f"ip address add 10.100.0.1/32 dev lo; systemd-run --unit=client {client}")
+    client = "socat -u TCP:127.0.0.1:22,bind=10.96.200.1 /dev/null"
+    root(f"ip address add 10.96.200.1/32 dev lo; systemd-run --unit=client {client}")
     play = lab.state / "machine.yml"
     play.write_text("- {hosts: all, roles: [machine]}")
     env = lab.cli.env | {"ANSIBLE_CONFIG": str(lab.state / "ansible.cfg")}
