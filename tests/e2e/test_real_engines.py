@@ -91,7 +91,7 @@ def controller_image():
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("LABTOOL_CONTROLLER_BASE", base)
             image.ensure(Console())
-        execute("docker", "rmi", base)
+        execute("docker", "rmi", "--force", base)  # the build container may not be removed yet
     return image.tag()
 
 
