@@ -1,9 +1,10 @@
 ---
 # What `labtool create` does before it runs the roles. Takes lab_groups and lab_default_name.
 
-- name: Run all tasks as root, with pipelining
+- name: Set the connection defaults
   ansible.builtin.set_fact:
     ansible_become: "{{ ansible_become | default(true) }}"
+    ansible_python_interpreter: "{{ ansible_python_interpreter | default('/usr/bin/python3') }}"
     ansible_pipelining: "{{ ansible_pipelining | default(true) }}"
 
 - name: Inspect the host
