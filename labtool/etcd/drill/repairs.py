@@ -19,7 +19,6 @@ from labtool.etcd_client import refusals
 from labtool.etcd_client.answers import Json, Member, revision_of
 from labtool.etcd_client.client import Client, encode
 from labtool.etcd_client.etcd_errors import EtcdError, NoSpaceError
-from labtool.etcd_client.tls import inspect_tls
 from labtool.wait import poll
 
 MIB = 1024**2
@@ -193,7 +192,7 @@ def _serials(target: Target) -> dict[str, int]:
     found = {}
     for member in look(target).members:
         for url in (*member.client_urls[:1], *member.peer_urls[:1]):
-            shown = inspect_tls(url)
+            shown = target.inspect(url)
             if shown.certificate is None:
                 raise LabtoolError(f"{url} presented no certificate", cause=shown.error)
             found[url] = shown.certificate.serial_number
