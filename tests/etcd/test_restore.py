@@ -572,6 +572,14 @@ def test_flags_say_of_which_token_the_ids_are(text: str, tmp_path: Path) -> None
     assert subprocess.run(["sh", "-euc", script], check=False).returncode
 
 
+def test_the_token_is_added_to_a_manifest_from_kubeadm(tmp_path: Path) -> None:
+    file = tmp_path / "etcd.yaml"
+    file.write_text("    - --data-dir=x\n")
+    script = restore_steps._NOTE_IDS.format(file=file, token="T", then="true")
+    subprocess.run(["sh", "-euc", script], check=True)
+    assert file.read_text() == "    - --data-dir=x\n    - --initial-cluster-token=T\n"
+
+
 def test_the_token_is_kept_for_those_who_lay_the_flags_again() -> None:
     """On this machine, as on the members."""
     reach, machines = with_machines("3-master")

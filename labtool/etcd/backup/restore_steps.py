@@ -82,7 +82,10 @@ if [ -e {new}/data/member ]; then
 fi
 sync -f .
 """
-_NOTE_IDS = """
+_NOTE_IDS = r"""
+# A manifest that `kubeadm upgrade` wrote lacks the flag.
+grep -q -e --initial-cluster-token= {file} ||
+    sed -i 's/^\( *- \)--data-dir=.*/&\n\1--initial-cluster-token=/' {file}
 sed -i 's/--initial-cluster-token=[^ ]*/--initial-cluster-token={token}/' {file}
 grep -q -e '--initial-cluster-token={token}' {file}
 {then}

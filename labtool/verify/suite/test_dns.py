@@ -203,9 +203,11 @@ def test_replica(cluster: Cluster) -> None:
         got=names,
     )
     nodes = {p["spec"].get("nodeName") for p in pods}
+    # `kubeadm init` and `kubeadm upgrade` write a Deployment that only prefers different nodes.
+    apart = pods[0]["spec"].get("affinity", {}).get("podAntiAffinity", {})
+    optional = cluster.topology.blank or "preferredDuringSchedulingIgnoredDuringExecution" in apart
     expect(
-        # kubeadm starts both replicas on the first node.
-        len(nodes) > 1 or cluster.topology.blank or len(cluster.topology.cluster_nodes) == 1,
+        len(nodes) > 1 or optional or len(cluster.topology.cluster_nodes) == 1,
         f"all CoreDNS pods are on {', '.join(map(str, nodes))}",
         tried="GET pods k8s-app=kube-dns",
         got=names,
