@@ -32,7 +32,9 @@ REPAIRED = [
     (
         "m1",
         "daemonset/kube-flannel/kube-flannel-ds",
-        f"{KUBECTL} -n kube-flannel set env ds/kube-flannel-ds MINE=1",
+        # Wait, because new pods would rewrite the CNI configuration that is deleted below.
+        f"{KUBECTL} -n kube-flannel set env ds/kube-flannel-ds MINE=1\n"
+        f"{KUBECTL} -n kube-flannel rollout status ds/kube-flannel-ds",
     ),
     ("m1", "service/kube-system/kube-dns", f"{KUBECTL} set selector svc kube-dns app=wrong"),
     ("m1", "clusterrole/system:coredns", f"{KUBECTL} delete {{}}"),
@@ -158,8 +160,8 @@ def test_a_node_rejoins_after_kubeadm_reset(ha_lab):
         differences(lab, 0)
 
 
-def test_the_upgrade_playbook_merges_its_changes_with_edits(ha_lab):
-    lab, manifest = ha_lab, f"{K8S}/manifests/kube-controller-manager.yaml"
+def test_the_upgrade_playbook_merges_its_changes_with_edits(worker_lab):
+    lab, manifest = worker_lab, f"{K8S}/manifests/kube-controller-manager.yaml"
     with lab.broken():
         lab.script("m1", f"sed -i 's/^    - --kube-api-qps.*/&\\n    - --v=3/' {manifest}")
         lab.script("m1", f"{KUBECTL} set env deploy/coredns MINE=1")

@@ -13,14 +13,8 @@ SECRET = base64.b64encode(b"m" * 32).decode()
 READ = "kubectl get secret mine -o jsonpath={.data.a}"
 
 
-@pytest.fixture(scope="module")
-def lab(labs):
-    created = labs.create("1-master-1-worker", "keys")
-    yield created
-    created.delete()
-
-
-def test_create_adopts_replaced_cas_and_service_account_keys(lab):
+def test_create_adopts_replaced_cas_and_service_account_keys(worker_lab):
+    lab = worker_lab
     token = ssh(lab, "m1", "kubectl create token default").strip()
     version = lab.topology["versions"]["kubernetes"]
     script = f"""
@@ -46,9 +40,8 @@ def test_create_adopts_replaced_cas_and_service_account_keys(lab):
     lab.verified("PKI", "DNS", "KUBEADM", "KUBELET", "ETCD")
 
 
-def test_an_added_encryption_key_survives_an_overwrite_and_travels_with_snapshots(
-    lab, labs, tmp_path
-):
+def test_an_added_encryption_key_survives_an_overwrite_and_travels_with_snapshots(labs, tmp_path):
+    lab = labs.create("1-master-1-worker", "keys")
     # The records become those of labtool 0.1: no merge base, and another manifest.
     script = rf"""
     cd {PKI}; umask 077
@@ -70,7 +63,7 @@ def test_an_added_encryption_key_survives_an_overwrite_and_travels_with_snapshot
     stderr = lab.cli.run("node", "remove", lab.name, "w1", "--yes").err
     assert f"overwrote manual changes to {API_SERVER}" in stderr
     assert ssh(lab, "m1", READ) == "Yg=="
-    lab.run("stop")
+    lab.delete()
     other = labs.create("1-node", "restored")
     other.cli.run("etcd", "restore", other.name, snapshot, "--yes")
     assert ssh(other, "m1", READ) == "Yg=="

@@ -77,7 +77,8 @@ def test_a_bundle_carries_the_images_of_a_lab_yaml(lab, build, tmp_path):
     engine("rmi", image)
     lab.cli.run("bundle", "load", str(bundle), timeout=900)
     bundle.unlink()
-    assert engine("images", "--quiet", image).out
+    configure(lab, *config)
+    run(lab, image)
 
 
 def test_a_preloaded_image_without_a_tag_runs_offline(lab, build):

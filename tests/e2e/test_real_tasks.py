@@ -33,8 +33,8 @@ def lab(labs):
         ("killall -s 0 kube-apiserver && echo found", "found"),
     ],
 )
-def test_everyday_commands(lab, command, expected):
-    done = lab.run("shell", "m1", "--", command.format(**lab.addresses))
+def test_everyday_commands(worker_lab, command, expected):
+    done = worker_lab.run("shell", "m1", "--", command.format(**worker_lab.addresses))
     assert expected in done.out
     assert not done.err
 
