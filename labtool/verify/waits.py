@@ -44,6 +44,8 @@ class Budget:
     def hurry(self) -> None:
         """What is waited for from now on was waited for before."""
         self._most = AGAIN
+        # On a slow host, pods that started late have used up the budget, but are running now.
+        self._left = max(self._left, AGAIN * self._patience)
 
     def allows(self, seconds: float) -> float:
         """How long one more wait may take."""

@@ -69,3 +69,12 @@ def test_what_was_waited_for_before_is_waited_for_shortly() -> None:
     budget.hurry()
     assert budget.allows(25) == AGAIN
     assert budget.allows(2) == 2
+
+
+def test_a_retry_gets_time_even_if_slow_pods_used_up_the_budget():
+    budget = Budget(90.0)
+    budget.spend(500)
+    budget.hurry()
+    assert budget.allows(10) == AGAIN
+    budget.spend(AGAIN)
+    assert budget.allows(10) < AGAIN
