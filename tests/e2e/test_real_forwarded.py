@@ -136,7 +136,8 @@ def test_pod_and_service_traffic_stays_on_the_host(root, address):
 
 
 def test_a_cidr_with_an_ssh_client_is_not_contained(lab, root):
-    client = "socat -u TCP:127.0.0.1:22,bind=10.96.200.1 /dev/null"
+    (address,) = lab.addresses.values()  # the kubelet drops such packets to 127.0.0.1
+    client = f"socat -u TCP:{address}:22,bind=10.96.200.1 /dev/null"
     root(f"ip address add 10.96.200.1/32 dev lo; systemd-run --unit=client {client}")
     play = lab.state / "machine.yml"
     play.write_text("- {hosts: all, roles: [machine]}")
