@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
-from labtool.artifacts import builder, calico_crds, imported_images, network_parts, store, xterm
+from labtool.artifacts import builder, cni_crds, imported_images, network_parts, store, xterm
 from labtool.artifacts import engine_images as engines
 from labtool.artifacts.addon_parts import every_part
 from labtool.artifacts.digests import current_rootfs, node_image_tag, rootfs_entry
@@ -48,7 +48,7 @@ def _known_folders() -> set[Path]:
     """Where all lies that this labtool makes of its sources."""
     every = [part for versions in RELEASES.values() for part in parts(versions)]
     every += [*every_part(), *network_parts.every_part()]
-    entries = (rootfs_entry(), xterm.ENTRY, calico_crds.ENTRY, *map(builder.entry, every))
+    entries = (rootfs_entry(), xterm.ENTRY, *cni_crds.entries(), *map(builder.entry, every))
     return {entry.path for entry in entries}
 
 

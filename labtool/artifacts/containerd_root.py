@@ -195,8 +195,8 @@ def members(
                 continue
             member.name = path
             # A long path stands here as well, and would win when it is written again.
-            for header in ("path", "linkpath", "size"):
-                member.pax_headers.pop(header, None)
+            stale = ("path", "linkpath", "size")
+            member.pax_headers = {k: v for k, v in member.pax_headers.items() if k not in stale}
             if member.islnk():
                 member.linkname = member.linkname.partition("/")[2]
             yield member, tar.extractfile(member) if member.isreg() else None

@@ -11,12 +11,12 @@ import click
 from rich.table import Column
 
 from labtool import artifacts
-from labtool.artifacts import addon_images, calico_crds, earlier, imported_images, network_images
+from labtool.artifacts import addon_images, cni_crds, earlier, imported_images, network_images
 from labtool.artifacts.store import clock
 from labtool.console import Console, table
 from labtool.errors import ArtifactError, UsageError
 from labtool.plan.addons import ADD_ONS
-from labtool.plan.cni.calico import CALICO
+from labtool.plan.cni import NETWORKS
 from labtool.saves import catalog
 from labtool.spec import downloads, lab_yaml
 from labtool.spec.downloads import Downloads
@@ -230,8 +230,7 @@ def clean(console: Console, everything: bool, yes: bool) -> None:  # noqa: FBT00
 
 def _have_network(versions: Versions, cni: str, console: Console) -> None:
     """Have the images of a pod network, or say how to bring those that labtool doesn't build."""
-    if cni == CALICO.name:
-        calico_crds.ensure(console)
+    cni_crds.ensure(NETWORKS[cni], console)
     try:
         network_images.ensure(versions, cni, console)
     except ArtifactError as error:

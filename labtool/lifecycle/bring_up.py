@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from labtool import pki, render
 from labtool.ansible import inventory
 from labtool.ansible.playbook import Outcome, Playbook
-from labtool.artifacts import calico_crds
+from labtool.artifacts import cni_crds
 from labtool.console import Console, counted
 from labtool.etcd.drill import timed_faults
 from labtool.kube import image_load, name_servers, power
@@ -26,7 +26,6 @@ from labtool.lifecycle.switch_on import switch_on
 from labtool.machines import Provider
 from labtool.machines.remote import hosts
 from labtool.plan.addons import ADD_ONS
-from labtool.plan.cni.calico import CALICO
 from labtool.plan.restarted import Restarted
 from labtool.plan.topology import Topology
 from labtool.preflight import image_access, inspection
@@ -109,8 +108,8 @@ def bring_up(  # noqa: PLR0913 - the options are keyword-only
             _build_images(topology, console)
         provider.prepare(topology, console)
     state, store = _write_state(topology, console)
-    if new and topology.cni is CALICO:
-        calico_crds.install(state / render.GIVEN, console)
+    if new:
+        cni_crds.install(topology.cni, state / render.GIVEN, console)
     # Also one that nobody waits for: the command that is to finish its member needs it.
     started, restarted = switch_on(topology, provider, console)
     if machines_only:

@@ -23,7 +23,7 @@ from typing import IO, Any
 from isal import igzip, igzip_threaded, isal_zlib
 
 from labtool import __version__, artifacts, paths
-from labtool.artifacts import addon_images, builder, calico_crds, imported_images, store, xterm
+from labtool.artifacts import addon_images, builder, cni_crds, imported_images, store, xterm
 from labtool.artifacts import engine_images as engines
 from labtool.artifacts.digests import rootfs_entry
 from labtool.artifacts.parts import parts
@@ -163,7 +163,7 @@ def _files(versions: Versions, scratch: Path) -> dict[str, Path]:
         rootfs_entry().path,
         *(one.path for one in imported_images.everything()),
         *addon_images.present(),
-        *(entry.path for entry in (xterm.ENTRY, calico_crds.ENTRY) if entry.present),
+        *(entry.path for entry in (xterm.ENTRY, *cni_crds.entries()) if entry.present),
     ]
     found = {f"parts/{f.name}/{p.name}": p for f in folders for p in sorted(f.iterdir())}
     for kind in ("images", "saves"):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labtool.plan.cni.pod_network import VXLAN_HEADERS, PodNetwork, Program, Settings
+from labtool.plan.cni.pod_network import VXLAN_HEADERS, Crds, PodNetwork, Program, Settings
 from labtool.plan.component_types import CLUSTER, Bind, Component, Port, RunsAs
 from labtool.spec.networks import IPV4, IPV6
 
@@ -100,4 +100,8 @@ CALICO = PodNetwork(
     },
     tools={"calicoctl": "ctl"},
     needs=_needs,
+    crds=Crds(
+        "raw.githubusercontent.com/projectcalico/calico/v3.32.1/manifests/crds.yaml",
+        "ec6d7ac63999ff5df68aa02dcb37063496306de16df04f5f26a4588819e707ec",
+    ),
 )

@@ -38,6 +38,14 @@ class Program:
 
 
 @dataclass(frozen=True, slots=True)
+class Crds:
+    """An upstream manifest of CRDs: its URL without `https://`, and its digest."""
+
+    address: str
+    sha256: str
+
+
+@dataclass(frozen=True, slots=True)
 class PodNetwork:
     """A pod network.
 
@@ -58,6 +66,7 @@ class PodNetwork:
         images: the rest of these names, by the names that templates have for them.
         tools: programs for a node's shell, by the released image that has each.
         needs: programs that some of its images lack, and that a lab with these settings asks for.
+        crds: replaces the role's `<name>-crds.yaml` if it can be downloaded.
     """
 
     name: str
@@ -75,6 +84,7 @@ class PodNetwork:
     images: Mapping[str, str] = field(default_factory=dict)
     tools: Mapping[str, str] = field(default_factory=dict)
     needs: Callable[[Settings], tuple[Program, ...]] = lambda _: ()
+    crds: Crds | None = None
 
     @property
     def component(self) -> str:

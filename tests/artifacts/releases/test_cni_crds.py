@@ -10,10 +10,11 @@ from plans import plan
 
 from labtool import render
 from labtool.ansible import inventory
-from labtool.artifacts import calico_crds, store
+from labtool.artifacts import cni_crds, store
 from labtool.artifacts.releases import fetch
 from labtool.console import Console
 from labtool.host.host_facts import free_port
+from labtool.plan.cni.calico import CALICO
 from labtool.spec.versions import RELEASES
 
 CRDS = b"kind: CustomResourceDefinition\ndescription: '{{ not a template }}'\n"
@@ -23,8 +24,7 @@ MINIMAL = b"x-kubernetes-preserve-unknown-fields"
 @pytest.fixture
 def upstream(monkeypatch):
     server = Upstream()
-    server.files[calico_crds.ADDRESS] = CRDS
-    monkeypatch.setattr(calico_crds, "ENTRY", replace(calico_crds.ENTRY, digest=digest(CRDS)))
+    server.files[CALICO.crds.address] = CRDS
     monkeypatch.setattr(fetch, "PAUSES", (0.0,))
     with serving(server):
         monkeypatch.setenv("LABTOOL_SOURCE", "auto")
@@ -42,12 +42,13 @@ def rendered(state, overrides=""):
 
 
 def new_lab(state):
-    calico_crds.install(state / render.GIVEN, Console())
+    cni = replace(CALICO, crds=replace(CALICO.crds, sha256=digest(CRDS)))
+    cni_crds.install(cni, state / render.GIVEN, Console())
     return rendered(state)
 
 
 def test_the_pinned_version_is_that_of_the_images():
-    assert {release.calico for release in RELEASES.values()} == {calico_crds.ENTRY.version}
+    assert all(f"/{release.calico}/" in CALICO.crds.address for release in RELEASES.values())
 
 
 def test_they_are_downloaded_once_and_stay_with_the_lab(upstream, tmp_path):
@@ -56,7 +57,7 @@ def test_they_are_downloaded_once_and_stay_with_the_lab(upstream, tmp_path):
     assert new_lab(tmp_path / "second") == CRDS
     assert not upstream.asked
     assert MINIMAL in rendered(tmp_path / "older")
-    store.discard(calico_crds.ENTRY.path)
+    store.discard(store.parts_dir())
     assert rendered(tmp_path / "first") == CRDS
 
 
@@ -73,9 +74,9 @@ def test_a_failed_download_is_a_warning(upstream, tmp_path, monkeypatch, capsys,
     if fault == "unreachable":
         monkeypatch.setenv("LABTOOL_MIRRORS", f"http://127.0.0.1:{free_port()}")
     else:
-        upstream.files = {calico_crds.ADDRESS: CRDS + b"x"} if fault == "altered" else {}
+        upstream.files = {CALICO.crds.address: CRDS + b"x"} if fault == "altered" else {}
     assert MINIMAL in new_lab(tmp_path)
-    assert "failed to download the Calico CRDs" in capsys.readouterr().err
+    assert "failed to download the calico CRDs" in capsys.readouterr().err
 
 
 def test_a_source_build_downloads_nothing(upstream, tmp_path, monkeypatch):
