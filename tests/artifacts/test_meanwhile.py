@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -84,7 +85,8 @@ def test_it_ends_with_a_build_that_fails(mmdebstrap: Callable[[str], None], tmp_
         refuse_once_written(tmp_path / "pid")
     assert time.monotonic() - began < 10
     child = Path("/proc", (tmp_path / "pid").read_text().strip(), "stat")
-    assert not child.exists() or " Z " in child.read_text()
+    with suppress(FileNotFoundError, ProcessLookupError):  # already reaped
+        assert any(" Z " in child.read_text() for _ in poll(10, every=0.05))
 
 
 def test_modules_of_later_parts_come_while_earlier_ones_compile(
