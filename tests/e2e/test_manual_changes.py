@@ -33,8 +33,10 @@ REPAIRED = [
         "m1",
         "daemonset/kube-flannel/kube-flannel-ds",
         # Wait, because new pods would rewrite the CNI configuration that is deleted below.
-        f"{KUBECTL} -n kube-flannel set env ds/kube-flannel-ds MINE=1\n"
-        f"{KUBECTL} -n kube-flannel rollout status ds/kube-flannel-ds",
+        (
+            f"{KUBECTL} -n kube-flannel set env ds/kube-flannel-ds MINE=1\n"
+            f"{KUBECTL} -n kube-flannel rollout status ds/kube-flannel-ds"
+        ),
     ),
     ("m1", "service/kube-system/kube-dns", f"{KUBECTL} set selector svc kube-dns app=wrong"),
     ("m1", "clusterrole/system:coredns", f"{KUBECTL} delete {{}}"),
