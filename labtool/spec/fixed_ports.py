@@ -7,7 +7,6 @@ from collections.abc import Mapping
 _VALUES = {
     ("apiserver", "secure-port"): ("6443",),
     ("apiserver", "bind-address"): ("0.0.0.0", "::"),  # noqa: S104 - only compared
-    ("kubelet", "port"): ("10250",),
 }
 _ETCD_URLS = {
     "listen-client-urls": ("https://", ":2379"),

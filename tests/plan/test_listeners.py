@@ -50,7 +50,6 @@ def test_malformed_urls_leave_the_other_ports_alone(parts):
     [
         ("apiserver", "secure-port", 8443, 6443),
         ("apiserver", "bind-address", "127.0.0.1", "::"),
-        ("kubelet", "port", 11250, 10250),
         ("etcd", "listen-client-urls", "https://[::]:12379", "https://[::]:1,https://[::]:2379"),
         ("etcd", "listen-peer-urls", "http://0.0.0.0:2380", "https://0.0.0.0:2380"),
         ("etcd", "listen-metrics-urls", "http://0.0.0.0:9379", "http://0.0.0.0:2381"),
@@ -60,3 +59,8 @@ def test_fixed_ports_cannot_be_moved(section, flag, rejected, accepted):
     plan(extra_args={section: {flag: accepted}})
     with pytest.raises(SpecError, match=f"extra_args.{section}.*--{flag} must"):
         plan(extra_args={section: {flag: rejected}})
+
+
+def test_the_kubelet_port_can_be_moved():
+    lab = plan(extra_args={"kubelet": {"port": 11250}})
+    assert 11250 in {port.number for one in lab.components(lab.masters[0]) for port in one.ports}
