@@ -1,7 +1,9 @@
 """Changes single entries in the text of a YAML file; everything else keeps every byte.
 
-Libraries that write a whole file from what they read lose comments, line ends, or how something
-was spelled. Here the parser only tells where things stand. JSON is YAML too, in flow style.
+The parser only supplies positions. JSON is handled as flow-style YAML.
+
+`kubectl config` deletes all comments. ruamel.yaml 0.19 deletes the comments after a removed entry,
+keeps the first of two duplicate keys (kubectl uses the last), and rejects tabs between tokens.
 """
 
 from __future__ import annotations

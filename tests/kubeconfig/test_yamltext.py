@@ -142,3 +142,10 @@ def test_rare_forms_are_changed_rightly_or_not_at_all(text: str) -> None:
     else:
         assert document.names("clusters")[-1] == "labtool-a"
         assert document.others("labtool-a", "") == before
+
+
+def test_removing_an_entry_keeps_the_next_entrys_comments_and_tabs():
+    kept = "# production\n- name:\tprod\t# read-only\n"
+    document = Document(f"clusters:\n- name: labtool-a\n  cluster:\n    server: x\n{kept}")
+    document.drop("clusters", "labtool-a")
+    assert document.text == f"clusters:\n{kept}"
