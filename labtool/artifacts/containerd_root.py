@@ -108,7 +108,7 @@ def unpacked(
             address = f"/containers/{container.id}/archive?path=/work/root"
             with engines.piped(partial(endpoint.download, address)) as chunks:
                 try:
-                    yield members(chunks, set(layout.layers))
+                    yield members(chunks)
                 finally:
                     # The engine holds the container until it has sent all.
                     collections.deque(chunks, maxlen=0)
@@ -177,21 +177,17 @@ def add_bytes(tar: tarfile.TarFile, name: str, data: bytes, mode: int = 0o644) -
     tar.addfile(info, io.BytesIO(data))
 
 
-def members(
-    chunks: Iterator[bytes], dropped: set[str]
-) -> Iterator[tuple[tarfile.TarInfo, IO[bytes] | None]]:
+def members(chunks: Iterator[bytes]) -> Iterator[tuple[tarfile.TarInfo, IO[bytes] | None]]:
     """What of a containerd root is shared: the databases, snapshots and small content.
 
     Args:
         chunks: the archive as the engine sends it.
-        dropped: digests of layers, whose content isn't needed once it is unpacked.
     """
     kept = (METADATA, f"{SNAPSHOTTER}/", f"{CONTENT}/")
-    digests = {digest.removeprefix("sha256:") for digest in dropped}
     with tar_streams.reader(chunks) as tar:
         for member in tar:
             path = member.name.partition("/")[2]
-            if not path.startswith(kept) or path.rpartition("/")[2] in digests:
+            if not path.startswith(kept):
                 continue
             member.name = path
             # A long path stands here as well, and would win when it is written again.

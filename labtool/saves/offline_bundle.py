@@ -10,7 +10,6 @@ import hashlib
 import json
 import platform
 import re
-import shutil
 import tarfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -23,7 +22,15 @@ from typing import IO, Any
 from isal import igzip, igzip_threaded, isal_zlib
 
 from labtool import __version__, artifacts, paths
-from labtool.artifacts import addon_images, builder, cni_crds, imported_images, store, xterm
+from labtool.artifacts import (
+    addon_images,
+    builder,
+    cni_crds,
+    imported_images,
+    store,
+    tar_streams,
+    xterm,
+)
 from labtool.artifacts import engine_images as engines
 from labtool.artifacts.digests import rootfs_entry
 from labtool.artifacts.parts import parts
@@ -184,14 +191,16 @@ def _write(
         partial.unlink(missing_ok=True)
         partial.touch(mode=0o600)
         # ISA-L writes ordinary gzip, several times faster than zlib.
-        with igzip_threaded.open(partial, "wb", compresslevel=1, threads=-1) as out:  # type: ignore[no-untyped-call]
+        with (
+            igzip_threaded.open(partial, "wb", compresslevel=1, threads=-1) as compressed,  # type: ignore[no-untyped-call]
+            tar_streams.writer(compressed, tarfile.PAX_FORMAT) as out,
+        ):
             about = json.dumps(asdict(contents), indent=1).encode()
             _add(out, CONTENTS, len(about), 0o600, BytesIO(about))
             for one in contents.kept:
                 tell(one.file)
                 with files[one.file].open("rb") as stream:
                     _add(out, one.file, one.size, files[one.file].stat().st_mode & _MODE, stream)
-            out.write(bytes(2 * tarfile.BLOCKSIZE))
         partial.replace(file)
     except OSError as error:
         raise LabtoolError(f"failed to write {file}", cause=str(error)) from error
@@ -199,13 +208,10 @@ def _write(
         partial.unlink(missing_ok=True)
 
 
-def _add(out: IO[bytes], name: str, size: int, mode: int, content: IO[bytes]) -> None:
-    """Append a tar entry; tarfile's streaming mode would copy each block several times."""
+def _add(tar: tarfile.TarFile, name: str, size: int, mode: int, content: IO[bytes]) -> None:
     info = tarfile.TarInfo(name)
     info.size, info.mode = size, mode
-    out.write(info.tobuf())
-    shutil.copyfileobj(content, out, _CHUNK)
-    out.write(bytes(-size % tarfile.BLOCKSIZE))
+    tar.addfile(info, content)
 
 
 # -- read ------------------------------------------------------------------------------------

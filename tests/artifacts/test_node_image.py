@@ -40,7 +40,6 @@ SHARED = {
     f"{containerd_root.SNAPSHOTTER}/snapshots/1/fs/usr/lib/libxt.so": BIG,
     f"{containerd_root.SNAPSHOTTER}/snapshots/1/fs/{'long/' * 30}name": "deep",
     f"{containerd_root.CONTENT}/sha256/aaa": "a manifest",
-    f"{containerd_root.CONTENT}/sha256/bbb": "a layer",
     "io.containerd.grpc.v1.introspection/uuid": "1",
 }
 
@@ -55,7 +54,7 @@ def image(tmp_path: Path, rootfs: Rootfs, versions: Versions) -> tarfile.TarFile
         return path
 
     layout = Layout(tmp_path, rootfs, program)
-    members = containerd_root.members(root_archive(SHARED), {"sha256:bbb"})
+    members = containerd_root.members(root_archive(SHARED))
     target = io.BytesIO()
     texts = node_layer.templates(versions) | {empty_snapshot.PATH: (b"seed", 0o644)}
     node_layer.NodeLayer(versions, layout, members, texts).write(target)
@@ -109,7 +108,7 @@ def test_images_are_laid_out(image: tarfile.TarFile) -> None:
     """Databases, snapshots and manifests; no layers, nothing else of containerd's."""
     shared = {name for name in names(image) if name.startswith("opt/labtool/")}
     assert f"opt/labtool/containerd/{containerd_root.CONTENT}/sha256/aaa" in shared
-    assert not any(name.endswith(("bbb", "uuid")) for name in shared)
+    assert not any(name.endswith("uuid") for name in shared)
 
 
 def test_long_paths_stay_where_they_belong(image: tarfile.TarFile) -> None:

@@ -20,7 +20,7 @@ from typing import Any
 
 from labtool.artifacts.archives import architecture
 from labtool.artifacts.parts import Part
-from labtool.artifacts.releases import sources
+from labtool.artifacts.releases import fetch, sources
 from labtool.artifacts.releases.sources import Source
 
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
@@ -246,3 +246,14 @@ def record(rows: Iterable[str], table: Path) -> None:
     """Write a table of digests."""
     table.parent.mkdir(parents=True, exist_ok=True)
     table.write_text("\n".join(["address\tsha256\tsource", *rows, ""]), encoding="utf-8")
+
+
+@contextmanager
+def only_mirror(upstream, monkeypatch):
+    """Serve it as labtool's only download source."""
+    monkeypatch.setattr(fetch, "PAUSES", (0.0,))
+    with serving(upstream):
+        monkeypatch.setenv("LABTOOL_SOURCE", "auto")
+        monkeypatch.setenv("LABTOOL_MIRRORS", upstream.mirrors)
+        monkeypatch.setenv("LABTOOL_MIRRORS_ONLY", "1")
+        yield upstream

@@ -5,13 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from loopback import Upstream, digest, serving
+from loopback import Upstream, digest, only_mirror
 from plans import plan
 
 from labtool import render
 from labtool.ansible import inventory
 from labtool.artifacts import cni_crds, store
-from labtool.artifacts.releases import fetch
 from labtool.console import Console
 from labtool.host.host_facts import free_port
 from labtool.plan.cni.calico import CALICO
@@ -25,11 +24,7 @@ MINIMAL = b"x-kubernetes-preserve-unknown-fields"
 def upstream(monkeypatch):
     server = Upstream()
     server.files[CALICO.crds.address] = CRDS
-    monkeypatch.setattr(fetch, "PAUSES", (0.0,))
-    with serving(server):
-        monkeypatch.setenv("LABTOOL_SOURCE", "auto")
-        monkeypatch.setenv("LABTOOL_MIRRORS", server.mirrors)
-        monkeypatch.setenv("LABTOOL_MIRRORS_ONLY", "1")
+    with only_mirror(server, monkeypatch):
         yield server
 
 

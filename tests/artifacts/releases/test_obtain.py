@@ -8,12 +8,12 @@ import time
 from collections.abc import Callable, Iterator
 
 import pytest
-from loopback import Upstream, other, record, serving, trickles
+from loopback import Upstream, only_mirror, other, record, trickles
 
 from labtool.artifacts import builder, missing_parts, network_parts, store
 from labtool.artifacts.digests import rootfs_entry
 from labtool.artifacts.parts import Part, parts
-from labtool.artifacts.releases import fetch, obtain, reach, sources
+from labtool.artifacts.releases import obtain, reach, sources
 from labtool.console import Console
 from labtool.errors import ArtifactError, UsageError
 from labtool.spec.versions import DEFAULT, RELEASES, Versions
@@ -33,11 +33,7 @@ def upstream(monkeypatch: pytest.MonkeyPatch) -> Iterator[Upstream]:
     there = Upstream()
     record([row for part in parts(VERSIONS) for row in there.publish(part, program)],
            sources.own_table())  # fmt: skip
-    monkeypatch.setattr(fetch, "PAUSES", (0.0,))
-    with serving(there):
-        monkeypatch.setenv("LABTOOL_SOURCE", "auto")
-        monkeypatch.setenv("LABTOOL_MIRRORS", there.mirrors)
-        monkeypatch.setenv("LABTOOL_MIRRORS_ONLY", "1")
+    with only_mirror(there, monkeypatch):
         yield there
 
 
