@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import json
+import socket
+import threading
 from collections.abc import Callable
 
 import httpx2
 import pytest
+from httpcore2._backends.sync import SyncStream
+from httpx2.websockets import WebSocketSession
 
+from labtool.verify.cluster import pod_streams
 from labtool.verify.cluster.api import Api, ApiRefused
 from labtool.verify.cluster.pod_streams import read_answer
 from labtool.verify.cluster.pod_watch import PodWatch
@@ -79,3 +84,25 @@ def test_pods_follow_the_watch_and_are_listed_again_when_it_expires(talking_to):
     pods._watching.result(30)
     assert pods._pods == {"b": b}
     assert pods.current() == {"c": c}
+
+
+def test_a_websocket_is_not_closed_during_a_read():
+    reading, closed_while_reading = threading.Event(), []
+
+    class Watched(SyncStream):
+        def read(self, *args):
+            reading.set()
+            try:
+                return super().read(*args)
+            finally:
+                reading.clear()
+
+        def close(self):
+            closed_while_reading.append(reading.is_set())
+            super().close()
+
+    ours, server = socket.socketpair()
+    with server, WebSocketSession(Watched(ours)) as stream:
+        assert reading.wait(10)
+        pod_streams.stop_reader(stream)
+    assert set(closed_while_reading) == {False}

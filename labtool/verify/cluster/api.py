@@ -221,7 +221,10 @@ class Api:
         while True:
             try:
                 with self._http.websocket(path, params=query, subprotocols=[protocol]) as stream:
-                    return talk(stream)
+                    try:
+                        return talk(stream)
+                    finally:
+                        pod_streams.stop_reader(stream)
             except CheckFailed:
                 raise
             except Exception as error:

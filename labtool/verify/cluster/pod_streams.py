@@ -7,7 +7,11 @@ from __future__ import annotations
 
 import json
 import re
+import socket
+from contextlib import suppress
 from typing import Any
+
+from httpx2.websockets import HTTPXWSException, WebSocketSession
 
 from labtool.verify.model import CheckFailed
 
@@ -59,3 +63,16 @@ def read_exec(stream: Any, seconds: float) -> str:
             if status.get("status") != "Success":
                 raise CheckFailed("a command in a pod failed", got=status.get("message", data))
             return out.decode(errors="replace")
+
+
+def stop_reader(stream: WebSocketSession) -> None:
+    """Shut a WebSocket down, and wait until its reader thread has noticed.
+
+    httpx2 2.16 closes the socket while that thread is still reading. The thread then consumes
+    TLS records of the next connection that gets the same file descriptor.
+    """
+    with suppress(OSError, HTTPXWSException):
+        # SSLSocket.shutdown would discard the TLS state that the reader is using.
+        socket.socket.shutdown(stream.stream.get_extra_info("socket"), socket.SHUT_RDWR)
+        while True:
+            stream.receive(timeout=1)
