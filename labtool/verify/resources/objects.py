@@ -40,6 +40,9 @@ _WORKERS = {"matchExpressions": [{"key": _MASTER, "operator": "DoesNotExist"}]}
 _RATHER_ON_WORKERS = {
     "preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": _WORKERS}]
 }
+# All BestEffort pods of a node share the lowest CPU weight, so on a busy host a server took over
+# 10 s to listen. A limit makes a pod Burstable, and a zero request still fits on a full node.
+_BURSTABLE = {"requests": {"memory": "0"}, "limits": {"memory": "1Gi"}}
 # Where a pod of the set `gate` looks whether it is ready.
 READY_FILE = "/tmp/ready"  # noqa: S108 - a path inside of our own container
 
@@ -84,6 +87,7 @@ def pod_spec(image: str, *args: str, **more: Any) -> Json:
                 "image": image,
                 "imagePullPolicy": PULL,
                 **({"args": list(args)} if args else {}),
+                "resources": _BURSTABLE,
                 **container,
             }
         ],
