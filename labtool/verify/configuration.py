@@ -21,7 +21,7 @@ _PLUGINS = {
 }
 _CONTROLLERS = {
     "cronjob": ("OBJECTS-CRONJOB",),
-    "job": ("OBJECTS-JOB", "OBJECTS-CRONJOB"),
+    "job": ("OBJECTS-JOB",),
     "statefulset": ("OBJECTS-STATEFULSET", "OBJECTS-STATEFULSET-DNS", "STORAGE-KEPT"),
     "garbagecollector": ("KCM-GC",),
 }

@@ -42,6 +42,8 @@ class Cluster:
         self.did.append((request.method, path))
         if path == leftovers.VOLUMES:
             return httpx2.Response(200, json={"items": self.volumes})
+        if path.endswith("/pods"):
+            return httpx2.Response(200, json={"items": [{"metadata": {"name": "probe"}}]})
         if request.method == "PATCH":
             return httpx2.Response(200, json={})
         if request.method == "PUT":
@@ -99,3 +101,10 @@ def test_an_old_webhook_goes_though_its_namespace_is_gone(talking_to: TalkingTo)
     leftovers.clear(talking_to(cluster.answer))
     for path in webhook.CONFIGURATIONS:
         assert ("DELETE", f"{path}/{NAMESPACE}") in cluster.did
+
+
+def test_pods_are_deleted_after_their_namespace_so_that_none_is_recreated(talking_to):
+    cluster = Cluster()
+    leftovers.remove(talking_to(cluster.answer))
+    deleted = [path for method, path in cluster.did if method == "DELETE"]
+    assert deleted[-3:] == [*leftovers.SPACES, f"{leftovers.SPACES[0]}/pods/probe"]

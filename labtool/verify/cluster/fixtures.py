@@ -107,10 +107,8 @@ class Cluster:
         """Our pods by name."""
         self.made()
         pods = self._pods.current()
-        # Not those of a CronJob, which come for ever.
-        ours = (name for name in pods if not name.startswith("cron-"))
         if came := {
-            name for name in ours if name not in self._came and pod_state.is_ready(pods[name])
+            name for name in pods if name not in self._came and pod_state.is_ready(pods[name])
         }:
             self._came |= came
             self._came_at = time.monotonic()

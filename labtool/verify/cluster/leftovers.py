@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
+
 from labtool.verify.cluster.api import Api, Json
 from labtool.verify.resources import webhook
 from labtool.verify.resources.objects import CORE, LIMITS, NAMESPACE
@@ -12,6 +14,7 @@ VOLUMES = "/api/v1/persistentvolumes"
 MADE_BY = "pv.kubernetes.io/provisioned-by"
 SPACES = tuple(f"/api/v1/namespaces/{name}" for name in (NAMESPACE, LIMITS))
 _SECONDS = 40.0
+_DELETERS = 16
 _UNKNOWN_KINDS = "NamespaceDeletionDiscoveryFailure"
 
 
@@ -24,7 +27,10 @@ def remove(api: Api) -> None:
         api.delete(path)
     # The namespace controller begins 5 s later, and looks again only after 8 s
     # more where it then still finds pods.
-    api.delete(f"{CORE}/pods?gracePeriodSeconds=0")
+    names = [pod["metadata"]["name"] for pod in api.items(f"{CORE}/pods")]
+    # A collection is deleted one pod at a time, while the first teardowns slow the API server.
+    with ThreadPoolExecutor(_DELETERS) as pool:
+        list(pool.map(api.delete, (f"{CORE}/pods/{name}?gracePeriodSeconds=0" for name in names)))
 
 
 def _let_volumes_go(api: Api) -> None:

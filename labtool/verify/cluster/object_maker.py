@@ -117,7 +117,7 @@ class ObjectMaker:
             return True
         self._ended = True
         futures.wait([self._made], timeout=STOP_SECONDS * self._topology.patience)
-        # Pods run on where the API was away for a moment, and a CronJob makes more of them.
+        # Pods run on where the API was away for a moment.
         self._api.try_anew()
         # Again where a busy API was late: what runs on would keep its volumes in use.
         return self._removed() or self._removed()

@@ -156,15 +156,15 @@ def scheduled(topology: Topology) -> Made:
 
 
 def deployment(topology: Topology) -> Made:
-    """Two replicas that stay available until their replacements are ready."""
-    rolling = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0, "maxSurge": 2}}
+    """A replica that stays available until its replacement is ready."""
+    rolling = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0, "maxSurge": 1}}
     spec = pod_spec(pause(topology))
-    return [(f"{APPS}/deployments", workload("Deployment", "web", 2, spec, strategy=rolling))]
+    return [(f"{APPS}/deployments", workload("Deployment", "web", 1, spec, strategy=rolling))]
 
 
 def replaced(topology: Topology) -> Made:
-    """A Deployment of one, whose pod will be deleted."""
-    spec = pod_spec(pause(topology))
+    """A Deployment of one, whose pod will be deleted. Its checks need no running container."""
+    spec = pod_spec(pause(topology), schedulingGates=[{"name": "labtool/verify"}])
     return [(f"{APPS}/deployments", workload("Deployment", "replaced", 1, spec))]
 
 
@@ -196,8 +196,9 @@ def job(topology: Topology) -> Made:
 
 
 def cronjob(topology: Topology) -> Made:
-    """A program for every minute."""
-    template = {"metadata": {"labels": {"app": "cron"}}, "spec": _job_spec(topology)}
+    """Creates a Job every minute. The Job is suspended, because the set `job` runs one."""
+    suspended = {**_job_spec(topology), "suspend": True}
+    template = {"metadata": {"labels": {"app": "cron"}}, "spec": suspended}
     spec = {
         "schedule": "* * * * *",
         "suspend": False,

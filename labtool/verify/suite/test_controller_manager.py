@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from labtool.verify.check_registry import check
-from labtool.verify.cluster.pod_state import is_gone, is_ready
+from labtool.verify.cluster.pod_state import is_gone
 from labtool.verify.configuration import flag
 from labtool.verify.model import CheckFailed, expect, masters, once, with_pods
 from labtool.verify.node import cert_checks
@@ -90,10 +90,8 @@ def test_replicas(cluster: Cluster) -> None:
     uses=["replaced"],
 )
 def test_replacement(cluster: Cluster) -> None:
-    def ready() -> Json | None:
-        return next((p for p in _of(cluster, "replaced") if is_ready(p)), None)
-
-    old = wait("the Deployment's pod is ready", ready, seconds=25)["metadata"]
+    pods = wait("the Deployment gets a pod", lambda: _of(cluster, "replaced"), seconds=25)
+    old = pods[0]["metadata"]
     cluster.api.delete(f"{CORE}/pods/{old['name']}")
     new = wait(
         "the deleted pod is replaced",

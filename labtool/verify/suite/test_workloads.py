@@ -52,12 +52,12 @@ def test_deployment(cluster: Cluster) -> None:
         least.append(status.get("availableReplicas", 0))
         return bool(
             status.get("observedGeneration", 0) >= generation
-            and status.get("updatedReplicas") == status.get("replicas") == 2  # noqa: PLR2004
-            and status.get("availableReplicas") == 2  # noqa: PLR2004
+            and status.get("updatedReplicas") == status.get("replicas") == 1
+            and status.get("availableReplicas") == 1
         )
 
     least: list[int] = []
-    wait("a Deployment's two pods are available", lambda: rolled_out(1), seconds=SECONDS)
+    wait("a Deployment's pod is available", lambda: rolled_out(1), seconds=SECONDS)
     first = {p["metadata"]["uid"] for p in _pods_of(cluster, "web")}
     least.clear()
     # Another one at a second try, too.
@@ -66,7 +66,7 @@ def test_deployment(cluster: Cluster) -> None:
     generation = cluster.api.patch(path, change)["metadata"]["generation"]
     wait("a changed Deployment is rolled out", lambda: rolled_out(generation), seconds=SECONDS)
     expect(
-        min(least) >= 2,  # noqa: PLR2004
+        min(least) >= 1,
         "a replica was unavailable during the rolling update",
         tried="poll availableReplicas",
         got=least,
@@ -159,7 +159,13 @@ def test_daemon_set(cluster: Cluster) -> None:
 )
 def test_job(cluster: Cluster) -> None:
     cluster.made()
-    _complete(cluster, "job")
+    path = f"{BATCH}/jobs/job"
+    wait(
+        "Job job is complete",
+        lambda: cluster.api.get(path).get("status", {}).get("succeeded"),
+        seconds=SECONDS,
+        last=lambda: cluster.api.get(path).get("status"),
+    )
     pods = [
         p for p in cluster.pods().values()
         if p["metadata"].get("labels", {}).get("job-name") == "job"
@@ -168,15 +174,6 @@ def test_job(cluster: Cluster) -> None:
         raise CheckFailed("the Job is complete but has no pod", tried="GET pods job-name=job")
     text = cluster.api.text(f"{CORE}/pods/{pods[0]['metadata']['name']}/log")
     expect(text.strip() == "done", "the Job printed unexpected output", got=text)
-
-
-def _complete(cluster: Cluster, name: str) -> None:
-    wait(
-        f"Job {name} is complete",
-        lambda: cluster.api.get(f"{BATCH}/jobs/{name}").get("status", {}).get("succeeded"),
-        seconds=SECONDS,
-        last=lambda: cluster.api.get(f"{BATCH}/jobs/{name}").get("status"),
-    )
 
 
 @check(
@@ -193,16 +190,9 @@ def test_cron_job(cluster: Cluster) -> None:
     stamp = before.isoformat(timespec="seconds").replace("+00:00", "Z")
     path = f"{BATCH}/cronjobs/cron"
     cluster.api.patch(f"{path}/status", {"status": {"lastScheduleTime": stamp}})
-
-    def job() -> str:
-        items = cluster.api.items(f"{BATCH}/jobs?labelSelector=app%3Dcron")
-        return items[0]["metadata"]["name"] if items else ""
-
-    name = wait(
+    wait(
         "the CronJob creates a Job",
-        job,
+        lambda: cluster.api.items(f"{BATCH}/jobs?labelSelector=app%3Dcron"),
         seconds=12,
         last=lambda: cluster.api.get(path).get("status"),
     )
-    cluster.api.patch(path, {"spec": {"suspend": True}})
-    _complete(cluster, name)

@@ -98,7 +98,7 @@ NO_CONTROLLERS = Batch(
                 "SCHEDULER-NOWHERE": "the scheduler marks a pod as unschedulable",
                 "KCM-LEADER": "kube-controller-manager has no leader",
                 "KCM-REPLICAS": "the Deployment gets a pod",
-                "KCM-REPLACEMENT": "the Deployment's pod is ready",
+                "KCM-REPLACEMENT": "the Deployment gets a pod",
                 "KCM-CSR": "the approved certificate request is signed",
                 "KCM-NAMESPACE": "the new namespace gets a service account",
                 "KCM-TOKEN": "the token Secret is populated",

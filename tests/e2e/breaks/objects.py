@@ -217,7 +217,7 @@ _WORKLOADS = (
         (put("/spec/replicas", 0),),
         {
             "KCM-REPLICAS": "the Deployment gets a pod",
-            "KCM-REPLACEMENT": "the Deployment's pod is ready",
+            "KCM-REPLACEMENT": "the Deployment gets a pod",
         },
     ),
     changed(
