@@ -2,6 +2,9 @@
 
 What a DaemonSet or the kubelet itself keeps there stays. Source of the rules: kubectl,
 pkg/drain/filters.go; pods with an emptyDir are evicted too, since that ends with its pod.
+
+`kubectl drain` 1.37 does not name the PodDisruptionBudget that blocks an eviction, times out on a
+completed pod with a finalizer, and leaves the node cordoned if it fails.
 """
 
 from __future__ import annotations
