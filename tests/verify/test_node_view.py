@@ -21,6 +21,7 @@ from labtool.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.cluster.api import Api
 from labtool.verify.cluster.fixtures import Cluster
+from labtool.verify.cluster.leftovers import SPACES
 from labtool.verify.model import CheckFailed, Row
 from labtool.verify.node import node_view
 from labtool.verify.node.connect import background
@@ -161,7 +162,7 @@ def test_nothing_is_made_after_it_is_removed(three_masters: Topology) -> None:
 def test_what_was_made_is_removed_after_the_api_was_away(
     three_masters: Topology, talking_to: TalkingTo, *, back: bool
 ) -> None:
-    """Its pods run on, a CronJob makes more; where the API stays away, verify says what is left."""
+    """The test pods keep running. If the API stays unavailable, verify reports what is left."""
     away, removed = [False], []
 
     def answer(request: httpx2.Request) -> httpx2.Response:
@@ -169,7 +170,7 @@ def test_what_was_made_is_removed_after_the_api_was_away(
             raise httpx2.ConnectError("refused")
         if request.method == "DELETE":
             removed.append(request.url.path)
-        there = request.method != "GET" or "/namespaces/" not in request.url.path
+        there = request.method != "GET" or request.url.path not in SPACES
         return httpx2.Response(200 if there else 404, json={"items": []})
 
     api = talking_to(answer)

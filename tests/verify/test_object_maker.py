@@ -11,6 +11,7 @@ import pytest
 from labtool.plan.topology import Topology
 from labtool.verify.cluster.api import Api
 from labtool.verify.cluster.fixtures import Cluster
+from labtool.verify.cluster.leftovers import SPACES
 from labtool.verify.model import CheckFailed
 
 TalkingTo = Callable[[Callable[[httpx2.Request], httpx2.Response]], Api]
@@ -30,7 +31,7 @@ def test_a_refused_object_fails_only_what_acts_on_it(
             if body.get("spec", {}).get("type") == "NodePort":
                 return httpx2.Response(status, json={"message": message})
             return httpx2.Response(201, json=body)
-        there = request.method != "GET" or "/namespaces/" not in request.url.path
+        there = request.method != "GET" or request.url.path not in SPACES
         return httpx2.Response(200 if there else 404, json={"items": []})
 
     cluster = Cluster(three_masters, talking_to(answer), ["probes", "node-ports"])
@@ -59,7 +60,7 @@ def test_a_webhook_that_hangs_is_named_and_not_waited_for_with_each_pod(
             if request.extensions["timeout"]["read"] <= 10:
                 raise httpx2.ReadTimeout("too early")
             return httpx2.Response(500, json={"message": f"Internal error occurred: {hangs}"})
-        there = request.method != "GET" or "/namespaces/" not in request.url.path
+        there = request.method != "GET" or request.url.path not in SPACES
         return httpx2.Response(200 if there else 404, json={"items": []})
 
     cluster = Cluster(three_masters, talking_to(answer), ["probes", "secret"])
@@ -78,7 +79,7 @@ def test_where_the_namespace_is_refused_nothing_can_be_tried(
     def answer(request: httpx2.Request) -> httpx2.Response:
         if request.method == "POST":
             return httpx2.Response(403, json={"message": "denied by a webhook"})
-        there = request.method != "GET" or "/namespaces/" not in request.url.path
+        there = request.method != "GET" or request.url.path not in SPACES
         return httpx2.Response(200 if there else 404, json={"items": []})
 
     cluster = Cluster(three_masters, talking_to(answer), ["secret"])
