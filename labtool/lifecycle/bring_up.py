@@ -108,7 +108,7 @@ def bring_up(  # noqa: PLR0913 - the options are keyword-only
             _build_images(topology, console)
         provider.prepare(topology, console)
     state, store = _write_state(topology, console)
-    if new:
+    if not lab.is_ready(topology):  # also when an interrupted first run is resumed
         cni_crds.install(topology.cni, state / render.GIVEN, console)
     # Also one that nobody waits for: the command that is to finish its member needs it.
     started, restarted = switch_on(topology, provider, console)

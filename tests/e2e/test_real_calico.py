@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import sys
 
 import pytest
@@ -11,6 +12,7 @@ from harness import Lab, Labs, execute
 
 from labtool import render
 from labtool.ansible import inventory
+from labtool.artifacts import cni_crds
 from labtool.plan.topology import Topology
 
 pytestmark = [pytest.mark.e2e, pytest.mark.cni]
@@ -42,6 +44,27 @@ def test_all_holds_with_calico(calico_lab: Lab) -> None:
         assert not [link["ifname"] for link in links if "flannel" in link["ifname"]]
     told = calico_lab.script("m1", "calicoctl get ippools -o wide")
     assert calico_lab.topology["pod_cidr"] in told
+
+
+@pytest.mark.usefixtures("calico_images")
+def test_a_resumed_create_installs_the_upstream_crds(labs):
+    """Only upstream's schemas reject the policy. Offline, the lab has the minimal ones."""
+    words = ("1-node", "crds", "--cni", "calico")
+    lab = labs.create(*words, "--machines-only")
+    shutil.rmtree(lab.state / render.GIVEN, ignore_errors=True)  # as after an interrupted download
+    labs.create(*words)
+    policy = {
+        "apiVersion": "crd.projectcalico.org/v1",
+        "kind": "GlobalNetworkPolicy",
+        "metadata": {"name": "invalid"},
+        "spec": {"order": "first"},
+    }
+    upstream = all(entry.present for entry in cni_crds.entries())
+    apply = ("apply", "--dry-run=server", "-f", "-")
+    done = lab.kubectl(*apply, stdin=json.dumps(policy), code=int(upstream))
+    assert ("spec.order" in done.err) == upstream
+    assert "0 changed" in labs.create(*words).created.err
+    lab.delete()
 
 
 def test_all_holds_with_bgp(bgp_lab: Lab) -> None:
