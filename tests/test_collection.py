@@ -484,6 +484,17 @@ def test_a_kubelet_is_waited_for_until_it_knows_its_pods(
     assert report["changed_units"] == ["kubelet.service"]
 
 
+@pytest.mark.parametrize(
+    ("flags", "port"),
+    [(None, 10250), ("--healthz-port=1", 10250), ("--port=1 --v=2 --port 11250", 11250)],
+)
+def test_the_pod_list_is_read_from_the_configured_kubelet_port(tmp_path, monkeypatch, flags, port):
+    monkeypatch.setattr(deploy, "KUBELET_FLAGS", tmp_path / "flags")
+    if flags:
+        deploy.KUBELET_FLAGS.write_text(f'KUBELET_KUBEADM_ARGS="{flags}"\n')
+    assert deploy.pods_url() == f"https://localhost:{port}/pods"
+
+
 def test_what_comes_first_is_done_until_the_role_was_laid_whole(
     module: Machine, tmp_path: Path
 ) -> None:

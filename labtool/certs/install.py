@@ -14,7 +14,7 @@ from pathlib import Path
 from cryptography import x509
 
 from labtool.ansible.playbook import Playbook
-from labtool.certs.observe import SERVED, MachineCerts, look
+from labtool.certs.observe import MachineCerts, look
 from labtool.console import Console
 from labtool.errors import LabtoolError, WaitTimeoutError
 from labtool.kube import readiness
@@ -144,6 +144,6 @@ def not_served(seen: MachineCerts) -> dict[int, tuple[str, x509.Certificate | No
     """The ports that don't show the certificate in their file: that file, and what they show."""
     return {
         port: (path, seen.served[port])
-        for port, path in SERVED.items()
+        for port, path in seen.serving_files.items()
         if port in seen.served and path in seen.files and seen.served[port] != seen.files[path][0]
     }

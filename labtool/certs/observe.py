@@ -21,7 +21,7 @@ from labtool.pki.files import kubelet_client_path
 from labtool.plan.components import CLUSTER, Component, RunsAs
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.spec.networks import in_url
+from labtool.verify import configuration
 from labtool.verify.probing.ask import ask
 from labtool.verify.probing.probe_job import Jobs
 
@@ -36,7 +36,7 @@ SERVED = {
     2380: f"{PKI}/etcd/peer.crt",
     10250: f"{KUBELET_PKI}/kubelet.crt",
 }
-_LOOPBACK = (10257, 10259)
+_SELF_SIGNED = (10257, 10259)
 _PEM = re.compile(r"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----", re.DOTALL)
 
 Certificates = dict[str, list[x509.Certificate]]
@@ -55,6 +55,7 @@ class MachineCerts:
         stale: the components that began before one of their files was changed, with those
             files, which they read at their start alone.
         absent: components that should run and don't.
+        serving_files: the certificate file of each port.
     """
 
     name: str
@@ -64,6 +65,7 @@ class MachineCerts:
     served: dict[int, x509.Certificate | None] = field(default_factory=dict)
     stale: dict[str, tuple[str, ...]] = field(default_factory=dict)
     absent: tuple[str, ...] = ()
+    serving_files: dict[int, str] = field(default_factory=SERVED.copy)
 
 
 def look(provider: Provider, store: Store, topology: Topology, node: Node) -> MachineCerts:
@@ -106,16 +108,19 @@ def jobs(topology: Topology, node: Node, watched: dict[str, tuple[str, ...]]) ->
         "files": {"kind": "files", "paths": sorted({p for w in watched.values() for p in w})},
         "started": {"kind": "started", "names": [c.process for c in components if c.process]},
         **{
-            f"served:{port}": {"kind": "web", "url": f"https://{address}:{port}/", "timeout": 3}
-            for port, address in _ports(topology, node).items()
+            f"served:{port}": {"kind": "web", "url": f"{url}/", "timeout": 3}
+            for port, url in _urls(topology, node).items()
         },
     }
 
 
-def _ports(topology: Topology, node: Node) -> dict[int, str]:
-    ports = {port.number for c in topology.components(node) for port in c.ports if port.tls}
-    wanted, loopback = [*SERVED, *_LOOPBACK], in_url(topology.loopback)
-    return {p: loopback if p in _LOOPBACK else node.url_host for p in wanted if p in ports}
+def _urls(topology: Topology, node: Node) -> dict[int, str]:
+    """The URL of each TLS port, by its configured number."""
+    return {
+        port.number: configuration.url(topology, node, default)
+        for default in (*SERVED, *_SELF_SIGNED)
+        if (port := configuration.port(topology, node, default)) and port.tls
+    }
 
 
 def understand(
@@ -146,7 +151,9 @@ def understand(
     stale = {name: paths for name, paths in newer.items() if paths}
     kept_alive = {RunsAs.STATIC_POD, RunsAs.SYSTEMD_UNIT}
     absent = [c.name for c in components if c.runs_as in kept_alive and began[c.name] is None]
-    return MachineCerts(node.name, "", files, trusted, served, stale, tuple(absent))
+    numbers = {port.default: port.number for c in components for port in c.ports}
+    serving = {numbers.get(default, default): path for default, path in SERVED.items()}
+    return MachineCerts(node.name, "", files, trusted, served, stale, tuple(absent), serving)
 
 
 def _changed(files: dict[str, Any], path: str) -> float:

@@ -8,7 +8,7 @@ from typing import Any
 
 from cryptography import x509
 
-from labtool.certs.observe import SERVED, MachineCerts
+from labtool.certs.observe import MachineCerts
 from labtool.pki import CertSpec
 from labtool.pki.cert_specs import KUBELET_PKI, PKI
 from labtool.pki.certificates import RENEW_BEFORE, complaints
@@ -83,7 +83,7 @@ def rows(
             remarks += _of_use(seen, path, certificate, cas.get("ca", []))
             found.append(_row(seen, name, path, certificate, remarks))
     for port, shown in seen.served.items():
-        if shown and SERVED.get(port) not in seen.files:
+        if shown and seen.serving_files.get(port) not in seen.files:
             found.append(_row(seen, f"port {port}", "", shown, _of_age(shown)))
     lost = [(name, path) for path, (name, _) in wanted.items() if path not in seen.files]
     return [*found, *(_lost(seen, name, path) for name, path in lost if not seen.error)]
@@ -144,7 +144,7 @@ def _of_use(
 ) -> list[str]:
     """Where what is in use differs from what lies there."""
     found = []
-    for port, file in SERVED.items():
+    for port, file in seen.serving_files.items():
         shown = seen.served.get(port)
         if file == path and shown and shown != certificate:
             end = shown.not_valid_after_utc

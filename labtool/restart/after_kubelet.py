@@ -15,6 +15,7 @@ from labtool.machines import Provider
 from labtool.plan.components import RunsAs
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
+from labtool.verify import configuration
 from labtool.verify.probing.ask import ask
 from labtool.verify.probing.probe_job import ADMIN, command, web
 from labtool.wait import poll
@@ -45,7 +46,7 @@ def wait(provider: Provider, topology: Topology, node: Node) -> None:
 
 def _jobs(topology: Topology, node: Node) -> dict[str, dict[str, Any]]:
     return {
-        "pods": web(f"https://{node.url_host}:10250/pods", limit=_BIG, **ADMIN),
+        "pods": web(f"{configuration.url(topology, node, 10250)}/pods", limit=_BIG, **ADMIN),
         "containers": command("crictl", "ps", "-o", "json", limit=_BIG),
         **{name: web(url) for name, url in _health(topology, node).items()},
     }

@@ -31,6 +31,7 @@ EDITS = {
     "corrupt-home": "echo '{{' >~/.kube/config",
 }
 EXTRA_ARGS = (
+    "kubelet.port=11250",
     "scheduler.bind-address=0.0.0.0",
     "scheduler.leader-elect=false",
     "controller_manager.secure-port=11257",
@@ -122,6 +123,9 @@ def test_checks_follow_extra_args(labs):
     """Moved ports are checked at their new numbers."""
     lab = labs.create("1-node", "flags", *(f"--set=extra_args.{flag}" for flag in EXTRA_ARGS))
     ids = {row["id"] for row in lab.verified()}
-    assert {f"V-PORTS-OPEN[m1:{port}]" for port in (11257, 11248, 10255)} <= ids
+    assert {f"V-PORTS-OPEN[m1:{port}]" for port in (11250, 11257, 11248, 10255)} <= ids
     assert {"V-KCM-HEALTHZ[m1]", "V-APISERVER-AUDIT-LOG[m1]"} <= ids
+    rows = lab.cli.run("certs", "show", lab.name, "--json").data["certificates"]
+    files = {port: row["path"] for row in rows for port in row["ports"]}
+    assert (files[11250], files[11257]) == ("/var/lib/kubelet/pki/kubelet.crt", "")
     lab.delete()

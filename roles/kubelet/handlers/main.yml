@@ -10,7 +10,7 @@
 # The API server may be down, so running out of attempts is not an error.
 - name: Wait for the kubelet to sync its pods
   ansible.builtin.uri:
-    url: https://localhost:10250/pods
+    url: "https://localhost:{{ lab.spec.extra_args.kubelet.get('port', 10250) }}/pods"
     client_cert: /etc/kubernetes/pki/apiserver-kubelet-client.crt
     client_key: /etc/kubernetes/pki/apiserver-kubelet-client.key
     validate_certs: false  # the certificate does not name localhost

@@ -13,6 +13,7 @@ import base64
 import hashlib
 import json
 import os
+import re
 import subprocess
 import sys
 import time
@@ -119,7 +120,7 @@ WAIT_SECONDS = 60
 RECORDS = Path("/var/lib/labtool")
 # What API servers show to kubelets; on masters alone.
 CLIENT = Path("/etc/kubernetes/pki/apiserver-kubelet-client")
-PODS = "https://localhost:10250/pods"
+KUBELET_FLAGS = Path("/var/lib/kubelet/kubeadm-flags.env")
 ADOPT_SECONDS = 20
 MANIFESTS = Path("/etc/kubernetes/manifests")
 CGROUPS = Path("/sys/fs/cgroup")
@@ -490,6 +491,13 @@ def wait_for_pods() -> None:
         time.sleep(0.2)
 
 
+def pods_url() -> str:
+    """The URL of the local kubelet's pod list."""
+    flags = KUBELET_FLAGS.read_text("utf-8", "replace") if KUBELET_FLAGS.is_file() else ""
+    ports = re.findall(r"--port[= ](\d+)", flags)
+    return f"https://localhost:{ports[-1] if ports else 10250}/pods"
+
+
 def knows_pods(certificate: Path, key: Path) -> bool:
     """Whether the kubelet lists a pod that the API told it of."""
     import ssl  # noqa: PLC0415 - as few imports as can be; a restart is rare
@@ -500,7 +508,7 @@ def knows_pods(certificate: Path, key: Path) -> bool:
     # Never through a proxy that the machine's /etc/environment names.
     ways = [urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)]
     try:
-        with urllib.request.build_opener(*ways).open(PODS, timeout=5) as answer:
+        with urllib.request.build_opener(*ways).open(pods_url(), timeout=5) as answer:
             pods = json.load(answer)["items"] or []
     except (OSError, ValueError):
         return False
