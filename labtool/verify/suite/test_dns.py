@@ -82,8 +82,7 @@ def test_service(node: NodeView, where: str, cluster: Cluster) -> None:
     address = cluster.service_address("probe", family_of(node.topology, where))
     _expect_answer(cluster, pod, f"probe.{NAMESPACE}.svc.{domain}.", address)
     # The short name needs the search list that the kubelet writes.
-    found = cluster.dial(pod, "probe", 80)
-    expect(found, f"pod {pod} cannot reach a Service by its short name", got=found)
+    _expect_answer(cluster, pod, "probe", address)
 
 
 @check(

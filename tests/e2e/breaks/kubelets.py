@@ -70,7 +70,7 @@ FLAGS = Batch(
                 "DNS-RESOLV[m1]": (
                     "resolv.conf of a pod on m1 does not contain '.*labtool-verify.svc"
                 ),
-                "DNS-SERVICE[m1]": "no response over http from pod probe-m1 to probe:80",
+                "DNS-SERVICE[m1]": "waiting until probe resolves in pod probe-m1",
             },
         ),
         Break(
