@@ -1,11 +1,17 @@
 ---
-# Deploys each file in templates/blank/ to the same path on the node.
-- name: Enable the kubelet, which kubeadm configures and starts
+# Each file in templates/blank/ is written to the same path on the node.
+- name: Write the kubelet unit and the kubeadm configuration
   labtool.node.deploy:
     role: blank
-    people: [/etc/default/kubelet, /root/kubeadm-config.yaml]
-    commands:
-      - argv: [systemctl, enable, --quiet, kubelet.service]
-        when_changed: /etc/systemd/system/kubelet.service
-      - argv: [systemd-tmpfiles, --create, /etc/tmpfiles.d/etcd.conf]
-        when_changed: /etc/tmpfiles.d/etcd.conf
+    user_files: [/etc/default/kubelet, /root/kubeadm-config.yaml]
+  register: _blank_files
+  notify: Set the mode of the etcd data directory
+
+- name: Run pending handlers
+  ansible.builtin.meta: flush_handlers
+
+- name: Enable the kubelet, which kubeadm configures and starts
+  ansible.builtin.systemd_service:
+    name: kubelet.service
+    enabled: true
+  ignore_errors: "{{ ansible_check_mode }}"  # the unit file may not exist yet
