@@ -46,6 +46,8 @@ BALANCER = Batch(
             (Step("m1", _ALARM, f"{ETCDCTL} alarm disarm"),),
             # Its members commit as before, so that ETCD-HEALTH holds.
             {"ETCD-ALARM": "etcd has raised an alarm"},
+            also=tuple(f"PORTS-OPEN[{m}:{port}]" for m in MASTERS for port in (10257, 10259)),
+            why="a leader that cannot renew its Lease exits after 10 s",
         ),
     ),
     only=("HOST", "PORTS", "LB", "ETCD-ALARM", "ETCD-HEALTH", "ETCD-MEMBERS", "ETCD-LEADER"),
@@ -62,7 +64,7 @@ for name in kube-scheduler kube-controller-manager; do
 done
 """
 # The kubelet of the master without etcd may be busy asking its API server (docs/failover.md).
-_NO_POD = "pod probe-m2 is ready"
+_NO_POD = "pod probe-m2 is not Ready"
 
 NO_CONTROLLERS = Batch(
     "no controllers",

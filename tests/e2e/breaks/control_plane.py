@@ -65,7 +65,7 @@ edit {API} {seds} "$(remount kube-apiserver | head -1)" "$(remount kube-apiserve
 _SERVES = "curl -sf --cacert $PKI/ca.crt https://$ADDRESS:6443/readyz"
 API_SERVES = f"soon 120 '{_SERVES}'"
 _FAR = ("m1>m3", "m2>m3", "m3>m1", "m3>m2")
-_SILENT = "no response"
+_SILENT = "no response|request timed out"
 
 API_SERVER = Batch(
     "api server",
