@@ -18,6 +18,18 @@ spec: {cidr: 10.99.0.0/24, blockSize: 26, vxlanMode: Always, natOutgoing: true,
        nodeSelector: kubernetes.io/hostname == "w1", allowedUses: [Workload]}
 EOF
 """
+# Changing an interface's MTU is not enough: Felix adapts to it within 30 s.
+_SMALL_MTU = """
+kc apply -f - <<EOF
+apiVersion: crd.projectcalico.org/v1
+kind: FelixConfiguration
+metadata: {name: node.m1}
+spec: {vxlanMTU: 1400}
+EOF
+"""
+_HAS_MTU = """
+soon 60 'grep -qx {0} /var/lib/calico/mtu && grep -qx {0} /sys/class/net/vxlan.calico/mtu'
+"""
 
 CALICO = Batch(
     "calico",
@@ -61,11 +73,19 @@ CALICO = Batch(
             {"CNI-CALICO-POOL": "has vxlanMode CrossSubnet, not Always"},
         ),
         Break(
-            "the network below has another MTU than Calico thinks",
-            (Step("m1", "ip link set eth0 mtu 1600", "ip link set eth0 mtu 1500"),),
+            "Felix is configured with the wrong MTU",
+            (
+                Step(
+                    "m1",
+                    _SMALL_MTU,
+                    "kc delete felixconfigurations.crd.projectcalico.org node.m1",
+                    wait=_HAS_MTU.format(1400),
+                    healed=_HAS_MTU.format(1450),
+                ),
+            ),
             {
-                "CNI-CALICO-VXLAN[m1]": "vxlan.calico on m1 has MTU 1450, not 1550",
-                "CNI-CALICO-POD-MTU[m1]": "a pod on m1 has MTU 1450, not 1550",
+                "CNI-CALICO-VXLAN[m1]": "vxlan.calico on m1 has MTU 1400, not 1450",
+                "CNI-CALICO-POD-MTU[m1]": "a pod on m1 has MTU 1400, not 1450",
             },
         ),
         Break(

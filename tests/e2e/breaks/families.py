@@ -51,7 +51,7 @@ NETWORK = Batch(
             "the network below has another MTU than flannel thinks",
             (Step("w1", "ip link set eth0 mtu 1600", "ip link set eth0 mtu 1500"),),
             {
-                "CNI-FLANNEL-VXLAN[w1]": "flannel.1 on w1 has MTU 1430; eth0 has 1600, .* 70",
+                "CNI-FLANNEL-VXLAN[w1]": "flannel.1 on w1 has MTU 1430; eth0 has 1600 and .* 70",
                 "CNI-FLANNEL-VXLAN[w1:ipv6]": "flannel-v6.1 on w1 has MTU 1430; eth0 has 1600",
             },
         ),
