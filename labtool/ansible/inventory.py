@@ -175,6 +175,8 @@ def _over_ssh(state: Path) -> dict[str, Any]:
     config = shlex.quote(str(state / "ssh_config"))
     return {
         "ansible_ssh_args": f"-F {config} -o ControlMaster=auto -o ControlPersist=60s",
+        # testinfra's ansible backend does not read ansible_ssh_args.
+        "ansible_ssh_extra_args": f"-F {config}",
         "ansible_control_path_dir": str(control_dir(state)),
         "ansible_become_flags": "-H -S -n",
         "ansible_ssh_retries": 2,

@@ -13,6 +13,7 @@ from unittest.mock import MagicMock
 
 import httpx2
 import pytest
+from testinfra.host import Host
 
 from labtool.host import container_exec
 from labtool.host.endpoint import EngineError
@@ -41,7 +42,7 @@ def test_waiting_for_a_turn_is_no_part_of_a_look(
 ) -> None:
     """Else a clock could be as late as the look had to wait, and V-HOST-TIME would hold."""
     done = SimpleNamespace(rc=0, stdout='{"clock": {}}', stderr="")
-    monkeypatch.setattr(node_view, "host_of", lambda *_: SimpleNamespace(run=lambda _: done))
+    monkeypatch.setattr(node_view, "host_of", lambda *_: Host(SimpleNamespace(run=lambda _: done)))
     turns = 8
     for _ in range(turns):
         assert node_view._AT_ONCE.acquire(timeout=1)
@@ -243,7 +244,7 @@ def test_an_answer_that_got_lost_is_asked_for_again(
     def run(_: str) -> SimpleNamespace:
         return SimpleNamespace(rc=0, stdout=next(answers), stderr="")
 
-    monkeypatch.setattr(node_view, "host_of", lambda *_: SimpleNamespace(run=run))
+    monkeypatch.setattr(node_view, "host_of", lambda *_: Host(SimpleNamespace(run=run)))
     with pytest.raises(ValueError, match="delimiter"):
         node_view.look(three_masters, three_masters.nodes[0], {})
     assert node_view.look(three_masters, three_masters.nodes[0], {})["files"] == 1

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
@@ -71,6 +70,16 @@ class _Container(BaseBackend):  # type: ignore[misc]
         return self.result(done[0], line.encode(), *done[1:])
 
 
+def run(backend: BaseBackend, line: str) -> CommandResult:
+    """Run a command on any testinfra backend. A failed connection has the exit code NOT_TAKEN."""
+    try:
+        return backend.run(line)
+    except Exception as error:  # noqa: BLE001 - each backend raises its own errors
+        if error.args and isinstance(error.args[0], CommandResult):  # the ssh backend
+            return error.args[0]
+        return backend.result(NOT_TAKEN, line.encode(), "", str(error))
+
+
 def background(work: Callable[..., Value], *arguments: Any) -> Future[Value]:
     """Begin some work; its outcome is waited for where it is needed.
 
@@ -91,10 +100,10 @@ def background(work: Callable[..., Value], *arguments: Any) -> Future[Value]:
 
 def tail(topology: Topology, node: Node, command: str, seconds: float) -> str:
     """What a shell command on a node prints; its error where it can't be run."""
-    future = background(lambda: host_of(topology, node).run(command))
+    future = background(lambda: run(host_of(topology, node).backend, command))
     try:
         done = future.result(timeout=seconds)
-    except (TimeoutError, subprocess.SubprocessError, OSError) as error:
+    except TimeoutError as error:
         return f"{node.machine} did not respond: {error}"
     said = str(done.stdout or done.stderr)
     return f"{NO_COMMAND}{said}" if done.rc == NOT_TAKEN else said

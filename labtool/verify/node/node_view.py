@@ -26,7 +26,7 @@ from labtool.plan.topology import Topology
 from labtool.spec.networks import in_url
 from labtool.verify import configuration
 from labtool.verify.model import CheckFailed
-from labtool.verify.node.connect import GIVEN, background, host_of
+from labtool.verify.node.connect import GIVEN, background, host_of, run
 from labtool.verify.node.node_jobs import jobs
 from labtool.verify.node.shell import Shell, Snapshot, node_pipe, unreachable
 from labtool.verify.probing import probe
@@ -64,7 +64,7 @@ def look(topology: Topology, node: Node, wanted: Jobs) -> dict[str, Any]:
 def _send(topology: Topology, node: Node, line: str) -> tuple[float, CommandResult]:
     """Run a shell line on a node; when it began, and how it went."""
     began = time.time()  # a node's clock may be as far off as this is too early
-    return began, host_of(topology, node).run(line)
+    return began, run(host_of(topology, node).backend, line)
 
 
 class Look:

@@ -24,7 +24,7 @@ from labtool.plan.topology import Topology
 from labtool.process import clean_environment
 from labtool.state import lab
 from labtool.verify.model import CheckFailed
-from labtool.verify.node.connect import NOT_TAKEN, background
+from labtool.verify.node.connect import NOT_TAKEN, background, run
 
 # A function that writes to a shell, and the chunks of the shell's output.
 Pipe = tuple[Callable[[bytes], object], Iterator[bytes]]
@@ -136,7 +136,7 @@ class Snapshot(BaseBackend):  # type: ignore[misc]
 
     def _fetch(self, line: str) -> None:
         try:
-            done = background(self._inner.run, line).result(self._seconds)
+            done = background(run, self._inner, line).result(self._seconds)
         except TimeoutError:
             self._lost = f"`{line}` timed out after {self._seconds:.0f} s"
             return

@@ -20,6 +20,7 @@ _OPTIONS = (
     *("connection", "ssh_config", "ssh_identity_file", "sudo", "sudo_user"),
     *("ansible_inventory", "force_ansible"),
 )
+_ERROR = pytest.StashKey[str]()
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -29,13 +30,20 @@ def pytest_configure(config: pytest.Config) -> None:
         cleanup = ExitStack()
         cleanup.enter_context(runner.alone(topology.name))
     except LabtoolError as error:
-        pytest.exit(str(error), returncode=pytest.ExitCode.USAGE_ERROR)
+        config.stash[_ERROR] = str(error)
+        return
     config.add_cleanup(cleanup.close)
     every = {node.name for node in topology.nodes}
     chosen = runner.choose(topology, (), ())
     rows = {row.id for row in chosen.rows if names.issuperset(row.nodes or every)}
     config.stash[plugin.KEY] = Session(Order(chosen.topology, rows))
     config.pluginmanager.register(plugin)
+
+
+def pytest_collectstart(collector: pytest.Collector) -> None:
+    """Report a setup error. With `--pyargs`, raising it any earlier prints a traceback."""
+    if _ERROR in collector.config.stash:
+        raise pytest.UsageError(collector.config.stash[_ERROR])
 
 
 def _connect(config: pytest.Config) -> tuple[Topology, set[str]]:
@@ -53,7 +61,7 @@ def _connect(config: pytest.Config) -> tuple[Topology, set[str]]:
 
 def _identify(host: Host) -> tuple[Topology, Node]:
     """Find a host in this user's labs by its IP addresses, which works with every backend."""
-    name, done = host.backend.get_pytest_id(), host.run("id -u && hostname -I")
+    name, done = host.backend.get_pytest_id(), connect.run(host.backend, "id -u && hostname -I")
     if done.failed:
         raise LabtoolError(f"cannot run commands on {name}: {done.stderr.strip()}")
     uid, *addresses = done.stdout.split()
