@@ -31,6 +31,7 @@ PACKAGES = (
     *("openssh-server", "sudo", "python3", "linux-image-cloud-amd64"),
 )
 USER = "ops"
+HOSTNAME = "VM1.Lab.Example"
 ADDRESS = "10.0.2.15"  # the target of QEMU's port forwarding
 DISK_SIZE = "16G"
 MEMORY_MIB = 6144
@@ -59,7 +60,9 @@ def disk(folder: Path) -> None:
     sources = debian.debian_sources()
     subprocess.run([*argv, debian.SUITE, root, *sources], check=True)
     subprocess.run(["useradd", "--root", root, "-m", "-s", "/bin/bash", USER], check=True)
-    write(root / "etc/hostname", "VM1.Lab.Example\n")
+    write(root / "etc/hostname", f"{HOSTNAME}\n")
+    # As the Debian installer writes it. Otherwise, each sudo waits 40 s for DNS.
+    write(root / "etc/hosts", f"127.0.0.1 localhost\n127.0.1.1 {HOSTNAME}\n")
     write(root / "etc/sudoers.d/ops", f"{USER} ALL=(ALL) NOPASSWD: ALL\n")
     write(root / "etc/systemd/network/20-any.network", _NETWORK)
     write(root / "etc/resolv.conf", _NAMESERVER)

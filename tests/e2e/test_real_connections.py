@@ -15,7 +15,7 @@ import yaml
 from harness import ROOT, Labs
 
 from labtool.errors import ProviderError
-from labtool.machines.remote import hosts, ssh_config, without_greeting
+from labtool.machines.remote import facts, hosts, ssh_config, without_greeting
 from labtool.machines.remote.connection import BEGINS, Connection, client
 
 sys.path.insert(0, str(ROOT / "molecule" / "ssh"))
@@ -206,3 +206,19 @@ def test_the_machines_own_proxy_is_not_for_the_lab(reached: Reached) -> None:
     connection = reached.by()
     assert "proxy.test" in connection.plain("env").output
     assert "proxy.test" not in connection.run(["env"]).output
+
+
+def test_a_slow_sudo_is_reported_and_not_mistaken_for_clock_skew(reached, tmp_path):
+    connection = reached.by()
+    there = hosts.read(tmp_path / "hosts.yml")
+    connection.plain("true")
+    assert "sudo" not in str(facts.warnings(facts.gather([connection], there)))
+    slow = "/usr/local/bin/sudo"
+    script = '#!/bin/sh\nsleep 10; exec /usr/bin/sudo "$@"'
+    reached.on("m1", f"echo '{script}' >{slow}; chmod +x {slow}")
+    try:
+        (machine,) = facts.gather([connection], there)
+    finally:
+        reached.on("m1", f"rm {slow}")
+    assert "m1: sudo takes" in str(facts.warnings([machine]))
+    assert abs(machine.facts.clock) < 3

@@ -9,7 +9,7 @@ import platform
 import socket
 import time
 from collections.abc import Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -26,6 +26,8 @@ _PROGRAM = Path(probe.__file__).read_text(encoding="utf-8")
 SYSTEMS = ("debian", "ubuntu")
 # etcd warns from one second on; a certificate is backdated by five minutes.
 CLOCK_WARN_SECONDS, CLOCK_STOP_SECONDS = 1.0, 300.0
+# sudo resolves the host name on every call, and one DNS timeout takes 5 s.
+SUDO_WARN_SECONDS = 4.0
 # Programs and images take 2 GiB; the rest is for etcd, logs and pods.
 DISK_MIB = 4096
 MEMORY_MIB = {Role.MASTER: 900, Role.WORKER: 350, Role.ETCD: 150, Role.LOAD_BALANCER: 80}
@@ -52,6 +54,7 @@ class Facts:
         uid: the user that logs in.
         sudo: whether that user becomes root without a password.
         clock: seconds by which its clock is ahead of this one; negative if behind.
+        sudo_delay: seconds that sudo adds to a command.
     """
 
     hostname: str
@@ -79,6 +82,7 @@ class Facts:
     configured: tuple[str, ...] = ()
     engines: tuple[str, ...] = ()
     authority: str = ""
+    sudo_delay: float = 0.0
 
     @classmethod
     def parse(cls, text: str, *, uid: int, sudo: bool, clock: float) -> Facts:
@@ -170,22 +174,26 @@ def _attempt(connection: Connection) -> Facts | ProviderError:
 
 
 def _ask(connection: Connection) -> Facts:
+    began = time.time()
     uid = int(connection.plain("id -u").output.split()[-1])
+    logged_in = time.time()
     sudo = uid == 0 or not connection.plain("sudo -n true").code
     before = time.time()
+    delay = max(before - logged_in - (logged_in - began), 0) if sudo else 0
     program = _PROGRAM.encode()
     if sudo:
         done = connection.run(["python3", "-"], program)
     else:
         done = connection.plain("python3 -", program)
-    middle = (before + time.time()) / 2
+    middle = (before + delay + time.time()) / 2
     if done.code:
         raise ProviderError(
             f"{connection.machine}: Python 3 is missing or broken", cause=done.error,
             next_step="on the host, run: apt-get install python3",
         )  # fmt: skip
     now = float(json.loads(done.output)["now"])
-    return Facts.parse(done.output, uid=uid, sudo=sudo, clock=round(now - middle, 2))
+    facts = Facts.parse(done.output, uid=uid, sudo=sudo, clock=round(now - middle, 2))
+    return replace(facts, sudo_delay=delay)
 
 
 def mistakes(machines: Sequence[Machine], lab: str) -> list[str]:
@@ -275,6 +283,11 @@ def warnings(machines: Sequence[Machine]) -> list[str]:
         facts = machine.facts
         if CLOCK_WARN_SECONDS < abs(facts.clock) <= CLOCK_STOP_SECONDS:
             found.append(f"{machine.host.machine}: its clock is {_off(facts.clock)}")
+        if facts.sudo_delay > SUDO_WARN_SECONDS:
+            found.append(
+                f"{machine.host.machine}: sudo takes {facts.sudo_delay:.0f} s, which slows every "
+                f"step; check that /etc/hosts lists the host name {facts.hostname}"
+            )
         found += [
             f"{machine.host.machine}: {unit} is active; it must allow the lab's ports"
             for unit in facts.firewalls
