@@ -68,12 +68,12 @@ class Target:
         if self.nodes:
             return self.nodes.inspect(url)
         if self.routable or not (self.topology and self.provider):
-            return inspect_tls(url)
+            return inspect_tls(url, self.patience)
         members = self.topology.etcd_members
         node = next((n for n in members if n.address == urlsplit(url).hostname), members[0])
         python = remote_call.on_lab(self.topology, self.provider, node)
         try:
-            return Shown.read(remote_call.call(python, port_probe.inspect, url))
+            return Shown.read(remote_call.call(python, port_probe.inspect, url, self.patience))
         except ProviderError as error:
             return Shown(url, error.what)
 

@@ -19,15 +19,15 @@ _REQUESTS = {
 }
 
 
-def inspect(url: str) -> dict[str, Any]:
+def inspect(url: str, patience: float = 1) -> dict[str, Any]:
     """Return the fields of tls.Shown, with the certificate as PEM."""
     parts = urlsplit(url)
-    address = (parts.hostname or "", parts.port or 0)
+    address, seconds = (parts.hostname or "", parts.port or 0), SECONDS * patience
     try:
-        certificate, stranger = _secure(address, "http/1.1")
+        certificate, stranger = _secure(address, "http/1.1", seconds)
         if certificate and not stranger:
-            stranger = _secure(address, "h2")[1]
-        plain = any(_plain(address, protocol) for protocol in _REQUESTS)
+            stranger = _secure(address, "h2", seconds)[1]
+        plain = any(_plain(address, protocol, seconds) for protocol in _REQUESTS)
     except OSError as error:
         return {"url": url, "error": str(error) or type(error).__name__}
     if not (certificate or plain):
@@ -35,14 +35,14 @@ def inspect(url: str) -> dict[str, Any]:
     return {"url": url, "certificate": certificate, "stranger": stranger, "plain": plain}
 
 
-def _secure(address: tuple[str, int], protocol: str) -> tuple[str, bool]:
+def _secure(address: tuple[str, int], protocol: str, seconds: float) -> tuple[str, bool]:
     """Return the served certificate, and whether a client without one gets a response."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     context.set_alpn_protocols([protocol])
     # No SNI: members connect by address.
-    plain = socket.create_connection(address, timeout=SECONDS)
+    plain = socket.create_connection(address, timeout=seconds)
     with context.wrap_socket(plain, do_handshake_on_connect=False) as sock:
         try:
             sock.do_handshake()
@@ -57,8 +57,8 @@ def _secure(address: tuple[str, int], protocol: str) -> tuple[str, bool]:
         return served, _responds(sock, protocol)
 
 
-def _plain(address: tuple[str, int], protocol: str) -> bool:
-    with socket.create_connection(address, timeout=SECONDS) as sock:
+def _plain(address: tuple[str, int], protocol: str, seconds: float) -> bool:
+    with socket.create_connection(address, timeout=seconds) as sock:
         return _responds(sock, protocol)
 
 

@@ -35,10 +35,11 @@ class Shown:
         return cls(**{**found, "certificate": served})
 
 
-def inspect_tls(url: str) -> Shown:
+def inspect_tls(url: str, patience: float = 1) -> Shown:
     """Come to a port as a stranger, once by TLS and once in plain text.
 
     Args:
         url: of a client or peer port; its path is not used.
+        patience: the factor by which timeouts are multiplied.
     """
-    return Shown.read(port_probe.inspect(url))
+    return Shown.read(port_probe.inspect(url, patience))
