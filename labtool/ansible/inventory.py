@@ -169,9 +169,12 @@ def build(
 
 
 def _connection_variables(topology: Topology, node: Node) -> dict[str, Any]:
-    if topology.over_ssh:
+    capabilities = topology.capabilities(node)
+    if not capabilities.has_container:
         return {"ansible_connection": "ssh", "ansible_become": node.become}
-    return {"ansible_connection": "labtool.node.docker"}
+    prefix = list(capabilities.exec_prefix)
+    variables = {"ansible_docker_exec_prefix": prefix} if prefix else {}
+    return {"ansible_connection": "labtool.node.docker", **variables}
 
 
 def _etcd_variables(node: Node, state: Path) -> dict[str, Any]:

@@ -56,6 +56,7 @@ Examples:
   labtool create --cni calico             with another CNI plugin (docs/cni.md)
   labtool create --addon metrics          with metrics-server (docs/addons.md)
   labtool create --addons cka             with the add-ons for the CKA exam
+  labtool create 1-node --vm all          on a virtual machine (docs/vms.md)
   labtool create --inventory hosts.yml    on existing hosts over SSH (docs/ssh.md)
   labtool create -f lab.yaml --dry-run    only print the nodes and steps
   labtool create --set proxy_mode=iptables --set network.pods=10.50.0.0/16"""
@@ -79,6 +80,10 @@ Examples:
 )
 @group_option
 @click.option("--accept-new", is_flag=True, help="Accept unknown SSH host keys.")
+@click.option(
+    "--vm", "vm_roles", multiple=True, metavar="ROLES",
+    help="Run nodes as virtual machines: all, control-plane, worker, etcd or load-balancer.",
+)  # fmt: skip
 @click.option("--kubernetes", metavar="V", help="Kubernetes version, such as v1.37 or v1.37.3.")
 @click.option("--cni", help="CNI plugin: flannel (default), calico, cilium or none.")
 @click.option(
@@ -187,6 +192,8 @@ def spec_from_options(options: Mapping[str, Any], console: Console | None = None
         values.setdefault("provider", "ssh")
     values |= {field: list(options[field]) for field in ("addons", "images") if options[field]}
     values |= {field: True for field in ("blank", "stock") if options[field]}
+    if options.get("vm_roles"):
+        _set_nested(values, ["vm", "roles"], ",".join(options["vm_roles"]))
     if options["source"]:
         _set_nested(values, ["downloads", "source"], options["source"])
     file = options["file"]

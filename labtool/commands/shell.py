@@ -7,9 +7,14 @@ import sys
 
 import click
 
+from labtool import machines
 from labtool.commands import _labs
 from labtool.commands._empty_values import require_name
+from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.machines import guests
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
 from labtool.state import lab
 
 # Runs the command on the node. It falls back to admin.conf, because SSH hosts and nodes of older
@@ -30,10 +35,13 @@ Examples:
   labtool shell m1
   labtool shell 3-master m2
   labtool shell m1 -- kubectl get nodes
+  labtool shell e1 --console
   labtool ssh m1 'crictl ps | grep etcd'""",
 )
 @click.argument("args", nargs=-1, type=click.UNPROCESSED, metavar="[LAB] NODE [-- COMMAND]")
-def command(args: tuple[str, ...]) -> None:
+@click.option("--console", "serial", is_flag=True, help="Attach to the serial console of a VM.")
+@click.pass_obj
+def command(console: Console, /, args: tuple[str, ...], *, serial: bool) -> None:
     """Open a root shell or run a command on a node.
 
     kubectl, kubeadm, crictl, etcdctl and ctr are installed.
@@ -43,9 +51,29 @@ def command(args: tuple[str, ...]) -> None:
     node = topology.node(node_name)
     terminal = sys.stdin.isatty() and sys.stdout.isatty()
     node_command = ["sh", "-c", _RUN, node.name, *(rest or ["bash", "-l"])]
-    argv = _labs.provider_for(topology).argv(topology, node, node_command, terminal=terminal)
+    provider = _labs.provider_for(topology)
+    if serial:
+        _require_console(topology, node, has_command=bool(rest), terminal=terminal)
+        machines.require_running(topology, provider, [node.name])
+        console.info(f"Serial console of {node.name}. Press Enter for a shell, or Ctrl-] to exit.")
+        argv = guests.console_command(node)
+    else:
+        argv = provider.argv(topology, node, node_command, terminal=terminal)
     sys.stdout.flush()
     os.execvp(argv[0], argv)  # noqa: S606 - replaces this process on purpose
+
+
+def _require_console(topology: Topology, node: Node, *, has_command: bool, terminal: bool) -> None:
+    shell = f"labtool shell {topology.name} {node.name}"
+    if not topology.capabilities(node).virtual_hardware:
+        raise UsageError(f"{node.name} is not a VM, so it has no serial console", next_step=shell)
+    if has_command:
+        raise UsageError("--console takes no command", next_step=f"{shell} -- COMMAND")
+    if not terminal:
+        raise UsageError(
+            "--console requires a terminal",
+            next_step=f"to read the console log: docker logs {node.machine}",
+        )
 
 
 def _split(args: list[str]) -> tuple[str | None, str, list[str]]:

@@ -9,11 +9,11 @@ from contextlib import suppress
 from dataclasses import dataclass, fields, replace
 
 from labtool.console import Console
-from labtool.host import host_facts
+from labtool.host import host_facts, kvm
 from labtool.lifecycle import creation, free_ports, sequences, target
 from labtool.machines import ssh
 from labtool.machines.remote import hosts
-from labtool.plan import planning
+from labtool.plan import planning, vm_sizes
 from labtool.plan.components import Role
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -144,6 +144,7 @@ def _plan_containers(spec: LabSpec, others: Sequence[Topology]) -> Topology:
     facts = host_facts.gather() if platform.system() == "Linux" else _UNKNOWN_HOST
     used = [topology.subnet for topology in others if not topology.over_ssh]
     saved = target.saved_subnets(except_lab=spec.lab_name)
+    spec = vm_sizes.with_patience(spec, kvm=kvm.is_available())
     return planning.plan(
         spec, facts, used_subnets=used, avoided_subnets=saved, api_port=spec.api_port
     )

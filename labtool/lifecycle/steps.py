@@ -23,10 +23,11 @@ from labtool.ansible.playbook import Outcome, Playbook
 from labtool.artifacts.cni import cni_crds
 from labtool.console import Console, counted
 from labtool.etcd.drill import timed_faults
+from labtool.host import kvm
 from labtool.lab_ops import blank, image_load, local_registry, name_servers, power, stock
 from labtool.lifecycle import migrate_nodes, rebuild
 from labtool.lifecycle.stopped_nodes import start_stopped_nodes
-from labtool.machines import Provider
+from labtool.machines import Provider, guests
 from labtool.plan.addons import ADD_ONS
 from labtool.plan.restarted import Restarted
 from labtool.plan.topology import Topology
@@ -214,6 +215,12 @@ def prepare_nodes(run: Run) -> None:
         count = len(run.created)
         step.update(f"{count} {run.provider.ensure_verb}" if count else "nothing to do")
     run.changed += count
+    # Preflight has already warned if the host offers no KVM.
+    if kvm.is_available() and any(map(guests.is_emulated, run.available.vm_nodes)):
+        run.console.warn(
+            "QEMU cannot use KVM, so the VMs are emulated and ten to twenty times slower. "
+            "next: if commands time out, add --set patience=10"
+        )
 
 
 def _node_counts(topology: Topology) -> str:
@@ -230,7 +237,8 @@ def _node_counts(topology: Topology) -> str:
 
 def configure_nodes(run: Run, *, overwrite_edits: bool) -> None:
     """Prepare the nodes and run the roles. With containers, Ansible starts up in parallel."""
-    if not run.provider.overlaps_with_roles:
+    overlaps = run.provider.overlaps_with_roles and not run.topology.vm_nodes
+    if not overlaps:
         prepare_nodes(run)
     playbook = Playbook(
         "create",
@@ -240,7 +248,7 @@ def configure_nodes(run: Run, *, overwrite_edits: bool) -> None:
     )
     playbook.start(overwrite=overwrite_edits)
     try:
-        if run.provider.overlaps_with_roles:
+        if overlaps:
             prepare_nodes(run)
         # Import the Kubernetes client now, while this process has nothing else to do.
         from labtool.kube import readiness  # noqa: F401
@@ -294,6 +302,7 @@ def wait_for_cluster(run: Run) -> None:
         stock.wait_until_usable(run.topology, run.provider, run.console)
     if run.new and not (run.topology.pod_network or run.topology.blank):
         run.console.info("The nodes stay NotReady until you install a CNI plugin (docs/cni.md).")
+    guests.flush_disks(run.available.vm_nodes)  # the lab must survive a power loss from now on
     lab.mark_ready(run.topology)
     operations.finish(run.topology.name, Kind.REBUILD)
 

@@ -18,12 +18,13 @@ from labtool import machines, paths
 from labtool.artifacts import node_image_tag, patch_releases
 from labtool.console import Console
 from labtool.errors import ProviderError, UsageError
-from labtool.host import engine, host_address, host_facts, owners
+from labtool.host import engine, host_address, host_facts, kvm, owners
 from labtool.lab_ops import host_ports
 from labtool.machines import Provider
 from labtool.machines.docker import DockerProvider
 from labtool.machines.remote import ssh_topology as remote_plan
 from labtool.machines.ssh import SshProvider
+from labtool.plan import vm_sizes
 from labtool.plan.addons import ADD_ONS
 from labtool.plan.planning import keep_node_names, plan, with_spec, with_versions
 from labtool.plan.topology import Topology
@@ -64,7 +65,7 @@ def resolve(spec: LabSpec, console: Console) -> tuple[Topology, bool, Provider]:
             next_step=f"labtool delete {spec.lab_name}, or choose another --name",
         )
     facts = host_facts.gather()
-    spec = proxy_mode.choose(spec, console)
+    spec = vm_sizes.with_patience(proxy_mode.choose(spec, console), kvm=kvm.is_available())
     port = spec.api_port or host_ports.choose(port.host_port for port in spec.ports)
     versions = patch_releases.select(spec.kubernetes, console)
     with lab.planning_lock():
@@ -172,6 +173,8 @@ def apply_changes(
     requested = settings.flatten(spec.model_dump(mode="json") | unchanged)
     requested.pop("node_names", None)
     current = settings.flatten(stored)
+    for fields in (requested, current):
+        fields.setdefault("vm", None)  # stored only if the lab has VMs
     # `create` adds and removes add-ons later, once the cluster is ready.
     requested["addons"] = current["addons"]
     # The default version changes between labtool releases, so it is not a requested change.
@@ -221,6 +224,7 @@ def _satisfied_fields(spec: LabSpec, existing: Topology, stored: dict[str, Any])
         "name": spec.lab_name == existing.name,
         "topology": parse_topology(spec.topology) in {parse_topology(stored["topology"]), counts},
         "proxy_mode": "proxy_mode" not in spec.model_fields_set,
+        "patience": bool(existing.vm_nodes) and "patience" not in spec.model_fields_set,
         "api_port": spec.api_port in {0, existing.api_port},
         "network": spec.network.nodes in {networks.AUTO, existing.subnet}
         and values["network"] | {"nodes": ""} == stored["network"] | {"nodes": ""},

@@ -12,6 +12,7 @@ docker_forwarder.py   publishes a node's port without restarting the node
 docker_labels.py      defines the labels that identify a lab's Docker objects
 docker_disks.py       reads the disks of paused containers
 docker_changes.py     selects the files in which a container differs from its image
+guests.py             boots and controls the virtual machine in the container of a VM node
 podman.py             creates a node container on Podman
 ssh.py                prepares existing hosts over SSH, and resets them afterwards
 remote/               reads host inventories, connects to the hosts and checks them

@@ -16,11 +16,12 @@ from docker.errors import APIError, DockerException
 
 from labtool import parallel
 from labtool.artifacts import older_releases
+from labtool.artifacts.node import vm_image
 from labtool.console import Console, Step
 from labtool.errors import ProviderError
 from labtool.host import container_exec, engine, owners
 from labtool.host.owners import Owner
-from labtool.machines import docker_containers, docker_isolation, docker_networks
+from labtool.machines import docker_containers, docker_isolation, docker_networks, guests
 from labtool.machines.docker_access import HostAccess
 from labtool.machines.docker_labels import (
     LABEL_ACCESS,
@@ -59,7 +60,7 @@ class DockerProvider:
     ensure_verb = "started"
 
     def __init__(self) -> None:
-        self._image = ""
+        self._image = self._vm_image = ""
         try:
             client = engine.client()
             client.ping()
@@ -145,12 +146,13 @@ class DockerProvider:
             self._image = older_releases.node_image(
                 topology.versions, cni, existing_images, console
             )
+        if any(states[n.name] == "missing" for n in topology.vm_nodes):
+            self._vm_image = vm_image.ensure(self._image, console)
 
     def ensure(
         self, topology: Topology, step: Step, nodes: Sequence[Node] | None = None
     ) -> list[str]:
         """Create missing containers, start those that are not running, and return their names."""
-        del step  # too fast to need progress output
         states = self.states(topology)
         selected = topology.nodes if nodes is None else nodes
         privileges = {}
@@ -162,14 +164,20 @@ class DockerProvider:
         def bring_up(node: Node) -> str:
             state = states[node.name]
             if state == "missing":
-                docker_containers.create(self._api, topology, node, privileges, self._image)
+                image = self._vm_image if node in topology.vm_nodes else self._image
+                docker_containers.create(self._api, topology, node, privileges, image)
             if state in {"missing", "created"}:
                 self._write_image_names(topology, node)
             self.start(topology, [node])
             return node.machine
 
         not_running = [n for n in selected if states[n.name] != "running"]
-        return self._in_parallel(bring_up, not_running)
+        if topology.vm_nodes:
+            step.update("booting virtual machines")
+        started = self._in_parallel(bring_up, not_running)
+        # A guest that is already running may be booting, and may lack the names of new nodes.
+        self._wait_for_guests(topology, [n for n in topology.nodes if states[n.name] == "running"])
+        return started
 
     def create_containers(self, topology: Topology, images: Mapping[str, str]) -> None:
         """Create stopped containers for the nodes that `images` names. The network must exist."""
@@ -224,7 +232,13 @@ class DockerProvider:
         return engine.short_name(self._api.inspect_container(node.machine)["Config"]["Image"])
 
     def start(self, topology: Topology, nodes: Sequence[Node]) -> Restarted:
-        """Start existing containers, and resume paused ones."""
+        """Start existing containers and resume paused ones, then wait until VMs have booted."""
+        restarted = self.start_containers(topology, nodes)
+        self._wait_for_guests(topology, nodes)
+        return restarted
+
+    def start_containers(self, topology: Topology, nodes: Sequence[Node]) -> Restarted:
+        """Start existing containers and resume paused ones, without waiting."""
         states, api = self.states(topology), self._api
         restarted = Restarted.now(
             n.name for n in nodes if n.role in CLUSTER and states[n.name] != "running"
@@ -241,14 +255,23 @@ class DockerProvider:
         running = [n for n in nodes if states[n.name] in {"running", "paused", "restarting"}]
         timeouts = {n.machine: _STOP_SECONDS for n in running}
         timeouts |= {n.machine: _ETCD_STOP_SECONDS for n in running if n.role is Role.ETCD}
+        # A guest that is killed loses what it has not written to its disk.
+        timeouts |= {n.machine: _STOP_SECONDS * topology.patience for n in topology.vm_nodes}
         if engine.is_podman():  # Podman cannot stop a paused container
-            self.start(topology, [n for n in running if states[n.name] == "paused"])
+            self.start_containers(topology, [n for n in running if states[n.name] == "paused"])
         self._in_parallel(lambda n: self._api.stop(n.machine, timeout=timeouts[n.machine]), running)
 
     def kill(self, topology: Topology, nodes: Sequence[Node]) -> None:
-        """Stop nodes at once, as a power failure does."""
-        del topology
-        self._in_parallel(lambda n: self._api.stop(n.machine, timeout=0), nodes)
+        """Stop nodes at once. A VM also loses its page cache, as in a power loss."""
+        states = self.states(topology)
+
+        def kill(node: Node) -> None:
+            if node not in topology.vm_nodes:
+                self._api.stop(node.machine, timeout=0)
+            elif states[node.name] in {"running", "paused", "restarting"}:
+                self._api.kill(node.machine)  # the stop signal would start a shutdown
+
+        self._in_parallel(kill, nodes)
 
     def pause(self, topology: Topology, nodes: Sequence[Node]) -> None:
         """Freeze every process of running nodes; `start` resumes them."""
@@ -297,21 +320,27 @@ class DockerProvider:
         Raises:
             ProviderError: the node is not running.
         """
-        del topology  # the container name is enough
+        prefix = topology.capabilities(node).exec_prefix
         try:
-            code, output, error = container_exec.run(node.machine, argv)
+            code, output, error = container_exec.run(node.machine, [*prefix, *argv])
         except OSError as failure:
             raise ProviderError(f"{node.machine}: {failure}") from failure
+        if prefix and guests.is_booting(code, error):
+            raise ProviderError(f"{node.machine}: {error.decode().strip()}")
         return ExecResult(code, (output + error).decode(errors="replace"))
 
     def argv(
         self, topology: Topology, node: Node, argv: Sequence[str], *, terminal: bool = False
     ) -> list[str]:
         """Return a command line that runs `argv` on a node with this process's streams."""
-        del topology
-        return container_exec.command(node.machine, argv, terminal=terminal)
+        prefix = topology.capabilities(node).exec_prefix
+        return container_exec.command(node.machine, [*prefix, *argv], terminal=terminal)
 
     # -- helpers ----------------------------------------------------------------------
+
+    def _wait_for_guests(self, topology: Topology, nodes: Sequence[Node]) -> None:
+        vms = [node for node in nodes if topology.capabilities(node).virtual_hardware]
+        self._in_parallel(partial(guests.wait_for_boot, self._api, topology), vms)
 
     def _containers(self, lab: str) -> list[dict[str, Any]]:
         containers: list[dict[str, Any]] = self._api.containers(
@@ -349,6 +378,8 @@ class DockerProvider:
 
     def _write_image_names(self, topology: Topology, node: Node) -> None:
         """Tell a new node to alias its images if they are newer than the lab's release."""
+        if node in topology.vm_nodes:
+            return  # its files are on a disk image
         if node.role not in CLUSTER or older_releases.is_offered(topology.versions):
             return
         cni = topology.spec["cni"]

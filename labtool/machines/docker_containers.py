@@ -17,7 +17,7 @@ from docker.types import Mount
 
 from labtool.errors import ProviderError
 from labtool.host import engine, owners
-from labtool.machines import docker_isolation, docker_networks, podman
+from labtool.machines import docker_isolation, docker_networks, guests, podman
 from labtool.machines.docker_access import HostAccess
 from labtool.machines.docker_labels import LABEL_ACCESS, LABEL_ISOLATION, LABEL_LAB, LABEL_NODE
 from labtool.plan.components import Role
@@ -79,10 +79,12 @@ def create(
     """
     owner = owners.labels(topology.name)
     labels = {LABEL_LAB: topology.name, LABEL_NODE: node.name, **owner}
+    is_vm = topology.capabilities(node).virtual_hardware
+    # A VM's root disk is in its container, and its etcd disk is in the volume.
     mounts = [
         Mount(_VOLUMES[c.name], f"{node.machine}-{c.name}", type="volume", labels=labels)
         for c in topology.components(node)
-        if c.name in _VOLUMES
+        if c.name in ({"etcd"} if is_vm else _VOLUMES)
     ]
     mounts += [
         Mount(m["node_path"], m["host_path"], type="bind", read_only=m["read_only"])
@@ -107,10 +109,11 @@ def create(
         # Docker enables IPv6 only on the main interface, but loopback and the pod bridge need it
         # too.
         sysctls=_IPV6_SYSCTLS if networks.IPV6 in addresses else None,
-        **privileges,
+        **(guests.privileges() if is_vm else privileges),
     )
-    # Equivalent to `--security-opt systempaths=unconfined`; the entrypoint protects /proc itself.
-    host_config["MaskedPaths"] = host_config["ReadonlyPaths"] = []
+    if not is_vm:
+        # Equivalent to `--security-opt systempaths=unconfined`; the entrypoint protects /proc.
+        host_config["MaskedPaths"] = host_config["ReadonlyPaths"] = []
     endpoint = api.create_endpoint_config(
         ipv4_address=addresses.get(networks.IPV4),
         ipv6_address=addresses.get(networks.IPV6),
@@ -129,11 +132,8 @@ def create(
                 LABEL_ISOLATION: str(docker_isolation.REVISION),
                 LABEL_ACCESS: HostAccess.planned(topology, node).as_label(),
             },
-            entrypoint=docker_isolation.entrypoint(),
-            environment=docker_isolation.environment(topology),
+            **(guests.process(topology, node) if is_vm else docker_isolation.process(topology)),
             ports={port: {} for port in ports},
-            # This signal makes systemd shut down.
-            stop_signal="SIGRTMIN+3",
             host_config=host_config,
             networking_config={"EndpointsConfig": {topology.name: endpoint}},
         )

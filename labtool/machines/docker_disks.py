@@ -25,7 +25,7 @@ from docker.types import Mount
 from labtool import parallel
 from labtool.errors import ProviderError
 from labtool.host import container_exec, engine
-from labtool.machines import docker_changes, docker_isolation
+from labtool.machines import docker_changes, docker_isolation, guests
 from labtool.machines.docker import DockerProvider
 from labtool.machines.docker_changes import HOLD_FILE, Changes
 from labtool.machines.docker_containers import single_file_tar
@@ -139,6 +139,7 @@ class PausedNodes:
         """
         running = [n for n in self._topology.nodes if states[n.name] == "running"]
         stopped = [n for n in self._topology.nodes if states[n.name] not in {"running", "paused"}]
+        guests.flush_disks([n for n in running if n in self._topology.vm_nodes])
         try:
             self._in_parallel(lambda n: self._api.pause(n.machine), running)
             self.hold(stopped)
@@ -156,7 +157,7 @@ class PausedNodes:
         self._in_parallel(
             lambda n: self._api.put_archive(n.machine, "/", single_file_tar(HOLD_FILE)), nodes
         )
-        self._provider.start(self._topology, nodes)
+        self._provider.start_containers(self._topology, nodes)
         self._in_parallel(lambda n: self._api.pause(n.machine), nodes)
 
     def stop_held(self, nodes: Sequence[Node]) -> None:

@@ -58,6 +58,13 @@ def environment(topology: Topology) -> dict[str, str]:
     }
 
 
+def process(topology: Topology) -> dict[str, Any]:
+    """Return the arguments of `create_container` that define a node's first process."""
+    # This signal makes systemd shut down.
+    signal = "SIGRTMIN+3"
+    return {"entrypoint": entrypoint(), "environment": environment(topology), "stop_signal": signal}
+
+
 def privileges(api: APIClient, image: str, cgroup_version: int) -> dict[str, Any]:
     """Return the arguments of `create_host_config` for a node container."""
     wanted = [name for name in _available(api, image) if name not in _HOST_ONLY]

@@ -12,7 +12,9 @@ from typing import Any
 
 from labtool.errors import PreflightError
 from labtool.host import location
+from labtool.plan import capabilities
 from labtool.plan.addons import ADD_ONS, AddOn
+from labtool.plan.capabilities import Capabilities
 from labtool.plan.cni import NETWORKS, PodNetwork
 from labtool.plan.components import CLUSTER, COMPONENTS, Component, Role
 from labtool.plan.listeners import configured
@@ -28,6 +30,7 @@ from labtool.spec import networks, node_names, settings
 from labtool.spec.component_config import effective_flags
 from labtool.spec.node_settings import CONTROL_PLANE_TAINT
 from labtool.spec.versions import Versions
+from labtool.spec.vm import Vm
 
 # The format version of a stored topology.
 SCHEMA = 1
@@ -146,6 +149,23 @@ class Topology:
     def over_ssh(self) -> bool:
         """Whether the lab runs on existing hosts that are reached over SSH."""
         return bool(self.spec.get("provider") == "ssh")
+
+    @property
+    def vm(self) -> Vm:
+        """The `vm` section of lab.yaml."""
+        return Vm.model_construct(**self.spec.get("vm", {}))
+
+    @property
+    def vm_nodes(self) -> tuple[Node, ...]:
+        """The nodes that are virtual machines."""
+        return tuple(n for n in self.nodes if self.capabilities(n).virtual_hardware)
+
+    def capabilities(self, node: Node) -> Capabilities:
+        """Return what labtool can do with a node."""
+        if self.over_ssh:
+            return capabilities.SSH_HOST
+        is_vm = "vm" in self.spec and self.vm.includes(node.role)
+        return capabilities.VIRTUAL_MACHINE if is_vm else capabilities.CONTAINER
 
     @property
     def blank(self) -> bool:
@@ -333,7 +353,7 @@ class Topology:
             absent.add("kube-network-policies")
         installed = {c.name for add_on in self.addons for c in add_on.components}
         absent |= {c.name for add_on in ADD_ONS.values() for c in add_on.components} - installed
-        if self.over_ssh:
+        if self.capabilities(node).own_kernel:
             absent.add("docker-dns")
         if self.spec.get("proxy_mode") == "none":
             absent.add("kube-proxy")

@@ -19,13 +19,20 @@ from labtool.console import Console
 from labtool.controller import vm
 from labtool.errors import LabtoolError, PreflightError
 from labtool.host import engine as docker_engine
-from labtool.host import host_facts, kernel, location, resources
+from labtool.host import host_facts, kernel, kvm, location, resources
 from labtool.host.engine import EngineFacts, PingResult
 from labtool.host.host_facts import HostFacts
 from labtool.host.kernel import KernelFacts
 from labtool.host.resources import ResourceFacts
 from labtool.plan.topology import Topology
-from labtool.preflight import host_access, image_access, resource_checks, root_step, software_checks
+from labtool.preflight import (
+    host_access,
+    image_access,
+    resource_checks,
+    root_step,
+    software_checks,
+    vm_checks,
+)
 from labtool.preflight.findings import Finding, Level
 
 __all__ = [
@@ -62,7 +69,11 @@ def inspect(
     # An existing lab already has its ports, mounts and images.
     if topology.name in engine.labs:
         return findings
-    return findings + host_access.check(topology) + image_access.check(topology)
+    findings += host_access.check(topology) + image_access.check(topology)
+    if topology.vm_nodes:
+        disk_free = facts.engine_disk_free if engine.is_local else None
+        findings += vm_checks.check(topology, host, disk_free, kvm=kvm.is_available())
+    return findings
 
 
 def checks(

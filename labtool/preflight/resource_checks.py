@@ -13,6 +13,7 @@ from labtool.host.engine import EngineFacts, PingResult
 from labtool.host.host_facts import HostFacts
 from labtool.host.kernel import KernelFacts
 from labtool.host.resources import ResourceFacts
+from labtool.plan import vm_sizes
 from labtool.plan.components import Role
 from labtool.plan.topology import Topology
 from labtool.preflight.findings import Finding, Level
@@ -24,6 +25,8 @@ GIB = 1024 * MIB
 # load balancer and 41 on an etcd node.
 MEMORY_MIB = {Role.MASTER: 500, Role.WORKER: 250, Role.ETCD: 80, Role.LOAD_BALANCER: 60}
 _MEMORY_HEADROOM_MIB = 512
+# QEMU itself and, under emulation, its translated code.
+_QEMU_MIB = 300
 # Counted in /proc/*/fd of a lab: systemd 3, dbus 1, containerd 2, kubelet 7, apiserver 7,
 # controller-manager 7, scheduler 1, kube-proxy 1, and some for add-ons. All of it counts
 # against the host's root user.
@@ -127,8 +130,11 @@ def check_cpus(host: HostFacts) -> list[Finding]:
 
 def needed_memory_mib(topology: Topology) -> int:
     """Return the memory that a lab uses without workloads."""
-    nodes = sum(MEMORY_MIB[n.role] for n in topology.nodes)
-    return nodes + topology.cni.memory_mib * len(topology.cluster_nodes)
+    vms = topology.vm_nodes
+    containers = sum(MEMORY_MIB[n.role] for n in topology.nodes if n not in vms)
+    containers += sum(topology.cni.memory_mib for n in topology.cluster_nodes if n not in vms)
+    # A guest's page cache fills all of its memory.
+    return containers + sum(vm_sizes.of(topology, n).memory_mib + _QEMU_MIB for n in vms)
 
 
 def available_memory_mib(host: HostFacts, engine: EngineFacts) -> int:

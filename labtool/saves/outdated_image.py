@@ -20,6 +20,7 @@ from labtool.ansible import inventory
 from labtool.ansible.playbook import Playbook
 from labtool.artifacts import ensure_node_image, node_image_tag
 from labtool.artifacts.cni import cni_images
+from labtool.artifacts.node import vm_image
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.host import engine
@@ -49,6 +50,13 @@ def node_images(save: Save, console: Console) -> dict[str, str]:
     """
     cni = save.topology.spec["cni"]
     missing = {image for image in save.images.values() if not engine.has_image(image)}
+    if save.topology.vm_nodes and (lost := sorted(filter(vm_image.is_vm_image, missing))):
+        raise LabtoolError(
+            f"save {save.name} of lab {save.lab} needs the image {lost[0]}; nothing was changed",
+            cause="the disks of its VMs record only their differences from that image",
+            next_step=f"on the host that created the save: docker save -o vm.tar {lost[0]}, then "
+            "here: docker load -i vm.tar",
+        )
     if missing and image_access.should_build(save.topology):
         # If labtool builds the CNI's images, node images include them, and their tags depend on
         # them.
@@ -66,7 +74,11 @@ def node_images(save: Save, console: Console) -> dict[str, str]:
         f"The node image of save {save.name} can no longer be built; restoring onto the current "
         f"{current.kubernetes} image (docs/saves.md)."
     )
-    return dict.fromkeys(save.images, ensure_node_image(current, console, cni))
+    replacement = ensure_node_image(current, console, cni)
+    return {
+        node: image if vm_image.is_vm_image(image) else replacement
+        for node, image in save.images.items()
+    }
 
 
 def _require_successor(save: Save) -> Versions:

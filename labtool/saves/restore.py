@@ -186,7 +186,8 @@ def _restore_files(
 
     def write(node: Node) -> None:
         archive = catalog.save_dir(save.lab, save.name) / catalog.archive_name(node)
-        options = outdated_image.tar_options(archive) if image_changed else ()
+        is_replaced = image_changed and node not in topology.vm_nodes
+        options = outdated_image.tar_options(archive) if is_replaced else ()
         paused.write(node, save.removed.get(node.name, ()), archive, options)
 
     parallel.each(write, topology.nodes)

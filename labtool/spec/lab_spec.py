@@ -27,6 +27,7 @@ from labtool.spec.node_settings import Nodes, with_actual_names
 from labtool.spec.settings import ExtraArgs, FeatureGates, Overrides, Proxy, Registries
 from labtool.spec.topology_name import Counts, parse_topology
 from labtool.spec.validation_errors import at_fields
+from labtool.spec.vm import ALL, Vm
 
 if TYPE_CHECKING:
     NetworkName: TypeAlias = str
@@ -157,6 +158,7 @@ class LabSpec(Strict):
         "docker", description="run nodes as containers, or use existing hosts over SSH"
     )
     ssh: Ssh = Ssh()
+    vm: Vm = Vm()
     blank: bool = Field(
         default=False, description="only prepare the nodes for kubeadm (docs/kubeadm.md)"
     )
@@ -311,9 +313,33 @@ class LabSpec(Strict):
         return _WITH_ACTUAL_NAMES[str(info.field_name)](value, custom)
 
     @model_serializer(mode="wrap")
-    def _omit_default_node_names(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Omit empty `node_names`, so that earlier releases can still read the stored spec."""
-        return {key: v for key, v in serialize(self).items() if v or key != "node_names"}
+    def _omit_unused_fields(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        """Omit empty `node_names` and `vm`, so that earlier releases can read the stored spec."""
+        unused = {"node_names": not self.node_names, "vm": not self.vm.roles}
+        return {key: value for key, value in serialize(self).items() if not unused.get(key)}
+
+    @model_validator(mode="after")
+    def _check_vm(self) -> LabSpec:
+        if self.vm.roles and self.provider != "docker":
+            raise ValueError("vm requires provider docker; SSH hosts already have their own kernel")
+        if "etcd" in self.vm.roles and not self.etcd:
+            raise ValueError(
+                f"vm: {self.topology} has no etcd nodes, because etcd runs on its control-plane "
+                f"nodes; use control-plane or {ALL}, or the topology 1-master-3-etcd"
+            )
+        if "load-balancer" in self.vm.roles and self.masters == 1:
+            raise ValueError(f"vm: {self.topology} has no load balancer; use 3-master")
+        custom = self.node_names
+        prefixes = {node_names.MASTER: "master", node_names.WORKER: "worker"}
+        for mount in self.mounts:
+            names = (node_names.prefix_of(node_names.default_of(custom, n)) for n in mount.nodes)
+            roles = [prefixes.get(prefix, "") for prefix in names] or prefixes.values()
+            if any(self.vm.includes(role) for role in roles):
+                raise ValueError(
+                    f"mounts: {mount.node_path} cannot be mounted in a VM; limit it to container "
+                    "nodes, or copy the files with labtool cp"
+                )
+        return self
 
     @model_validator(mode="after")
     def _check_ssh_provider(self) -> LabSpec:

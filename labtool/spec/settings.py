@@ -44,7 +44,7 @@ CHANGEABLE = (
     "addons", "images", "nodes", "extra_volumes", "kubelet_config", "kube_proxy_config",
     "ports", "mounts",
 )  # fmt: skip
-_NODE_IMAGE = "node_image"
+_IMAGE_TEMPLATES = {"node_image": "node image", "vm_image": "VM image"}
 
 
 # Template overrides
@@ -63,14 +63,14 @@ def _overrides_directory(value: str, info: ValidationInfo) -> str:
 
 def _template_errors(directory: Path) -> list[str]:
     """Return errors for overrides that no role would use, or that are not valid Jinja."""
-    roles = sorted(p.name for p in asset("templates").iterdir() if p.name != _NODE_IMAGE)
+    roles = sorted(p.name for p in asset("templates").iterdir() if p.name not in _IMAGE_TEMPLATES)
     errors = []
     for entry in sorted(directory.iterdir()):
         if entry.name.startswith(".") or (entry.is_dir() and entry.name in roles):
             continue
         reason = (
-            "is part of the node image, which all labs share"
-            if entry.name == _NODE_IMAGE
+            f"is part of the {_IMAGE_TEMPLATES[entry.name]}, which all labs share"
+            if entry.name in _IMAGE_TEMPLATES
             else f"is not a role directory; valid roles: {', '.join(roles)}"
         )
         errors.append(f"{entry} {reason}")

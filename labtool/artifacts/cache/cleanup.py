@@ -16,6 +16,7 @@ from labtool.artifacts.cni import cni_crds, cni_parts
 from labtool.artifacts.container_images import engine_images as engines
 from labtool.artifacts.container_images import imported_images
 from labtool.artifacts.digests import current_rootfs, node_image_tag, rootfs_entry
+from labtool.artifacts.node import vm_image
 from labtool.artifacts.releases import xterm
 from labtool.console import Console
 from labtool.plan.cni import NETWORKS
@@ -42,11 +43,13 @@ def removable(
         cached.discard(rootfs_entry().path)
     in_use = {path for path in cached if path.name in kept}
     rebuildable = _known_directories() | {image.path for image in images if image.inputs}
-    tags, known_tags = set(engines.node_tags()), _known_tags()
+    tags, known_tags = {*engines.node_tags(), *vm_image.tags()}, _known_tags()
     # By default, keep whatever is in use or can be built by this version. With `everything`, keep
     # only what is in use and cannot be rebuilt.
     if not everything:
         unused = cached - in_use - rebuildable
+        vm_prefixes = tuple(map(vm_image.tag_prefix, known_tags))
+        known_tags |= {tag for tag in tags if tag.startswith(vm_prefixes)}
         return sorted([*unused, *leftovers]), sorted(tags - {*kept} - known_tags)
     from labtool.artifacts.releases import obtain  # noqa: PLC0415 - slow import
 

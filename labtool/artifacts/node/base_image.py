@@ -20,7 +20,7 @@ from labtool.spec import downloads
 
 VARIABLE = "LABTOOL_BASE_IMAGE"
 _DEFAULT = f"docker.io/library/debian:{debian.SUITE}-slim"
-_CA_BUNDLE = Path("/etc/ssl/certs/ca-certificates.crt")
+CA_BUNDLE = Path("/etc/ssl/certs/ca-certificates.crt")
 _REGISTRY_TIMEOUT = 20
 # A container left by a killed build removes itself after this many seconds.
 _LIFETIME = 7200
@@ -93,10 +93,10 @@ def container(image: str, environment: Mapping[str, str], output: Path) -> Itera
             detach=True,
         )
         try:
-            if _CA_BUNDLE.is_file():  # for HTTPS mirrors; the image trusts no CA
+            if CA_BUNDLE.is_file():  # for HTTPS mirrors; the image trusts no CA
                 archive = io.BytesIO()
                 with tarfile.open(fileobj=archive, mode="w", dereference=True) as tar:
-                    tar.add(_CA_BUNDLE)
+                    tar.add(CA_BUNDLE)
                 started_container.put_archive("/", archive.getvalue())
             yield str(started_container.id)
             chunks, _ = started_container.get_archive(f"/{output.name}")

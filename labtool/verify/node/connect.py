@@ -30,7 +30,10 @@ def host_of(topology: Topology, node: Node) -> Host:
     """Return a node as a testinfra host."""
     if node.machine in PYTEST_HOSTS:
         return PYTEST_HOSTS[node.machine]
-    return Host(_SshBackend(topology, node) if topology.over_ssh else _DockerBackend(node.machine))
+    capabilities = topology.capabilities(node)
+    if capabilities.has_container:
+        return Host(_DockerBackend(node.machine, capabilities.exec_prefix))
+    return Host(_SshBackend(topology, node))
 
 
 class _SshBackend(BaseBackend):  # type: ignore[misc]
@@ -59,12 +62,16 @@ class _DockerBackend(BaseBackend):  # type: ignore[misc]
 
     NAME = "labtool-docker"
 
+    def __init__(self, container: str, prefix: tuple[str, ...] = ()) -> None:
+        super().__init__(container)
+        self._prefix = prefix
+
     def run(self, command: str, *args: str, **kwargs: Any) -> CommandResult:
         """Run a shell command as root."""
         del kwargs
         line = self.get_command(command, *args)
         try:
-            executed = container_exec.run(self.hostname, ["/bin/sh", "-c", line])
+            executed = container_exec.run(self.hostname, [*self._prefix, "/bin/sh", "-c", line])
         except OSError as error:
             executed = (CONNECTION_FAILED, b"", f"{self.hostname}: {error}".encode())
         return self.result(executed[0], line.encode(), *executed[1:])

@@ -54,10 +54,11 @@ def unreachable(node: Node, reason: object = "") -> CheckFailed:
 
 def node_pipe(topology: Topology, node: Node, cleanup: ExitStack) -> Pipe:
     """Start a root shell on a node."""
-    if topology.over_ssh:
+    capabilities = topology.capabilities(node)
+    if not capabilities.has_container:
         connection = Connection(node.machine, lab.state(topology) / "ssh_config")
         return process_pipe(connection.command(["sh"]), cleanup)
-    shell = container_exec.Exec(node.machine, ["/bin/sh"], stdin=True)
+    shell = container_exec.Exec(node.machine, [*capabilities.exec_prefix, "/bin/sh"], stdin=True)
     cleanup.callback(shell.close)
     cleanup.callback(shell.close_stdin)
     return shell.send, (chunk for _, chunk in shell.frames())

@@ -99,7 +99,7 @@ class CallbackModule(CallbackBase):
     def v2_runner_on_ok(self, result: Any) -> None:
         """Report a host's result, and open a session now that its container is running."""
         if result.host.vars.get("ansible_connection") == DOCKER_CONNECTION:
-            sessions.start(result.host.name)
+            sessions.start(result.host.name, result.host.vars.get("ansible_docker_exec_prefix", ()))
         data = result.result
         self._write(
             "ok",

@@ -37,6 +37,13 @@ options:
       - name: inventory_hostname
       - name: ansible_host
       - name: ansible_docker_container
+  exec_prefix:
+    description: words to put before each command, such as the one that enters a virtual machine
+    type: list
+    elements: str
+    default: []
+    vars:
+      - name: ansible_docker_exec_prefix
   connect_timeout:
     description: seconds to wait for the container to start
     type: int
@@ -93,11 +100,10 @@ class Connection(ConnectionBase):
     def _run(self, cmd: str, in_data: bytes | None = None) -> tuple[int, bytes, bytes]:
         """Run a shell command, waiting for the container to be created and to boot."""
         deadline = time.monotonic() + int(self.get_option("connect_timeout"))
+        argv = [*self.get_option("exec_prefix"), "/bin/sh", "-c", WAIT_FOR_BOOT + cmd]
         while True:
             try:
-                return container_exec.run(
-                    self._container, ["/bin/sh", "-c", WAIT_FOR_BOOT + cmd], in_data
-                )
+                return container_exec.run(self._container, argv, in_data)
             except EngineError as error:
                 if error.status not in NOT_RUNNING_YET:
                     raise

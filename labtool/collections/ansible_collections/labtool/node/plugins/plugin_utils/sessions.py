@@ -11,6 +11,7 @@ process opened.
 from __future__ import annotations
 
 import select
+from collections.abc import Sequence
 from pathlib import Path
 
 from labtool.host.container_exec import STDOUT, Exec
@@ -27,8 +28,8 @@ class Session:
         OSError: the Docker daemon rejected the exec.
     """
 
-    def __init__(self, container: str) -> None:
-        argv = ["/usr/bin/python3", "-c", SERVER.read_text(encoding="utf-8")]
+    def __init__(self, container: str, prefix: Sequence[str] = ()) -> None:
+        argv = [*prefix, "/usr/bin/python3", "-c", SERVER.read_text(encoding="utf-8")]
         self._exec = Exec(container, argv, stdin=True)
 
     def is_idle(self) -> bool:
@@ -69,11 +70,11 @@ def _parse_header(response: bytearray) -> list[int]:
 _OPEN: dict[str, Session] = {}
 
 
-def start(container: str) -> None:
+def start(container: str, prefix: Sequence[str] = ()) -> None:
     """Open a session in a running container. If that fails, each task uses its own exec."""
     if container not in _OPEN:
         try:
-            _OPEN[container] = Session(container)
+            _OPEN[container] = Session(container, prefix)
         except OSError:
             return
 

@@ -1,0 +1,51 @@
+"""Selects the CPUs, memory and timeouts of VM nodes."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from labtool.plan.component_types import CLUSTER, Role
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.spec.lab_spec import LabSpec
+
+
+@dataclass(frozen=True, slots=True)
+class Size:
+    """The virtual hardware of a node."""
+
+    cpus: int
+    memory_mib: int
+
+
+DEFAULTS = {
+    Role.MASTER: Size(2, 2048),
+    Role.WORKER: Size(2, 1536),
+    Role.ETCD: Size(1, 512),
+    Role.LOAD_BALANCER: Size(1, 384),
+}
+# The values for control-plane nodes are those that kubeadm's preflight checks require.
+MINIMUMS = {
+    Role.MASTER: Size(2, 1800),
+    Role.WORKER: Size(1, 768),
+    Role.ETCD: Size(1, 384),
+    Role.LOAD_BALANCER: Size(1, 256),
+}
+# The timeout multipliers under emulation: if it affects Kubernetes nodes, and if it does not.
+_EMULATED_CLUSTER_PATIENCE = 10
+_EMULATED_SUPPORT_PATIENCE = 3
+
+
+def of(topology: Topology, node: Node) -> Size:
+    """Return the size of a VM node."""
+    vm, default = topology.vm, DEFAULTS[node.role]
+    return Size(vm.cpus or default.cpus, vm.memory or default.memory_mib)
+
+
+def with_patience(spec: LabSpec, *, kvm: bool) -> LabSpec:
+    """Return the spec with longer timeouts if its VMs are emulated, unless it sets `patience`."""
+    if kvm or not spec.vm.roles or "patience" in spec.model_fields_set:
+        return spec
+    runs_pods = any(spec.vm.includes(role) for role in CLUSTER)
+    patience = _EMULATED_CLUSTER_PATIENCE if runs_pods else _EMULATED_SUPPORT_PATIENCE
+    return spec.model_copy(update={"patience": patience})
