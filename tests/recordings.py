@@ -57,7 +57,7 @@ class Recording:
             ]
             checks = {check.name: check for check in check_registry.checks()}
             mutations = self.facts["changed"], tuple(self.facts["changers"])
-            facts = Facts(stopped_nodes(observation), *mutations)
+            facts = Facts(stopped_nodes(observation), *mutations, self.facts.get("load", 0))
             diagnoses["verify"] = causes.find_causes(topology, checks, results, facts, observation)
         return diagnoses
 

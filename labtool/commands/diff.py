@@ -53,11 +53,10 @@ def command(console: Console, name: str | None, *, as_json: bool) -> None:
         for line in display.note_lines(topology.name, notes):
             console.progress_line(line)
         if repairable:
-            console.info("To repair the lab, run the labtool create command that created it.")
+            action = "repair the lab" if diagnosis.causes else "undo these changes"
+            console.info(f"To {action}, run the labtool create command that created the lab.")
         elif not drift.differences and not drift.unchecked:
-            is_partial = diagnosis.causes or notes or topology.stock
-            scope = " to what labtool deployed" if is_partial else ""
-            console.info(f"Lab {topology.name} has no manual changes{scope}.")
+            console.info(f"Lab {topology.name} has no manual changes to what labtool deployed.")
     click.get_current_context().exit(1 if repairable or drift.unchecked else 0)
 
 

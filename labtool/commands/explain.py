@@ -90,7 +90,8 @@ def command(  # noqa: PLR0913 - one per option
         data = chain.collect(target, LabReader(topology, provider, api))
     links = chain.diagnose(target, data)
     stopped_at = links[-1].id if links[-1].stops else ""
-    causes = _causes.find(topology, provider) if links[-1].cluster else ()
+    # A fault of the cluster can look like a fault of the object.
+    causes = _causes.find(topology, provider) if stopped_at else ()
     if as_json:
         subject = {"object": f"{chain.KINDS[plural][0]}/{name}", "namespace": namespace}
         rows = [asdict(link) for link in links]
@@ -98,6 +99,8 @@ def command(  # noqa: PLR0913 - one per option
         console.data({**result, "causes": [asdict(cause) for cause in causes]})
     else:
         show_links(console, links, topology.name)
+        if causes and not links[-1].cluster:
+            console.show("The cluster also has a fault, which may be the reason:")
         _causes.show(console, topology, causes)
     return 1 if stopped_at else 0
 

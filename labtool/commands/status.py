@@ -79,6 +79,8 @@ def command(console: Console, name: str | None, as_json: bool, watch: bool) -> N
         console.show(_table(rows))
         for line in display.note_lines(topology.name, diagnosis.notes):
             console.progress_line(line)
+        if api == "ready" and not diagnosis.causes:
+            console.info(display.scope(topology.name))
     healthy = api == "ready" and all(
         r["machine"] == "running" and r["kubernetes"] in {"Ready", "-"} for r in rows
     )

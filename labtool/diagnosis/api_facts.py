@@ -15,7 +15,7 @@ import httpx2
 
 from labtool import parallel
 from labtool.diagnosis.observation import ApiFacts, Json
-from labtool.diagnosis.parts import namespaces
+from labtool.diagnosis.parts import TEST_NAMESPACE, namespaces
 from labtool.diagnosis.upstream_errors import CONNECTION_KINDS, classify
 from labtool.drift import objects
 from labtool.drift.merge import ABSENT
@@ -30,6 +30,7 @@ from labtool.plan.topology import Topology
 _FAILURES = (httpx2.HTTPError, OSError, ValueError, LabtoolError)
 _EVENT_SECONDS = 300
 _OBJECTS_TIMEOUTS = 4
+_FLANNEL = "flannel.alpha.coreos.com/"
 # The restricted Pod Security Standard admits this pod.
 _POD = {
     "metadata": {"generateName": "labtool-status-"},
@@ -70,6 +71,7 @@ def collect(
             "unavailable_apis": lambda: _unavailable_apis(http),
             "webhooks": lambda: _webhooks(http),
             "sandbox_errors": lambda: _sandbox_errors(http),
+            "unready": lambda: _unready(http, topology),
             "admission": lambda: _admission(http, timeout),
             "kubelets": lambda: _kubelets(http, [n for n in running if n.role in CLUSTER]),
         }
@@ -136,6 +138,11 @@ def _nodes(http: httpx2.Client, *, is_balanced: bool) -> ApiFacts:
                     for c in item["status"].get("conditions", ())
                 },
                 "taints": item["spec"].get("taints", []),
+                "flannel": {
+                    key.removeprefix(_FLANNEL): value
+                    for key, value in item["metadata"].get("annotations", {}).items()
+                    if key.startswith(_FLANNEL)
+                },
                 "pod_cidrs": item["spec"].get("podCIDRs", []),
                 "addresses": [a["address"] for a in item["status"].get("addresses", ())],
             }
@@ -249,6 +256,32 @@ def _sandbox_errors(http: httpx2.Client) -> dict[str, str]:
         for event in sorted(events, key=lambda event: event.get("lastTimestamp") or "")
         if (node := waiting.get(event["involvedObject"].get("uid")))
     }
+
+
+def _unready(http: httpx2.Client, topology: Topology) -> list[Json]:
+    """Return the workloads outside the components' namespaces that lack ready pods."""
+    excluded = namespaces(topology)
+    query = "limit=100&fieldSelector=" + ",".join(f"metadata.namespace!={n}" for n in excluded)
+    paths = {kind: f"/apis/apps/v1/{kind}s" for kind in ("deployment", "statefulset", "daemonset")}
+    return [
+        {"namespace": item["metadata"]["namespace"], "name": f"{kind}/{item['metadata']['name']}"}
+        for kind, path in {**paths, "pod": "/api/v1/pods"}.items()
+        for item in _items(http, f"{path}?{query}")
+        if not item["metadata"]["namespace"].startswith(TEST_NAMESPACE)
+        and "deletionTimestamp" not in item["metadata"]
+        and not _is_ready(kind, item)
+    ]
+
+
+def _is_ready(kind: str, item: Json) -> bool:
+    status = item.get("status", {})
+    if kind == "pod":
+        conditions = {c["type"]: c["status"] for c in status.get("conditions", ())}
+        is_owned = "ownerReferences" in item["metadata"]
+        return is_owned or status.get("phase") == "Succeeded" or conditions.get("Ready") == "True"
+    if status.get("unavailableReplicas") or status.get("numberUnavailable"):
+        return False
+    return kind == "daemonset" or status.get("readyReplicas", 0) >= item["spec"].get("replicas", 1)
 
 
 def _pending_csrs(http: httpx2.Client) -> list[Json]:

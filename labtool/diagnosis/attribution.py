@@ -40,6 +40,7 @@ from labtool.plan.topology import Topology
 from labtool.spec.networks import host_port
 
 _MAX_ERRORS = 2
+_SERVERS = {API, ETCD}
 # Shorter terms, such as `true` or `443`, appear in unrelated errors.
 _MIN_TERM_LENGTH = 4
 _COMMON_WORDS = {"true", "false", "name", "path", "type", "port", "mode", "image", "value", "error"}
@@ -82,12 +83,18 @@ class Explanation:
     Attributes:
         fits: the clues that fit at all, the best first.
         parts: the finding's part, and those of the findings that were merged into it.
+        origin: the changed setting that produced the best clue, if that is an object's state.
+        example: the symptom for the headline, if it is not the finding's most informative one.
+        slowest: for an overloaded host, the finding that most of its timeouts would otherwise have.
     """
 
     finding: Finding
     errors: list[Quote] = field(default_factory=list)
     fits: dict[Clue, Fit] = field(default_factory=dict)
     parts: list[Part] = field(default_factory=list)
+    origin: Clue | None = None
+    example: Symptom | None = None
+    slowest: Finding | None = None
 
     @property
     def clue(self) -> Clue | None:
@@ -98,6 +105,12 @@ class Explanation:
     def fit(self) -> Fit:
         """How well the best clue fits."""
         return next(iter(self.fits.values()), Fit.NONE)
+
+    @property
+    def has_evidence(self) -> bool:
+        """Whether a stopped node, a clue or an error says why the part fails."""
+        is_quoted = any(quote.is_decisive for quote in self.errors)
+        return self.is_node_down or self.fit >= Fit.OWN_CHANGE or is_quoted
 
     @property
     def is_node_down(self) -> bool:
@@ -131,7 +144,8 @@ class Attribution:
         explanations = [self._explain(finding) for finding in findings]
         kept: list[Explanation] = []
         for explanation in sorted(explanations, key=lambda e: (not e.is_node_down, -e.fit)):
-            if owner := next((e for e in kept if self._absorbs(e, explanation)), None):
+            owners = (e for e in kept if self._absorbs(e, explanation))
+            if owner := next(owners, None) or self._repeated(kept, explanation):
                 _merge(owner, explanation)
             else:
                 kept.append(explanation)
@@ -158,16 +172,27 @@ class Attribution:
             reverse=True,
         )
         explanation.fits = {clue: fit for (fit, *_), clue in ranked if fit}
+        if clue := explanation.clue:
+            changes = (c for c in self._clues if c.weight is Weight.CHANGE and not c.is_state)
+            origins = (c for c in changes if clue.is_state and self._quotes(clue.what, c))
+            explanation.origin = next(origins, None)
+            quoting = (s for s in finding.symptoms if s.observed and self._quotes(s.error, clue))
+            if not finding.down or finding.is_only_slow:
+                explanation.example = next((s for s in quoting if not s.timed_out), None)
         explanation.errors = self._best_errors(explanation, errors)
         return explanation
 
+    def _quotes(self, text: str, clue: Clue) -> bool:
+        return any(term in _normalized(text) for term in self._terms(clue))
+
     def _best_errors(self, explanation: Explanation, errors: list[Quote]) -> list[Quote]:
         """Return the error that says why the part fails, and the one that quotes its clue."""
-        finding, terms = (
-            explanation.finding,
-            self._terms(explanation.clue) if explanation.clue else [],
-        )
-        quoting = [q for q in errors if any(term in _normalized(q.text) for term in terms)]
+        finding, clue, example = explanation.finding, explanation.clue, explanation.example
+        if example:
+            errors = [Quote("error", upstream_errors.readable(example.error), None, True)] + [  # noqa: FBT003
+                quote for quote in errors if quote.part
+            ]
+        quoting = [quote for quote in errors if clue and self._quotes(quote.text, clue)]
         decisive = [quote for quote in errors if quote.is_decisive]
         best = [*decisive[:1], *quoting[:1], *(quote for quote in decisive if quote.part)]
         if not (best or finding.fault or all(s.kind is Kind.WRONG_VALUE for s in finding.symptoms)):
@@ -186,6 +211,13 @@ class Attribution:
         """Return how well a clue fits, followed by what breaks a tie."""
         quoted = sum(term in text for term in self._terms(clue))
         is_own = overlaps(clue.parts, finding.broken)
+        if (
+            finding.is_only_slow
+            and finding.part.component in _SERVERS
+            and clue.is_state
+            and not is_own
+        ):
+            return Fit.NONE, 0, 0, False  # a taint or a pending CSR makes no other part slow
         fit = Fit.NONE
         if clue is finding.fault or (is_own and clue.weight is Weight.FAULT and not finding.fault):
             fit = Fit.OWN_FAULT
@@ -282,6 +314,14 @@ class Attribution:
             s.kind is not Kind.WRONG_VALUE for s in symptoms
         )
 
+    def _repeated(self, kept: Sequence[Explanation], other: Explanation) -> Explanation | None:
+        """Return an earlier explanation, if the earlier ones together name all failed checks."""
+        owners = [
+            next((owner for owner in kept if self._names(owner, symptom)), None)
+            for symptom in other.finding.symptoms
+        ]
+        return owners[0] if owners and all(owners) and not other.is_node_down else None
+
     def _names(self, owner: Explanation, symptom: Symptom) -> bool:
         """Return whether a failed check names a defective file, or a port that is down."""
         is_defect = owner.clue and owner.clue.weight > Weight.CHANGE
@@ -349,8 +389,9 @@ def _severity(explanation: Explanation) -> tuple[bool, ...]:
     finding, fit = explanation.finding, explanation.fit
     return (
         not explanation.is_node_down,
+        finding.part.component == HOST,
         not finding.symptoms,
-        not (fit >= Fit.RELATED_DEFECT or (finding.down and finding.part.component != HOST)),
+        not (fit >= Fit.RELATED_DEFECT or finding.down),
         fit < Fit.OWN_CHANGE and not finding.down,
         # A slow response says less than a cause with evidence.
         fit < Fit.OWN_CHANGE and all(s.timed_out for s in finding.direct if s.down),

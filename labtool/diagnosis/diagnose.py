@@ -9,9 +9,11 @@ from labtool.diagnosis import clues, messages, symptoms, upstream_errors
 from labtool.diagnosis.attribution import Attribution, Explanation, Fit, overlaps
 from labtool.diagnosis.localization import Finding, localize
 from labtool.diagnosis.model import (
+    HOST,
     CheckResults,
     Clue,
     Diagnosis,
+    Facts,
     Kind,
     Symptom,
     UnavailableNode,
@@ -28,14 +30,40 @@ _OVERLOAD_THRESHOLD = 20.0
 def diagnose(
     topology: Topology, observation: Observation, checks: CheckResults | None = None
 ) -> Diagnosis:
-    """Return the causes of everything that does not work, and notes on the other changes."""
-    is_in_doubt = checks is None or bool(checks.symptoms)
-    checks = checks or CheckResults()
+    """Return the causes of everything that does not work, and notes on the other changes.
+
+    Checks can add causes and strengthen the evidence for one. They never displace or reword a cause
+    that the observation supports by itself, so that all commands name the same.
+    """
+    all_clues = clues.find(topology, observation)
+    has_passed = checks is not None and not checks.symptoms
+    explanations, facts = _explain(
+        topology, observation, all_clues, checks or CheckResults(), has_passed=has_passed
+    )
+    if checks and checks.symptoms:
+        observed, _ = _explain(topology, observation, all_clues, CheckResults(facts=facts))
+        explanations = _anchored(observed, explanations)
+    for first in explanations[:1]:
+        _suspect_other_changes(first, _unused(all_clues, explanations))
+    notes = dict.fromkeys(map(messages.to_note, _unused(all_clues, explanations)))
+    return Diagnosis(messages.to_causes(topology, explanations, facts), tuple(notes))
+
+
+def _explain(
+    topology: Topology,
+    observation: Observation,
+    all_clues: Sequence[Clue],
+    checks: CheckResults,
+    *,
+    has_passed: bool = False,
+) -> tuple[list[Explanation], Facts]:
+    """Explain the symptoms. `has_passed` says that checks ran, and that all of them passed."""
     stopped = {**stopped_nodes(observation), **checks.facts.stopped_nodes}
     facts = replace(checks.facts, machines=stopped, load=max(checks.facts.load, observation.load))
-    # Checks that have just passed are better evidence than one slow response.
-    observed = symptoms.observed(topology, observation) if is_in_doubt else []
-    all_clues = clues.find(topology, observation)
+    observed = symptoms.observed(topology, observation)
+    if has_passed:
+        # Checks that have just passed are better evidence than one failed request.
+        observed = [s for s in observed if s.down and s.kind is Kind.NOT_STARTED]
     down = {symptom.suspects[0] for symptom in observed if symptom.down}
     observed += [s for s in symptoms.of_defects(all_clues) if s.suspects[0] not in down]
     faults = [clue for clue in all_clues if clue.weight is Weight.FAULT]
@@ -56,16 +84,82 @@ def diagnose(
     if facts.load > _OVERLOAD_THRESHOLD:
         # The host explains only the timeouts that no defect explains, so a cause that the evidence
         # supports does not depend on the load.
-        supported = [
-            s for e in explanations if e.fit >= Fit.RELATED_DEFECT for s in e.finding.symptoms
-        ]
+        supported = [s for e in explanations if _is_supported(e) for s in e.finding.symptoms]
+        slow = [e.finding for e in explanations if not _is_supported(e)]
         explanations = explain([s for s in all_symptoms if s.timed_out and s not in supported])
-    used = [clue for explanation in explanations for clue in explanation.fits]
+        for host in (e for e in explanations if e.finding.part.component == HOST):
+            shares = [(sum(s in host.finding.indirect for s in f.symptoms), f) for f in slow]
+            count, slowest = max(shares, key=lambda share: share[0], default=(0, None))
+            host.slowest = slowest if count and slowest and not slowest.fault else None
+    return explanations, facts
+
+
+def _is_supported(explanation: Explanation) -> bool:
+    """Return whether more than a slow response shows that a part is broken."""
+    finding = explanation.finding
+    if explanation.fit >= Fit.RELATED_DEFECT:
+        return True
+    if any(not (symptom.timed_out or symptom.observed) for symptom in finding.direct):
+        return True
+    is_observed = any(symptom.observed for symptom in finding.direct)
+    return is_observed and explanation.has_evidence and not messages.may_be_busy(finding)
+
+
+def _anchored(observed: Sequence[Explanation], checked: Sequence[Explanation]) -> list[Explanation]:
+    """Put the supported explanations of the observation first, and add the failed checks to them.
+
+    Args:
+        observed: the explanations of the observation by itself.
+        checked: those of the observation and the failed checks together.
+    """
+    anchored: list[Explanation] = []
+    remaining = list(checked)
+    for anchor in (e for e in observed if e.has_evidence):
+        match = next((e for e in remaining if _is_same_cause(anchor, e)), None)
+        if match is None:
+            # The checks have shown that it follows from another cause, unless it is confirmed.
+            is_named = any(anchor.clue in e.fits for e in (*anchored, *remaining))
+            anchored += [anchor] if anchor.fit >= Fit.RELATED_QUOTED and not is_named else []
+            continue
+        remaining = [e for e in remaining if e is not match]
+        finding = anchor.finding
+        if finding.symptoms:
+            anchor.example = anchor.example or messages.best_symptom(finding)
+        if anchor.fit < min(match.fit, Fit.RELATED_QUOTED):
+            anchored.append(replace(match, example=anchor.example))
+            continue
+        direct = [s for s in match.finding.direct if s not in finding.symptoms]
+        indirect = [s for s in match.finding.indirect if s not in finding.symptoms]
+        finding.direct += direct
+        finding.indirect += indirect
+        anchor.parts += [p for p in match.parts if p.component != finding.part.component]
+        anchored.append(anchor)
+    return [*anchored, *remaining]
+
+
+def _is_same_cause(anchor: Explanation, other: Explanation) -> bool:
+    if anchor.clue and anchor.clue is other.clue:
+        return True
+    is_same_part = anchor.finding.part == other.finding.part
+    return is_same_part or any(s in other.finding.direct for s in anchor.finding.direct)
+
+
+def _suspect_other_changes(first: Explanation, unused: Sequence[Clue]) -> None:
+    """If nothing explains the first broken part, every change to the lab is a possible cause."""
+    finding = first.finding
+    is_busy = finding.part.component == HOST or messages.may_be_busy(finding)
+    has_own_error = any(quote.is_decisive and quote.part for quote in first.errors)
+    if not (first.clue or first.is_node_down or is_busy or has_own_error):
+        first.fits = {clue: Fit.RELATED_CHANGE for clue in unused if clue.loaded}
+
+
+def _unused(all_clues: Sequence[Clue], explanations: Sequence[Explanation]) -> list[Clue]:
+    """Return the clues that explain nothing, the weightiest first."""
+    used = [clue for e in explanations for clue in (*e.fits, e.origin)]
     broken = [part for explanation in explanations for part in explanation.parts]
     broken += [p for e in explanations if e.clue for p in e.clue.parts if p.node]
     unused = [c for c in all_clues if c not in used and not overlaps(c.parts, broken)]
-    notes = dict.fromkeys(map(messages.to_note, sorted(unused, key=lambda clue: -clue.weight)))
-    return Diagnosis(messages.to_causes(topology, explanations, facts), tuple(notes))
+    return sorted(unused, key=lambda clue: -clue.weight)
 
 
 def stopped_nodes(observation: Observation) -> dict[str, UnavailableNode]:

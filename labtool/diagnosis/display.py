@@ -34,6 +34,11 @@ def cause_lines(lab: str, cause: Cause) -> list[Text]:
     ]
 
 
+def scope(lab: str) -> str:
+    """Say what a diagnosis without causes has not tested."""
+    return f"Checked nodes and components only. To test new pods and traffic: labtool verify {lab}"
+
+
 def note_lines(lab: str, notes: Sequence[Note]) -> list[Text]:
     """Format the first notes, warnings first."""
     lines = [

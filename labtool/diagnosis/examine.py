@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from labtool.diagnosis import collect
+from labtool.diagnosis import collect, symptoms
 from labtool.diagnosis.diagnose import diagnose, stopped_nodes
-from labtool.diagnosis.model import Diagnosis
+from labtool.diagnosis.model import API, Confidence, Diagnosis, Part
 from labtool.diagnosis.observation import RUNNING, Observation
 from labtool.lab_ops import blank
 from labtool.machines import Provider
@@ -26,14 +26,37 @@ def examine(topology: Topology, provider: Provider) -> tuple[Observation, Diagno
         stopped = {name: node.state for name, node in stopped_nodes(states).items()}
         return states, diagnose(topology, replace(states, states=stopped))
     observer = collect.Observer(topology, provider, states)
+    quick = None
     if not stopped_nodes(states):
         diagnosis = diagnose(topology, quick := observer.observe(detailed=False))
         # Only the details show whether a defect already has an effect, as `verify` would report.
         if not (diagnosis.causes or any(note.level == "warning" for note in diagnosis.notes)):
             return quick, redacted(topology, diagnosis)
     # Observing again also keeps one slow response from being reported as a fault.
-    detailed = observer.observe(detailed=True)
+    detailed = observe_in_detail(topology, observer, quick)
     return detailed, redacted(topology, diagnose(topology, detailed))
+
+
+def observe_in_detail(
+    topology: Topology, observer: collect.Observer, previous: Observation | None = None
+) -> Observation:
+    """Observe a lab, and do so again if a timeout that `previous` lacks may have been chance."""
+    first = observer.observe(detailed=True)
+    timeouts = _timeouts(topology, first)
+    new = timeouts - (_timeouts(topology, previous) if previous else set())
+    hung = first.states.keys() - first.nodes.keys() - (previous.nodes.keys() if previous else set())
+    if hung or not new:
+        return first
+    causes = diagnose(topology, first).causes
+    has_api_facts = not (first.api and first.api.error and Part(API) in new)
+    if has_api_facts and all(cause.confidence is Confidence.CONFIRMED for cause in causes):
+        return first
+    second = observer.observe(detailed=True)
+    return second if len(_timeouts(topology, second)) <= len(timeouts) else first
+
+
+def _timeouts(topology: Topology, observation: Observation) -> set[Part]:
+    return {s.suspects[0] for s in symptoms.observed(topology, observation) if s.timed_out}
 
 
 def redacted(topology: Topology, diagnosis: Diagnosis) -> Diagnosis:

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from labtool.diagnosis import parts
-from labtool.diagnosis.model import ADMISSION, HOST, NODE, Clue, Facts, Part, Symptom
+from labtool.diagnosis.model import ADMISSION, HOST, NODE, Clue, Facts, Kind, Part, Symptom
 from labtool.diagnosis.parts import Dependencies
 
 
@@ -45,6 +45,12 @@ class Finding:
     def symptoms(self) -> list[Symptom]:
         """The direct and the indirect symptoms."""
         return [*self.direct, *self.indirect]
+
+    @property
+    def is_only_slow(self) -> bool:
+        """Whether nothing but timeouts shows that the part is broken."""
+        symptoms = self.direct or self.indirect
+        return not self.fault and all(symptom.kind is Kind.TIMEOUT for symptom in symptoms)
 
     @property
     def broken(self) -> list[Part]:

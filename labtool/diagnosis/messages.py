@@ -12,10 +12,13 @@ from labtool.diagnosis.localization import Finding
 from labtool.diagnosis.model import (
     ADMISSION,
     CERTIFICATES,
+    ETCD,
     HOST,
     KERNEL,
+    KUBELET,
     NO_RESPONSE_KINDS,
     NODE,
+    RUNTIME,
     Cause,
     Clue,
     Confidence,
@@ -29,11 +32,15 @@ from labtool.diagnosis.model import (
 )
 from labtool.diagnosis.parts import layer
 from labtool.machines import join_names, start_hint
+from labtool.plan.components import CONTROL_PLANE
 from labtool.plan.topology import Topology
 
 # The messages of these parts describe the problem but do not always name the node.
 _PARTS_WITHOUT_PREFIX = {NODE, KERNEL, CERTIFICATES}
 _STATE_LABELS = {"exited": "off", "created": "off", "dead": "off"}
+_SLOWED_BY_LOAD = {*CONTROL_PLANE, ETCD, KUBELET, RUNTIME}
+# The load average per CPU above which health checks of a working lab can time out.
+_BUSY_LOAD = 8
 _MAX_CLUES, _MAX_EFFECTS = 3, 3
 _MINUTE, _HOUR, _DAY = 60, 3600, 86400
 
@@ -93,7 +100,7 @@ def _ids(symptoms: Sequence[Symptom]) -> tuple[str, ...]:
 
 def _cause(topology: Topology, explanation: Explanation, facts: Facts) -> Cause:
     finding, clue = explanation.finding, explanation.clue
-    example = best_symptom(finding) if finding.symptoms else None
+    example = _example(explanation) if finding.symptoms else None
     what, confidence, stated = _statement(explanation, facts)
     quotes = [quote for quote in explanation.errors if quote.text not in what]
     evidence = [f"{quote.source}: {quote.text}" for quote in quotes]
@@ -109,6 +116,10 @@ def _cause(topology: Topology, explanation: Explanation, facts: Facts) -> Cause:
         is_sure = clue and clue.weight is Weight.CHANGE and confidence is Confidence.CONFIRMED
         others = [c for c in changes if not is_sure or explanation.fits[c] >= Fit.OWN_CHANGE]
         evidence += [f"also: {other.what}" for other in others[:_MAX_CLUES]]
+    if finding.part.component == HOST:
+        evidence.append("A timeout on an overloaded host does not show whether the lab is broken.")
+    elif stated and confidence is Confidence.POSSIBLE and _is_busy(finding, facts):
+        evidence.append(f"also: {_load(facts)}")
     if confidence is Confidence.UNKNOWN:
         evidence.append("The evidence does not identify the cause.")
     evidence += _effects([s for s in finding.symptoms if s.what not in what])
@@ -138,6 +149,19 @@ def _cause(topology: Topology, explanation: Explanation, facts: Facts) -> Cause:
     )
 
 
+def may_be_busy(finding: Finding) -> bool:
+    """Return whether a busy host could be all that is wrong with a part."""
+    return finding.is_only_slow and finding.part.component in _SLOWED_BY_LOAD
+
+
+def _is_busy(finding: Finding, facts: Facts) -> bool:
+    return facts.load > _BUSY_LOAD and may_be_busy(finding)
+
+
+def _load(facts: Facts) -> str:
+    return f"this host is overloaded, with a load average of {facts.load:.0f} per CPU"
+
+
 def _is_twin(first: Clue, second: Clue) -> bool:
     """Return whether two clues report the same thing on different nodes."""
     return first.what.replace(f" on {first.node} ", f" on {second.node} ") == second.what
@@ -150,20 +174,42 @@ def _statement(explanation: Explanation, facts: Facts) -> tuple[str, Confidence,
         not finding.symptoms or (clue.weight is Weight.FAULT and fit >= Fit.RELATED_DEFECT)
     ):
         return clue.what, Confidence.CONFIRMED, [clue]
-    symptom = _describe(finding, facts)
+    if finding.part.component == HOST:
+        slowest = explanation.slowest
+        has_name = slowest and not (slowest.part.component == NODE and slowest.down)
+        symptom = _describe(slowest, best_symptom(slowest), facts) if slowest and has_name else ""
+        what = f"{symptom or 'requests time out'}. Possible cause: {_load(facts)}"
+        return what, Confidence.POSSIBLE, []
+    example = _example(explanation)
+    symptom = _describe(finding, example, facts)
     if clue and fit >= Fit.RELATED_QUOTED:
-        return f"{symptom}. Cause: {clue.what}", Confidence.CONFIRMED, [clue]
-    example = best_symptom(finding)
-    is_specific = finding.part.component == HOST or (
-        not example.observed and example.kind not in NO_RESPONSE_KINDS
-    )
+        chain = [clue, *filter(None, [explanation.origin])]
+        what = f"{symptom}. Cause: {', because '.join(link.what for link in chain)}"
+        return what, Confidence.CONFIRMED, chain
+    return _unconfirmed_statement(explanation, symptom, facts)
+
+
+def _unconfirmed_statement(
+    explanation: Explanation, symptom: str, facts: Facts
+) -> tuple[str, Confidence, Sequence[Clue]]:
+    """Like `_statement`, if no error quotes a clue."""
+    finding, clue, fit = explanation.finding, explanation.clue, explanation.fit
+    example = _example(explanation)
+    is_specific = not example.observed and example.kind not in NO_RESPONSE_KINDS
     if error := next((quote for quote in explanation.errors if quote.is_decisive), None):
         symptom = f"{symptom}: {error.text.rstrip('.')}"
+    if may_be_busy(finding) and fit < Fit.OWN_CHANGE and not error:
+        # A change to another part is no better an explanation for a slow response than the load.
+        if _is_busy(finding, facts) and not example.starting:
+            return f"{symptom}. Possible cause: {_load(facts)}", Confidence.POSSIBLE, []
+        return symptom, Confidence.UNKNOWN, []
     if clue and (fit >= Fit.OWN_CHANGE or not is_specific):
         named = [other for other, its_fit in explanation.fits.items() if its_fit == fit][
             :_MAX_CLUES
         ]
-        confidence = Confidence.LIKELY if fit >= Fit.OWN_CHANGE else Confidence.POSSIBLE
+        is_likely = fit >= (Fit.RELATED_DEFECT if _is_busy(finding, facts) else Fit.OWN_CHANGE)
+        confidence = Confidence.LIKELY if is_likely else Confidence.POSSIBLE
+        named += [o for o in (explanation.origin,) if o and o not in named]
         causes = "; ".join(other.what for other in named)
         return f"{symptom}. {confidence.capitalize()} cause: {causes}", confidence, named
     return symptom, Confidence.CONFIRMED if error or is_specific else Confidence.UNKNOWN, []
@@ -221,14 +267,15 @@ def format_duration(seconds: float) -> str:
     return f"{seconds / _DAY:.0f} days"
 
 
-def _describe(finding: Finding, facts: Facts) -> str:
-    """Return the best symptom's message, adding the component and node if it omits them."""
+def _example(explanation: Explanation) -> Symptom:
+    return explanation.example or best_symptom(explanation.finding)
+
+
+def _describe(finding: Finding, example: Symptom, facts: Facts) -> str:
+    """Return a symptom's message, adding the component and node if it omits them."""
     part = finding.part
     if part.component == ADMISSION and (_rejection(finding) or facts.changed):
         return _rejection(finding) or _describe_mutation(facts)
-    if part.component == HOST:
-        return f"this host is overloaded: the load average is {facts.load:.0f} per CPU"
-    example = best_symptom(finding)
     message = example.what
     if example.observed:
         return message
@@ -282,7 +329,7 @@ def best_symptom(finding: Finding) -> Symptom:
     return min(symptoms, key=rank)
 
 
-# --- next steps ---------------------- ---------------------------------------------------------
+# --- next steps -------------------------------------------------------------------------------
 
 
 def _restore_command(topology: Topology, nodes: Sequence[str], facts: Facts) -> str:
@@ -304,7 +351,7 @@ def _logs_command(topology: Topology, explanation: Explanation) -> str:
 def _next_step(topology: Topology, finding: Finding) -> str:
     part, lab = finding.part, topology.name
     if part.component == HOST:
-        return "run `labtool list` and stop unused labs"
+        return "stop unused labs (`labtool list`), and repeat the command"
     if part.component == ADMISSION:
         kinds = "mutatingadmissionpolicies,mutatingwebhookconfigurations"
         if _rejection(finding):

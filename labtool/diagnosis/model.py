@@ -83,6 +83,7 @@ class Clue:
         active: whether it is known to have an effect, such as a firewall rule that dropped packets
             or a broken kubeconfig that its component has loaded.
         file: the path of a changed file, if the clue cannot say what changed in it.
+        is_state: whether it is the state of an object, which a changed setting may have produced.
     """
 
     weight: Weight
@@ -98,6 +99,7 @@ class Clue:
     loaded: bool = True
     active: bool = False
     file: str = ""
+    is_state: bool = False
 
 
 class Confidence(StrEnum):
@@ -105,7 +107,7 @@ class Confidence(StrEnum):
 
     CONFIRMED = "confirmed"
     LIKELY = "likely"  # the broken part was changed, but no error names the change
-    POSSIBLE = "possible"  # only a related part was changed
+    POSSIBLE = "possible"  # only another part was changed, or the host is overloaded
     UNKNOWN = "unknown"  # only the symptoms are known
 
 

@@ -51,6 +51,8 @@ class NodeFacts:
         firewall: the rules that drop packets and do not belong to Kubernetes or the CNI plugin.
         queueing: the queueing disciplines that delay or drop packets.
         connections, queries: TCP and DNS tests. Each names its `component`, `node` and `error`.
+        tunnels: by address, the error of a connection to each other end of Flannel's tunnel.
+        stale_addresses: by directory, how many pod addresses are reserved for no sandbox.
         errors: why a probe failed, which leaves its facts unknown.
     """
 
@@ -74,6 +76,8 @@ class NodeFacts:
     queueing: list[str] = field(default_factory=list)
     connections: list[Json] = field(default_factory=list)
     queries: list[Json] = field(default_factory=list)
+    tunnels: dict[str, str] = field(default_factory=dict)
+    stale_addresses: dict[str, int] | None = None
     errors: list[str] = field(default_factory=list)
 
     @classmethod
@@ -104,6 +108,7 @@ class ApiFacts:
         policies: the namespace and name of the user's NetworkPolicies beside the components.
         webhooks: the admission webhook configurations, as `kind/name`.
         events: recent warnings about the components' objects.
+        unready: the `namespace` and `name`, such as `pod/web`, of the user's unready workloads.
         objects: how the managed objects differ from what labtool applied.
     """
 
@@ -119,6 +124,7 @@ class ApiFacts:
     pending_csrs: list[Json] | None = None
     policies: list[list[str]] | None = None
     webhooks: list[str] | None = None
+    unready: list[Json] | None = None
     objects: list[Json] | None = None
 
 

@@ -41,6 +41,8 @@ LAYERS = (
 )
 # If one of these is broken, no pod works on that node.
 NEEDED_BY_PODS = {NODE, RUNTIME, KUBELET}
+# `labtool verify` creates its test objects in namespaces that start with this name.
+TEST_NAMESPACE = "labtool-verify"
 _IN_PODS = {RunsAs.STATIC_POD, RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT}
 
 

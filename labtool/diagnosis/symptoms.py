@@ -54,6 +54,7 @@ def observed(topology: Topology, observation: Observation) -> list[Symptom]:
             symptoms += _components(topology, node, facts)
             symptoms += _kubeconfigs(topology, node, facts)
             symptoms += _connections(topology, node, facts)
+            symptoms += _tunnels(topology, node, observation)
         elif observation.states.get(node.name) == RUNNING:
             what = f"{node.name} is running but not responding"
             symptoms.append(_symptom(what, Kind.TIMEOUT, Part(NODE, node.name), down=True))
@@ -152,7 +153,10 @@ def exited(instance: Instance, now: float) -> str:
         return "fails to start"
     if not upstream_errors.crash(instance, now):
         return ""
-    code = failed["exit_code"] if failed else int((instance.unit or {}).get("ExecMainStatus", 0))
+    # ExecMainStatus is 0 again as soon as systemd has restarted the unit.
+    codes = [code for _, code in upstream_errors.unit_exits(instance)]
+    status = int((instance.unit or {}).get("ExecMainStatus", 0)) or sum(codes[-1:])
+    code = failed["exit_code"] if failed else status
     return f"exits with code {code}" if code else "exits"
 
 
@@ -194,6 +198,20 @@ def _connections(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[S
             *([] if responded else path),
             error=f"{query['host']}:53: {query['error']}",
         )
+
+
+def _tunnels(topology: Topology, node: Node, observation: Observation) -> Iterator[Symptom]:
+    """Yield the nodes whose end of the pod network's tunnel exists, but does not respond."""
+    tunnels = observation.nodes[node.name].tunnels
+    for address in (address for address, error in tunnels.items() if error == "timed out"):
+        for peer, facts in observation.nodes.items():
+            interfaces = (facts.interfaces or {}).values()
+            owns = any(a.startswith(f"{address}/") for i in interfaces for a in i["addresses"])
+            # A firewall may drop only the test connection. The tunnel itself uses UDP.
+            if owns and all("udp" in rule["rule"] for rule in facts.firewall):
+                what = f"the pod network does not carry traffic between {node.name} and {peer}"
+                ends = (Part(topology.pod_network, name) for name in (peer, node.name))
+                yield _symptom(what, Kind.REFUSED, *ends, error=f"{address}: timed out")
 
 
 def _api_servers(topology: Topology) -> list[Part]:

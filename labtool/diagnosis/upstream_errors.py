@@ -20,6 +20,8 @@ from labtool.diagnosis.observation import Instance
 _RECENT_SECONDS, _START_SECONDS = 50, 8
 # The lines of one failed start are logged within this time. The API server waits 20 s for etcd.
 _RUN_SECONDS = 25
+# systemd logs the exit of a unit within this time of its last error.
+_EXIT_SECONDS = 2
 # A restarted leader is healthy while it waits for its former Lease, and only then fails again.
 _STANDBY_SECONDS = 60
 # A leader that cannot renew its Lease gives up after this time (--leader-elect-renew-deadline).
@@ -33,6 +35,11 @@ _FATAL = re.compile(
     r"|\[(FATAL|ALERT)\]|flag provided but not defined|^invalid value|Failed to (locate|execute) "
     r"|failed to verify flags"
 )
+# These differ from one attempt to the next, or only wrap the error.
+_FILLER = re.compile(
+    r'rpc error: code = Unknown desc = |(?<=sandbox) "[0-9a-f]{64}"|\[core\] \[Channel [^\]]*\] ?'
+)
+_UNIT_EXIT = re.compile(r"\.service: Main process exited, code=exited, status=([1-9]\d*)")
 # The controller manager logs this last whenever it stops, also after an error of its own.
 _LEADER_STOPPED = re.compile(r"election lost")
 # Warnings that healthy components log, and systemd's own progress messages.
@@ -144,7 +151,7 @@ def readable(line: str) -> str:
     with suppress(ValueError, KeyError, TypeError, AttributeError):
         entry = json.loads(line)
         line = ": ".join(filter(None, (entry["msg"], entry.get("error"))))
-    line = _PREFIX.sub("", line).replace('\\"', '"')
+    line = _FILLER.sub("", _PREFIX.sub("", line).replace('\\"', '"'))
     half = _MAX_LENGTH // 2
     return line if len(line) <= _MAX_LENGTH else f"{line[:half]} … {line[-half:]}"
 
@@ -162,6 +169,10 @@ def crash(instance: Instance, now: float) -> list[str]:
     if not lines or (process and now - process["started"] > longest_run):
         return []
     fatal = _fatal(lines)
+    # A unit need not mark the error with which it exits.
+    for ended, _ in unit_exits(instance)[-1:]:
+        if not any(abs(ended - logged) < _EXIT_SECONDS for logged, _ in fatal):
+            fatal += [entry for entry in lines if 0 <= ended - entry[0] < _EXIT_SECONDS][-1:]
     # A container that was killed once and runs again, as after a restart by hand, has not crashed.
     codes = [c["exit_code"] for c in instance.containers or () if c["exit_code"]]
     if not fatal and not any(code < _SIGNALLED or not process for code in codes):
@@ -176,6 +187,12 @@ def crash(instance: Instance, now: float) -> list[str]:
     run = [line for logged, line in lines if abs(exited - logged) < _RUN_SECONDS and line != error]
     requests = _by_kind(run)[:1] if classify(error) in CONNECTION_KINDS else []
     return [readable(line) for line in (error, *requests)]
+
+
+def unit_exits(instance: Instance) -> list[tuple[float, int]]:
+    """Return when and with which code a unit has failed, according to its journal."""
+    matches = ((logged, _UNIT_EXIT.search(line)) for logged, line in instance.log or ())
+    return [(logged, int(match[1])) for logged, match in matches if match]
 
 
 def _errors(instance: Instance) -> list[tuple[float, str]]:

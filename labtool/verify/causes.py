@@ -6,7 +6,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from labtool.diagnosis.diagnose import diagnose
-from labtool.diagnosis.model import NODE, Cause, CheckResults, Diagnosis, Facts, Note, Part, Symptom
+from labtool.diagnosis.model import (
+    HOST,
+    NODE,
+    Cause,
+    CheckResults,
+    Diagnosis,
+    Facts,
+    Note,
+    Part,
+    Symptom,
+)
 from labtool.diagnosis.observation import Observation
 from labtool.plan.topology import Topology
 from labtool.spec.quorum import quorum_size
@@ -53,9 +63,17 @@ def find_causes(
             passed_runs.setdefault(name, []).append(reader.involved_parts(result))
     diagnosis = diagnose(topology, observation, CheckResults(tuple(symptoms), passed_runs, facts))
     if symptoms:
-        causes = (_with_fixes(cause, built_in) for cause in diagnosis.causes)
+        # The checks load the host themselves, which matters only if one of them timed out.
+        causes = (
+            _with_fixes(cause, built_in)
+            for cause in diagnosis.causes
+            if cause.component != HOST or cause.follow
+        )
         return replace(diagnosis, causes=(*causes, *user_causes))
-    warnings = (Note("warning", c.what, c.command or c.next_step) for c in diagnosis.causes)
+    warnings = (
+        Note("warning", f"no check covers this fault: {c.what}", c.command or c.next_step)
+        for c in diagnosis.causes
+    )
     return Diagnosis(user_causes, (*warnings, *diagnosis.notes))
 
 

@@ -8,6 +8,9 @@ such as `PROXY-MODE` identify checks of `labtool verify`; KCM is kube-controller
 
 from __future__ import annotations
 
+import json
+
+from labtool.plan.cni.flannel import FLANNEL
 from labtool.plan.components import Bind, Port
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -16,6 +19,8 @@ from labtool.spec.networks import IPV4, LOOPBACK, in_url
 
 # Not an upstream flag: it combines --anonymous-auth and the AuthenticationConfiguration.
 ANONYMOUS_PATHS = "anonymous-paths"
+FLANNEL_CONFIG = "/api/v1/namespaces/kube-flannel/configmaps/kube-flannel-cfg"
+_FLANNEL_BACKEND = {"Type": "vxlan", "VNI": 1, "Port": 8472}
 _AUDIT_LOG = "/var/log/kubernetes/audit/audit.log"
 _ENCRYPTION = ("APISERVER-ENCRYPTION-AT-REST", "APISERVER-ENCRYPTION-SAME")
 # The checks that need kube-proxy, but no pod network.
@@ -109,6 +114,19 @@ def url(topology: Topology, node: Node, default: int) -> str:
     return (
         f"{'https' if target.tls else 'http'}://{url_host(topology, node, target)}:{target.number}"
     )
+
+
+def needs_flannel_vxlan(topology: Topology, check: str, label: str) -> bool:
+    """Return whether a row tests the VXLAN device of Flannel's default backend."""
+    is_port = check == "PORTS-OPEN" and label.endswith(f":{_FLANNEL_BACKEND['Port']}")
+    is_device = check in {"CNI-FLANNEL-VXLAN", "CNI-FLANNEL-POD-MTU"}
+    return (is_port or is_device) and topology.cni.name == FLANNEL.name
+
+
+def is_default_flannel_backend(net_conf: str) -> bool:
+    """Return whether Flannel's net-conf.json selects the backend that labtool deploys."""
+    backend = dict(json.loads(net_conf)["Backend"])
+    return all(backend.get(key, value) == value for key, value in _FLANNEL_BACKEND.items())
 
 
 def inapplicable(topology: Topology) -> set[str]:

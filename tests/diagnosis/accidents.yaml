@@ -1053,3 +1053,84 @@
   cause: The ConfigMap kube-system/kube-proxy lacks the key config.conf, so kube-proxy crashes and Service changes are no
     longer programmed.
   expect: 'Cause: the key config\.conf was removed from configmap kube-system/kube-proxy'
+- id: external-cloud-provider-without-controller
+  source: https://github.com/digitalocean/digitalocean-cloud-controller-manager/issues/281
+  story: Ran the kubelet with an external cloud provider, but no cloud controller ever initialized the node.
+  lab: 1-node
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      edit() { local new; new=$(sed "$2" "$1"); [ "$new" != "$(cat "$1")" ] || { echo "edit did not apply to $1: $2" >&2; exit 1; }; printf '%s\n' "$new" >"$1"; }
+      edit /etc/default/kubelet 's|^KUBELET_EXTRA_ARGS=$|&--cloud-provider=external|'
+      systemctl restart kubelet
+      # The kubelet adds this taint when it registers with that flag.
+      kubectl taint node m1 --overwrite node.cloudprovider.kubernetes.io/uninitialized=true:NoSchedule
+      kubectl -n kube-system delete pods -l k8s-app=kube-dns --timeout=120s
+  confirm:
+    node: m1
+    run: |
+      kc() { kubectl --request-timeout=10s "$@"; }
+      systemctl is-active -q kubelet
+      [ "$(kc -n kube-system get pods -l k8s-app=kube-dns -o jsonpath='{.items[*].status.conditions[?(@.type=="PodScheduled")].reason}')" = 'Unschedulable Unschedulable' ]
+  cause: m1 keeps the taint node.cloudprovider.kubernetes.io/uninitialized, because its kubelet has --cloud-provider=external and no cloud controller manager runs, so CoreDNS and other pods cannot be scheduled.
+  expect: 'uninitialized.*because --cloud-provider=external was added'
+- id: node-cidr-allocation-off
+  source: https://github.com/kubernetes/community/issues/5339
+  story: The controller manager lacked the flags that hand out pod subnets, and Flannel crashed on a node that registered afterwards.
+  lab: 1-master-1-worker
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      edit() { local new; new=$(sed "$2" "$1"); [ "$new" != "$(cat "$1")" ] || { echo "edit did not apply to $1: $2" >&2; exit 1; }; printf '%s\n' "$new" >"$1"; }
+      newest() { crictl ps -a -q --name "^$1\$" | head -1 | grep .; }
+      f=/etc/kubernetes/manifests/kube-controller-manager.yaml
+      old=$(newest kube-controller-manager)
+      edit $f '/^    - --allocate-node-cidrs=true$/d; /^    - --cluster-cidr=/d'
+      for i in $(seq 90); do now=$(crictl ps -q --name '^kube-controller-manager$'); [ -n "$now" ] && [[ $now != *"$old"* ]] && break; sleep 1; done
+      [ -n "$now" ]
+      [[ $now != *"$old"* ]]
+      sleep 25
+  - node: w1
+    run: |
+      systemctl stop kubelet
+  - node: m1
+    run: |
+      kubectl delete node w1
+      kubectl delete pods -A --field-selector spec.nodeName=w1 --force --grace-period=0
+  - node: w1
+    run: |
+      systemctl start kubelet
+  confirm:
+    node: m1
+    run: |
+      kc() { kubectl --request-timeout=10s "$@"; }
+      cidr=$(kc get node w1 -o jsonpath='{.spec.podCIDR}')
+      [ -z "$cidr" ]
+      [ "$(kc -n kube-flannel get pods --field-selector spec.nodeName=w1 -o jsonpath='{.items[0].status.containerStatuses[0].restartCount}')" -ge 2 ]
+  cause: kube-controller-manager lacks --allocate-node-cidrs and --cluster-cidr, so the re-registered node w1 has no podCIDR and Flannel crashes there.
+  expect: 'no pod CIDR, because --allocate-node-cidrs=true was removed'
+- id: kubelet-client-identity-wrong
+  source: https://github.com/opsnull/follow-me-install-kubernetes-cluster/issues/278
+  story: The API server used a hand-made certificate for the user "kubernetes" towards kubelets, and logs and exec were refused.
+  lab: 1-node
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      newest() { crictl ps -a -q --name "^$1\$" | head -1 | grep .; }
+      cd /etc/kubernetes/pki
+      openssl req -new -key apiserver-kubelet-client.key -subj /CN=kubernetes -out /tmp/client.csr
+      openssl x509 -req -in /tmp/client.csr -CA ca.crt -CAkey ca.key -set_serial "$(date +%s)" -days 365 -extfile <(printf 'keyUsage=critical,digitalSignature,keyEncipherment\nextendedKeyUsage=clientAuth\n') -out apiserver-kubelet-client.crt
+      rm /tmp/client.csr
+      crictl --timeout 60s stop --timeout 5 "$(newest kube-apiserver)"
+  confirm:
+    node: m1
+    run: |
+      kc() { kubectl --request-timeout=10s "$@"; }
+      steady() { local i p; for i in 1 2 3 4; do kc get --raw /readyz >/dev/null || return 1; p=$(kc get pods -A --no-headers) || return 1; awk '{split($3, r, "/"); if (r[1] != r[2] || $4 != "Running") bad = 1} END {exit bad}' <<<"$p" || return 1; kc wait --for=condition=Ready nodes --all --timeout=5s >/dev/null || return 1; sleep 5; done; }
+      kc -n kube-system logs etcd-m1 --tail=1 2>&1 | grep -q 'user=kubernetes,'
+      steady || exit 1
+  cause: apiserver-kubelet-client.crt on m1 was reissued with CN=kubernetes, a user without RBAC access to the kubelet API, so logs, exec and port-forward are forbidden.
+  expect: 'Cause: .*apiserver-kubelet-client.crt on m1 was replaced, and identifies the user kubernetes'

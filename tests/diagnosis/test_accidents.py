@@ -1,11 +1,14 @@
 """Tests the diagnosis of accidents that were recorded on real labs with bench/accidents.py."""
 
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 import yaml
 from recordings import DIRECTORY, SUFFIX, Recording
+
+from labtool.diagnosis.model import HOST
 
 ACCIDENTS = yaml.safe_load(Path(__file__).with_name("accidents.yaml").read_bytes())
 
@@ -47,3 +50,28 @@ def test_broken_scheduler_explains_all_test_pods_that_stay_pending():
     recording = Recording.load(DIRECTORY / f"scheduler-config-without-kubeconfig{SUFFIX}")
     causes = recording.diagnoses()["verify"].causes
     assert [cause.component for cause in causes] == ["kube-scheduler"]
+
+
+@pytest.mark.parametrize("load", [1, 40])
+@pytest.mark.parametrize(
+    "name",
+    [
+        "advertise-address-wrong",
+        "cluster-admins-binding-missing",
+        "etcd-server-cert-expired",
+        "external-cloud-provider-without-controller",
+    ],
+)
+def test_verify_repeats_the_first_cause_of_status_whatever_the_load(name, load):
+    recording = Recording.load(DIRECTORY / f"{name}{SUFFIX}")
+    diagnoses = replace(recording, facts={**recording.facts, "load": load}).diagnoses()
+    status, verify = (diagnosis.causes[0] for diagnosis in diagnoses.values())
+    assert (verify.what, verify.next_step) == (status.what, status.next_step)
+    assert verify.shown_by or verify.follow
+
+
+def test_timeouts_on_an_overloaded_host_do_not_blame_a_harmless_change():
+    recording = Recording.load(DIRECTORY / f"overloaded/kubelet-reserves-resources{SUFFIX}")
+    diagnosis = recording.diagnoses()["verify"]
+    assert [(c.component, c.confidence) for c in diagnosis.causes] == [(HOST, "possible")]
+    assert "kubeReserved" in diagnosis.notes[0].what

@@ -3,6 +3,7 @@
 import copy
 import json
 from dataclasses import asdict, fields, replace
+from unittest.mock import MagicMock
 
 import pytest
 import recordings
@@ -393,3 +394,80 @@ def test_overloaded_host_does_not_hide_a_firewall_rule_that_drops_packets(load):
     topology, observation = recordings.load("firewall-blocks-kubelet-port")
     diagnosis = diagnose(topology, replace(observation, load=load))
     assert "Cause: a firewall rule on w1 drops packets" in diagnosis.causes[0].what
+
+
+def cut_off_pod_network(lab):
+    """Let m1's connection to m2's end of the tunnel time out."""
+    address = lab.m2["interfaces"]["flannel.1"]["addresses"][0].partition("/")[0]
+    lab.data["nodes"]["m1"]["tunnels"] = {address: "timed out"}
+
+
+@pytest.mark.parametrize(("vni", "last_byte", "count"), [(1, "01", 0), (1, "02", 1), (2, "02", 0)])
+def test_mac_address_that_flannel_has_not_published_is_a_fault(lab, vni, last_byte, count):
+    data = f'{{"VNI":{vni},"VtepMAC":"6a:00:00:00:00:01"}}'
+    lab.data["api"]["nodes"]["m2"]["flannel"] = {"backend-data": data}
+    lab.m2["interfaces"]["flannel.1"]["mac"] = f"6a:00:00:00:00:{last_byte}"
+    if count:
+        cut_off_pod_network(lab)
+    causes = lab.diagnose().causes
+    assert ["VtepMAC" in cause.what for cause in causes] == [True] * count
+
+
+def test_tunnel_that_carries_no_traffic_is_reported_without_a_known_cause(lab):
+    cut_off_pod_network(lab)
+    cause = lab.cause()
+    assert cause.what == "the pod network does not carry traffic between m1 and m2"
+    assert cause.confidence == "unknown"
+
+
+def test_firewall_that_drops_only_the_test_connection_is_no_fault_of_the_tunnel(lab):
+    cut_off_pod_network(lab)
+    rule = "iptables -A INPUT -s 10.244.0.0/16 -p tcp --dport 10250 -j DROP"
+    lab.m2["firewall"] = [{"rule": rule, "packets": 2, "command": "iptables-save"}]
+    assert lab.diagnose().causes == ()
+
+
+def test_stale_reservations_explain_only_a_lack_of_pod_addresses(lab):
+    lab.m2["stale_addresses"] = {"/var/lib/cni/networks/cbr0": 251}
+    error = 'failed to setup network for sandbox: plugin type="flannel" failed (add): '
+    lab.data["api"]["sandbox_errors"] = {"m2": f"{error}no IP addresses available in range set"}
+    assert "Cause: /var/lib/cni/networks/cbr0 on m2 reserves 251 addresses" in lab.cause().what
+    lab.data["api"]["sandbox_errors"] = {"m2": f"{error}permission denied"}
+    assert "reserves" not in lab.cause().what
+
+
+def test_change_to_any_other_part_is_a_possible_cause_of_an_unexplained_failure(lab):
+    lab.edit(SCHEDULER, "--profiling=false", "--profiling=true")
+    cut_off_pod_network(lab)
+    diagnosis = lab.diagnose()
+    assert "Possible cause: --profiling in" in diagnosis.causes[0].what
+    assert diagnosis.notes == ()
+
+
+def test_unready_workload_of_the_user_is_a_note_and_never_a_cause(lab):
+    lab.data["api"]["unready"] = [{"namespace": "shop", "name": "deployment/web"}]
+    cut_off_pod_network(lab)
+    diagnosis = lab.diagnose()
+    assert [note.command for note in diagnosis.notes] == [
+        "labtool explain lab deployment/web -n shop"
+    ]
+    assert "web" not in diagnosis.causes[0].what
+
+
+@pytest.mark.parametrize(
+    ("slow", "previous", "count"), [(1, 0, 2), (2, 0, 2), (1, 1, 1), (0, 0, 1)]
+)
+def test_new_timeout_is_observed_again_before_it_is_reported(lab, slow, previous, count):
+    lab.m2["components"]["kube-apiserver"]["health"].update(status=0, text="timed out")
+    timed_out = Observation.from_dict(lab.data)
+    observer = MagicMock()
+    observer.observe.side_effect = [timed_out] * slow + [HEALTHY]
+    result = examine.observe_in_detail(TOPOLOGY, observer, timed_out if previous else HEALTHY)
+    assert observer.observe.call_count == count
+    assert (result is timed_out) == (slow + previous == 2)
+
+
+def test_unit_that_exits_after_an_ordinary_error_is_quoted():
+    cause = diagnose(*recordings.load("cpu-manager-policy-static")).causes[0]
+    assert cause.what.startswith("kubelet on w1 exits with code 1. Cause: cpuManagerPolicy")
+    assert "could not restore state from checkpoint" in cause.evidence[0]

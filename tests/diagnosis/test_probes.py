@@ -68,3 +68,26 @@ def test_probe_that_fails_leaves_the_facts_of_the_others(tmp_path):
         (tmp_path / f"{name}.py").write_text(f"def collect(request):\n    {body}\n")
     output = subprocess.check_output(collector_command(scripts, {"a": 1}))
     assert json.loads(output) == {"echo": {"a": 1}, "errors": ["KeyError('x')"]}
+
+
+@pytest.mark.parametrize(("sandboxes", "stale"), [("aaa\nccc\n", 2), ("", None)])
+def test_reservations_are_stale_if_their_sandbox_is_gone(tmp_path, monkeypatch, sandboxes, stale):
+    (directory := tmp_path / "cbr0").mkdir()
+    owners = {"10.244.0.2": "aaa", "10.244.0.3": "bbb", "fd00::4": "bbb"}
+    for name, owner in {**owners, "last_reserved_ip.0": "10.244.0.3", "lock": ""}.items():
+        (directory / name).write_text(f"{owner}\r\neth0")
+    monkeypatch.setattr(network, "_RESERVATIONS", tmp_path)
+    monkeypatch.setattr(network, "command_output", lambda *_, **__: sandboxes)
+    assert network._stale_addresses(1) == (stale and {str(directory): stale})
+
+
+def test_tunnel_test_connects_only_to_the_gateways_on_the_tunnel_device(monkeypatch):
+    routes = [{"gateway": "127.0.0.1", "dev": "flannel.1"}, {"gateway": "127.0.0.2", "dev": "eth0"}]
+    routes.append({"dev": "flannel.1"})
+    monkeypatch.setattr(
+        network, "command_output", lambda *argv, **_: json.dumps(routes) if "route" in argv else ""
+    )
+    request = {"timeout": 10, "connect": [], "resolve": [], "families": ["-4"], "own_chains": []}
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        request["tunnel"] = {"devices": ["flannel.1"], "port": server.getsockname()[1]}
+        assert network.collect(request)["tunnels"] == {"127.0.0.1": ""}

@@ -8,6 +8,7 @@ import threading
 import time
 from typing import Any
 
+import httpx2
 import pytest
 import recordings
 from plans import plan
@@ -185,3 +186,31 @@ def test_second_observation_does_not_wait_for_a_node_that_still_hangs(monkeypatc
         assert healthy.nodes.keys() - observer.observe(detailed=True).nodes.keys() == {"m2"}
     finally:
         release.set()
+
+
+def test_only_the_workloads_that_lack_ready_pods_are_listed():
+    def item(name, status, namespace="shop", **metadata):
+        metadata |= {"name": name, "namespace": namespace}
+        return {"metadata": metadata, "spec": {"replicas": 1}, "status": status}
+
+    items = {
+        "deployments": [
+            item("ready", {"readyReplicas": 1}),
+            item("stuck", {"readyReplicas": 1, "unavailableReplicas": 1}),
+            item("test", {}, "labtool-verify-limits"),
+        ],
+        "statefulsets": [item("rejected", {})],
+        "daemonsets": [item("ready", {"numberReady": 1})],
+        "pods": [
+            item("pending", {"phase": "Pending"}),
+            item("done", {"phase": "Succeeded"}),
+            item("owned", {}, ownerReferences=[{}]),
+            item("ready", {"conditions": [{"type": "Ready", "status": "True"}]}),
+        ],
+    }
+    transport = httpx2.MockTransport(
+        lambda request: httpx2.Response(200, json={"items": items[request.url.path.split("/")[-1]]})
+    )
+    with httpx2.Client(base_url="https://127.0.0.1", transport=transport) as http:
+        names = [workload["name"] for workload in api_facts._unready(http, plan("1-node"))]
+    assert names == ["deployment/stuck", "statefulset/rejected", "pod/pending"]

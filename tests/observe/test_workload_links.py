@@ -301,3 +301,42 @@ def test_explain_accepts_the_forms_of_kubectl(line, parsed):
 def test_explain_rejects_malformed_arguments(line, message, capsys):
     assert cli.run(["explain", *line.split()]) == 2
     assert message in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("ports", "cause"), [([], "add a startupProbe"), ([{"containerPort": 80}], "8080")]
+)
+def test_liveness_probe_that_kills_a_container_before_it_listens_is_a_slow_start(
+    data, ports, cause
+):
+    for pod in copies(data, "pods", "probe-path"):
+        pod["spec"]["containers"][0]["ports"] = ports
+        for event in data[f"events {SHOP} {pod['metadata']['uid']}"]:
+            if event["reason"] == "Unhealthy":
+                event["message"] = "Liveness probe failed: dial tcp: connect: connection refused"
+        data[f"listeners m1 {pod['metadata']['uid']}"] = []
+    summary = links(data, "po/probe-path")[-1].summary
+    assert cause in summary
+    assert ("before it has opened port 8080" in summary) == (not ports)
+
+
+def test_volume_whose_node_affinity_matches_no_node_is_named(data):
+    expression = {"key": "kubernetes.io/hostname", "operator": "In", "values": ["gone"]}
+    affinity = {"required": {"nodeSelectorTerms": [{"matchExpressions": [expression]}]}}
+    name = copies(data, "persistentvolumeclaims", "bound")[0]["spec"]["volumeName"]
+    volume = {"metadata": {"name": name}, "spec": {"nodeAffinity": affinity}}
+    data[f"objects persistentvolumes metadata.name={name}"] = [volume]
+    for pod in copies(data, "pods", "huge"):
+        pod["spec"]["containers"][0]["resources"] = {}
+        pod["spec"]["volumes"] = [{"name": "a", "persistentVolumeClaim": {"claimName": "bound"}}]
+    assert links(data, "po/huge")[-1].summary.endswith(
+        f"PersistentVolume {name} requires kubernetes.io/hostname In (gone), "
+        "which matches no existing node"
+    )
+
+
+def test_service_account_in_another_namespace_is_pointed_out(data):
+    account = {"metadata": {"name": "absent", "namespace": LOCKED}}
+    data["objects serviceaccounts metadata.name=absent"] = [account]
+    summary = links(data, "sts/account")[-1].summary
+    assert summary.endswith(f"in namespace {SHOP}; absent exists in namespace {LOCKED}")

@@ -28,7 +28,8 @@
   load: 37
   causes:
     - "m2 is off (stopped 19 min ago)"
-    - "this host is overloaded: the load average is 37 per CPU"
+    - "flannel on m1: no response over http from pod probe-m3 to 10.244.1.12:8080.
+      Possible cause: this host is overloaded, with a load average of 37 per CPU"
   failed:
     "HOST-MACHINE-ID": {what: "m2 (host causes-lab-m2) did not respond", kind: timeout, subject: [machine, m2]}
     "PKI-ONE-CA": {what: "m2 (host causes-lab-m2) did not respond", kind: timeout, subject: [machine, m2]}

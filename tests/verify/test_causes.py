@@ -92,9 +92,8 @@ def causes_for(
     """Return the causes if these rows fail, and assert that they do not depend on the wording."""
     facts = facts or Facts()
     results = results_for(lab, failed, facts)
-    causes = causes_of(lab, results, facts)
-    assert blamed(causes_of(lab, reworded(results), facts)) == blamed(causes)
-    return causes
+    assert blamed(lab, reworded(results), facts) == blamed(lab, results, facts)
+    return causes_of(lab, results, facts)
 
 
 def reworded(results: list[Result], text: str = NONSENSE) -> list[Result]:
@@ -105,9 +104,15 @@ def reworded(results: list[Result], text: str = NONSENSE) -> list[Result]:
     ]
 
 
-def blamed(causes: tuple[Cause, ...]) -> list[Cause]:
-    """Return the causes without their messages."""
-    return [replace(cause, what="", evidence=()) for cause in causes]
+def blamed(lab: Topology, results: list[Result], facts: Facts) -> list[Cause]:
+    """Return the causes and their evidence, without the checks' own messages."""
+    texts = [r.failure.problem for r in results if r.failure]
+
+    def masked(line: str) -> str:
+        return "a check's message" if any(text in line for text in texts) else line
+
+    causes = causes_of(lab, results, facts)
+    return [replace(c, what="", evidence=tuple(map(masked, c.evidence))) for c in causes]
 
 
 @pytest.mark.parametrize("kind", Kind)
@@ -118,7 +123,7 @@ def test_verify_finds_the_same_causes_if_every_failure_is_reworded(
     for row in {row.check.name: row for row in check_registry.rows(three_masters)}.values():
         results = [Result.from_row(row, 0.1, Failure("", row.check.component, kind=kind))]
         first, second = (
-            blamed(causes_of(three_masters, reworded(results, text), Facts()))
+            blamed(three_masters, reworded(results, text), Facts())
             for text in ("lorem ipsum", NONSENSE)
         )
         assert first == second != [], row.id
@@ -417,7 +422,7 @@ def test_verify_blames_only_the_stopped_load_balancer_for_api_failures(
 def test_verify_blames_an_overloaded_host_for_timeouts_under_high_load(
     three_masters: Topology,
 ) -> None:
-    """No component is blamed for the timeouts, and unrelated faults are listed afterwards."""
+    """No component is blamed for the timeouts, and the faults that are certain come first."""
     failed = {
         "ETCD-HEALTH[m2]": timeout("the etcd member on m2 did not respond in time"),
         "KCM-HEALTHZ[m3]": (
@@ -425,8 +430,9 @@ def test_verify_blames_an_overloaded_host_for_timeouts_under_high_load(
         ),
         "ETCD-DATA[m1]": "/var/lib/etcd on m1 has mode 0755",
     }
-    host, other = causes_for(three_masters, failed, Facts(load=90))
-    assert host.what == "this host is overloaded: the load average is 90 per CPU"
+    other, host = causes_for(three_masters, failed, Facts(load=90))
+    assert host.what.endswith("cause: this host is overloaded, with a load average of 90 per CPU")
+    assert host.confidence == "possible"
     assert len(host.follow) == 2
     assert other.what == "etcd on m1: /var/lib/etcd on m1 has mode 0755"
     assert len(causes_for(three_masters, failed, Facts(load=8))) == 3

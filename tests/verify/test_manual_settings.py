@@ -244,3 +244,27 @@ def test_the_labs_kubeconfig_may_use_another_endpoint_of_the_same_cluster(three_
     api.get.return_value = {"endpoints": [{"addresses": ["192.0.2.1"]}]}
     with pytest.raises(CheckFailed, match=r"points to https://api\.test"):
         test_load_balancer.test_https(api, Lab(three_masters, {}))
+
+
+@pytest.mark.parametrize("row_id", ["PORTS-OPEN[m1:8472]", "CNI-FLANNEL-VXLAN[m1]"])
+@pytest.mark.parametrize(
+    ("backend", "passes"),
+    [
+        ({"Type": "host-gw", "VNI": 1, "Port": 8472}, True),
+        ({"Type": "vxlan", "Port": 4789}, True),
+        ({"Type": "vxlan", "VNI": 1, "Port": 8472, "MTU": 1480}, False),
+        (None, False),
+    ],
+)
+def test_vxlan_checks_apply_only_to_the_default_backend_of_flannel(
+    three_masters, fake_node, row_id, backend, passes
+):
+    def fail():
+        raise CheckFailed("no VXLAN device")
+
+    (row,) = check_registry.select(check_registry.rows(three_masters), [row_id])
+    session = Session(Order(three_masters, []))
+    session.functions[row.id], session._api = fail, MagicMock()
+    session._api.get.return_value = {"data": {"net-conf.json": json.dumps({"Backend": backend})}}
+    with nullcontext() if passes else pytest.raises(CheckFailed, match="no VXLAN"):
+        session.run(row, {"m1": fake_node("m1")})

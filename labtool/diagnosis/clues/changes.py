@@ -6,6 +6,7 @@ import posixpath
 import re
 from collections.abc import Iterator
 
+from labtool.diagnosis.clues.credentials import client_name
 from labtool.diagnosis.clues.node_view import KUBELET_CONFIG, NodeView
 from labtool.diagnosis.clues.parsing import Edit, InvalidFileError, edits, parse
 from labtool.diagnosis.clues.static_pods import DEFAULT_DIRECTORY
@@ -62,7 +63,8 @@ def _affected(view: NodeView, path: str, role: str) -> list[str | Part]:
 
 def _deployed_file(view: NodeView, row: Json) -> Iterator[Clue]:
     path, where = row["path"], f"{row['path']} on {view.name}"
-    affects, terms = _affected(view, path, row["role"]), (posixpath.basename(path),)
+    affects = _affected(view, path, row["role"])
+    terms: tuple[str, ...] = (posixpath.basename(path),)
     is_manifest = posixpath.dirname(path) == DEFAULT_DIRECTORY
     if row["change"] == "missing":
         # A unit starts without its environment files, which the dash before the path allows.
@@ -78,6 +80,8 @@ def _deployed_file(view: NodeView, row: Json) -> Iterator[Clue]:
     elif not row["content"]:
         terms += ("decrypt", "transform") if "encryption" in path else ()
         what = f"{where} was replaced"
+        if user := client_name(view, path):
+            what, terms = f"{what}, and identifies the user {user}", (*terms, f"user {user}")
         yield view.clue(Weight.CHANGE, what, affects, f"ls -l {path}", terms=terms, file=path)
     else:
         try:

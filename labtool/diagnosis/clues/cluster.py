@@ -73,7 +73,9 @@ def clues(topology: Topology, observation: Observation) -> Iterator[Clue]:
             command,
             ("tls: internal error",),
             fix=fix,
+            is_state=True,
         )
+    yield from (_unready(topology, **workload) for workload in api.unready or ())
     for namespace, name in api.policies or ():
         what = f"the NetworkPolicy {namespace}/{name} restricts the traffic of system pods"
         command = _kubectl(topology, f"describe networkpolicy {name} -n {namespace}")
@@ -81,9 +83,20 @@ def clues(topology: Topology, observation: Observation) -> Iterator[Clue]:
     for managed in api.objects or ():
         yield from _object(topology, managed)
     if api.nodes:
-        for node in topology.cluster_nodes:
-            yield from _registration(topology, node, api.nodes.get(node.name))
-        yield from _taints(topology, api.nodes)
+        yield from _nodes(topology, api.nodes)
+
+
+def _nodes(topology: Topology, nodes: dict[str, Json]) -> Iterator[Clue]:
+    for node in topology.cluster_nodes:
+        yield from _registration(topology, node, nodes.get(node.name))
+    yield from _taints(topology, nodes)
+
+
+def _unready(topology: Topology, namespace: str, name: str) -> Clue:
+    """Point to `explain`. A user's workload breaks no part of the lab, so this stays a note."""
+    command = f"labtool explain {topology.name} {name} -n {namespace}"
+    what = f"{name} in namespace {namespace} is not ready. To find out why: {command}"
+    return Clue(Weight.CHANGE, what, (), "", command, loaded=False, is_state=True)
 
 
 def _kubectl(topology: Topology, arguments: str) -> str:
@@ -154,10 +167,11 @@ def _registration(topology: Topology, node: Node, registered: Json | None) -> It
         return
     if not registered["pod_cidrs"] and topology.pod_network:
         what, plugin = f"Node {name} has no pod CIDR", Part(topology.pod_network, name)
-        yield Clue(Weight.CHANGE, what, (plugin,), name, command, ("pod cidr",))
+        yield Clue(Weight.CHANGE, what, (plugin,), name, command, ("pod cidr",), is_state=True)
     if (addresses := registered["addresses"]) and node.address not in addresses:
         what = f"Node {name} reports the address {addresses[0]}, not {node.address}"
-        yield Clue(Weight.CHANGE, what, (kubelet, Part(API)), name, command, (addresses[0],))
+        parts = (kubelet, Part(API))
+        yield Clue(Weight.CHANGE, what, parts, name, command, (addresses[0],), is_state=True)
 
 
 def _taints(topology: Topology, nodes: dict[str, Json]) -> Iterator[Clue]:
@@ -185,4 +199,5 @@ def _taints(topology: Topology, nodes: dict[str, Json]) -> Iterator[Clue]:
                 terms=("unschedulable",) if is_cordon else ("untolerated taint",),
                 outlook="new pods stay Pending",
                 loaded=False,
+                is_state=True,
             )

@@ -57,6 +57,14 @@ def _certificates(view: NodeView, path: str) -> list[x509.Certificate]:
     return _parse(view.facts.certificates.get(path, {}).get("pem", ()))
 
 
+def client_name(view: NodeView, path: str) -> str:
+    """Return the user that a client certificate or a kubeconfig authenticates as, if known."""
+    pems = view.facts.kubeconfigs.get(path, {}).get("pem", ())[:1]
+    chain = _certificates(view, path) if "client" in PurePosixPath(path).name else _parse(pems)
+    names = chain[0].subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME) if chain else []
+    return str(names[0].value) if names else ""
+
+
 def shared(views: Sequence[NodeView]) -> Iterator[Clue]:
     """Yield a clue for each node whose CAs or shared keys differ from those of the other nodes."""
     cas = {v.name: {p: set(certs) for p in _CAS if (certs := _certificates(v, p))} for v in views}

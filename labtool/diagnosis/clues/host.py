@@ -26,7 +26,8 @@ def clues(view: NodeView, observation: Observation) -> Iterator[Clue]:
     yield from _anonymous_requests(view)
     for error in view.facts.errors:
         what = f"some facts about {view.name} are unknown, because a probe failed: {error}"
-        yield Clue(Weight.CHANGE, what, (), view.name, f"labtool verify {view.topology.name}")
+        command = f"labtool verify {view.topology.name}"
+        yield Clue(Weight.CHANGE, what, (), view.name, command, loaded=False)
 
 
 def _units(view: NodeView) -> Iterator[Clue]:

@@ -29,6 +29,9 @@ _CNI_DIRECTORY = "/etc/cni/net.d"
 _BRIDGE = "cni0"
 # How long a CNI plugin may take to add its routes.
 _SETTLE_SECONDS = 10
+# A node that is switched off leaves a few reservations behind.
+_MANY_ADDRESSES = 32
+_VTEP = re.compile(r'"VNI": ?(\d+), ?"VtepMAC": ?"([\da-fA-F:]+)"')
 _FORWARDING = ("net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding")
 
 
@@ -41,6 +44,8 @@ def clues(view: NodeView, observation: Observation) -> Iterator[Clue]:
         yield from _mtu(view, observation)
         yield from _routes(view)
         yield from _pod_routes(view, observation)
+        yield from _tunnel_end(view, observation)
+        yield from _stale_addresses(view)
         yield from _cni_configuration(view)
         yield from _resolver(view)
 
@@ -155,6 +160,44 @@ def _pod_routes(view: NodeView, observation: Observation) -> Iterator[Clue]:
             what = f"{view.name} has no route to {cidr}, the pod CIDR of {name}"
             fix = f"restart the {plugin} pod on {view.name}"
             yield view.clue(Weight.FAULT, what, [NETWORK], "ip route", fix=fix)
+
+
+def _tunnel_end(view: NodeView, observation: Observation) -> Iterator[Clue]:
+    """Yield a clue if Flannel has published other addresses than the node has."""
+    nodes = (observation.api.nodes if observation.api else None) or {}
+    published, plugin = nodes.get(view.name, {}).get("flannel", {}), view.topology.pod_network
+    process = view.facts.components.get(plugin, Instance()).process
+    if not (process and view.facts.time - process["started"] > _SETTLE_SECONDS and len(nodes) > 1):
+        return
+    for vni, mac in _VTEP.findall(published.get("backend-data", "")):
+        device = f"flannel.{vni}"
+        actual = (view.facts.interfaces or {}).get(device, {}).get("mac")
+        if actual and actual != mac.lower():
+            what = (
+                f"{device} on {view.name} has the MAC address {actual}, but the other nodes send "
+                f"pod traffic to {mac}, the VtepMAC in the annotations of its Node"
+            )
+            fix = view.shell(f"ip link set {device} address {mac}")
+            yield view.clue(
+                Weight.FAULT, what, [NETWORK, plugin], f"ip link show {device}", fix=fix
+            )
+    if (address := published.get("public-ip")) and address not in view.node.addresses:
+        what = f"the annotations of Node {view.name} make flannel send its pod traffic to {address}"
+        yield view.clue(Weight.CHANGE, what, [plugin, NETWORK], "ip address", is_state=True)
+
+
+def _stale_addresses(view: NodeView) -> Iterator[Clue]:
+    for directory, count in (view.facts.stale_addresses or {}).items():
+        if count >= _MANY_ADDRESSES:
+            yield view.clue(
+                Weight.CHANGE,
+                f"{directory} on {view.name} reserves {count} addresses for pods that do not exist",
+                filter(None, [view.topology.pod_network, RUNTIME]),
+                f"grep -r . {directory}",
+                terms=("no IP addresses available",),
+                fix=f"delete the files in {directory} whose ID is not listed by `crictl pods -q`",
+                loaded=False,
+            )
 
 
 def _cni_configuration(view: NodeView) -> Iterator[Clue]:

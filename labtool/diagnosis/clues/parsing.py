@@ -28,6 +28,7 @@ _EFFECTS = {
     ),
     "--anonymous-auth": ("statuscode: 401",),
     "--allocate-node-cidrs": ("pod cidr",),
+    "serverTLSBootstrap|--rotate-server-certificates": ("kubelet-serving",),
     "disabled_plugins": ("unknown service",),
 }
 _LONG_PREFIX = re.compile(

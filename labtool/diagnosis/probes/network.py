@@ -8,12 +8,14 @@ import re
 import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
 from labtool.node_scripts.helpers import command_output, read_text
 
 _RESPONSE_CODES = {0: "", 2: "SERVFAIL", 3: "NXDOMAIN", 5: "REFUSED"}
 _MAX_RULES = 50
+_RESERVATIONS = Path("/var/lib/cni/networks")
 
 
 def _connect(host: str, port: int, timeout: float) -> str:
@@ -55,6 +57,7 @@ def _interfaces(timeout: float) -> dict[str, dict[str, Any]] | None:
         link["ifname"]: {
             "up": "UP" in link["flags"],
             "mtu": link["mtu"],
+            "mac": link.get("address"),
             "addresses": [f"{a['local']}/{a['prefixlen']}" for a in link.get("addr_info", ())],
         }
         for link in links
@@ -104,6 +107,20 @@ def _firewall(request: dict[str, Any]) -> list[dict[str, Any]]:
     ]
 
 
+def _stale_addresses(timeout: float) -> dict[str, int] | None:
+    """Count the reservations of the host-local plugin whose pod sandbox does not exist."""
+    owners = {
+        path: read_text(str(path)).split()[:1]
+        for path in _RESERVATIONS.glob("*/*")
+        if re.fullmatch(r"[\da-f]*[.:][\da-f.:]+", path.name)
+    }
+    sandboxes = owners and set(command_output("crictl", "pods", "-q", timeout=timeout).split())
+    if not sandboxes:
+        return None
+    stale = [str(path.parent) for path, owner in owners.items() if sandboxes.isdisjoint(owner)]
+    return {directory: stale.count(directory) for directory in set(stale)}
+
+
 def collect(request: dict[str, Any]) -> dict[str, Any]:
     """Return the facts about the node's network."""
     timeout = request["timeout"]
@@ -115,17 +132,25 @@ def collect(request: dict[str, Any]) -> dict[str, Any]:
             (q, pool.submit(_query, (q["host"], 53), q["name"], timeout))
             for q in request["resolve"]
         ]
+        stale = pool.submit(_stale_addresses, timeout) if request.get("detailed") else None
+        routes = [r for family in request["families"] for r in _ip(timeout, family, "route") or ()]
+        tunnel = request.get("tunnel") or {"devices": ()}
+        tunnels = {
+            route["gateway"]: pool.submit(_connect, route["gateway"], tunnel["port"], timeout)
+            for route in routes
+            if route.get("dev") in tunnel["devices"] and "gateway" in route
+        }
         facts = {
             "interfaces": _interfaces(timeout),
-            "routes": [
-                r for family in request["families"] for r in _ip(timeout, family, "route") or ()
-            ],
+            "routes": routes,
             "listeners": _listeners(timeout),
         }
     return {
         **facts,
         "connections": [{**target, "error": result.result()} for target, result in connections],
         "queries": [{**query, "error": result.result()} for query, result in queries],
+        "tunnels": {address: result.result() for address, result in tunnels.items()},
+        "stale_addresses": stale.result() if stale else None,
         # Read the counters last, so that they include the test connections.
         "firewall": _firewall(request),
         "queueing": re.findall(r"(?m)^qdisc (?:netem|tbf) .*$", command_output("tc", "qdisc")),

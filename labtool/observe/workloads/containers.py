@@ -247,7 +247,7 @@ class _Container:
         # A liveness probe that fails leaves the container ready until the kubelet kills it.
         if "liveness" in kinds and self._probe_event("liveness"):
             if self._port_problem("liveness"):
-                yield self._failed_probe("liveness")
+                yield self._failed_probe("liveness", self._event("Killing", containing="liveness"))
             summary = f"the liveness probe of {self._title} has failed before"
             yield check.link(State.WARNING, summary, self._probe_event("liveness"))
         else:
@@ -272,11 +272,32 @@ class _Container:
         problem = network.listener_problem(self._facts.listeners(self._pod), port, "TCP", "the pod")
         return f"it uses port {port}, but {problem}" if problem else ""
 
+    def _may_start_slowly(self, kind: str) -> bool:
+        """Return whether nothing suggests that the probe has the wrong port."""
+        handler = self._handler(kind)
+        port = network.port_number([self._spec], handler["port"], "TCP") if handler else None
+        if "running" in self._status["state"] and self._facts.listeners(self._pod):
+            return False
+        declared = [item["containerPort"] for item in self._spec.get("ports", ())]
+        return port is not None and (port in declared or not declared)
+
+    def _slow_start(self, kind: str) -> str:
+        probe = self._spec[f"{kind}Probe"]
+        delay, period = probe.get("initialDelaySeconds", 0), probe["periodSeconds"]
+        remedy = "raise failureThreshold" if "startupProbe" in self._spec else "add a startupProbe"
+        return (
+            f"it is killed after about {delay + period * probe['failureThreshold']} s, before it "
+            f"has opened port {self._handler(kind)['port']}. If it needs longer to start, {remedy} "
+            f"or raise initialDelaySeconds (now {delay})"
+        )
+
     def _failed_probe(self, kind: str, killing: str = "") -> Link:
         event, handler = self._probe_event(kind), self._handler(kind)
         port = handler.get("port")
         if status := re.search(r"statuscode: (\d+)", event):
             cause = f"GET {handler.get('path')} on port {port} returns {status[1]}"
+        elif killing and "connection refused" in event and self._may_start_slowly(kind):
+            cause = self._slow_start(kind)
         elif problem := self._port_problem(kind):
             cause = problem
         elif "connection refused" in event:

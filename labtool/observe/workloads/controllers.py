@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from labtool.console import counted
 from labtool.observe.api import Json
 from labtool.observe.workloads import pods, scheduling
@@ -105,6 +107,9 @@ def _rejection(facts: Facts, controller: Json, *, missing: bool) -> Link | None:
         return None
     causes = (cause for text, cause in _REJECTIONS.items() if text in error)
     summary = f"pods cannot be created: {next(causes, 'the API server rejects them')}"
+    if account := re.search(r"looking up service account ([^/\s]+)/([^:\s]+)", error):
+        others = facts.alternatives("serviceaccounts", account[1], account[2])
+        summary = "; ".join([f"{summary} in namespace {account[1]}", *others])
     command = kubectl(controller, "get events --field-selector reason=FailedCreate")
     return Check("admission", controller).broken(summary, error, commands=(command,))
 

@@ -8,10 +8,19 @@ from decimal import Decimal
 from lightkube.utils.quantity import parse_quantity
 
 from labtool.observe.api import Json
-from labtool.observe.workloads import references
+from labtool.observe.workloads import claims, references
 from labtool.observe.workloads.facts import Facts
 from labtool.observe.workloads.labels import format_labels, format_selector, labels_of, selects
-from labtool.observe.workloads.link import Check, Link, Links, State, condition, listed, name_of
+from labtool.observe.workloads.link import (
+    Check,
+    Link,
+    Links,
+    State,
+    condition,
+    listed,
+    name_of,
+    namespace_of,
+)
 
 # How long a working scheduler may take before a pod counts as ignored.
 _PATIENCE_SECONDS = 30
@@ -57,7 +66,7 @@ def links(facts: Facts, pod: Json) -> Links:
 
 def _unschedulable(facts: Facts, pod: Json, message: str) -> Link:
     nodes = facts.items("nodes")
-    obstacles = [list(_obstacles(pod["spec"], node)) for node in nodes]
+    obstacles = [[*_obstacles(pod["spec"], n), *_volume_obstacles(facts, pod, n)] for n in nodes]
     eligible = [n for n, reasons in zip(nodes, obstacles, strict=True) if not reasons]
     # If a node would fit but for its own problem, the cluster is at fault.
     failed = [name_of(node) for node in eligible if _problems(node)]
@@ -112,6 +121,21 @@ def _obstacles(spec: Json, node: Json) -> Iterator[str]:
             cordoned = taint["key"] == "node.kubernetes.io/unschedulable"
             yield "the node is cordoned" if cordoned else untolerated
     yield from _oversized_requests(spec, node["status"].get("allocatable", {}))
+
+
+def _volume_obstacles(facts: Facts, pod: Json, node: Json) -> Iterator[str]:
+    for claim_name in claims.claim_names(pod):
+        claim = facts.get("persistentvolumeclaims", namespace_of(pod), claim_name)
+        name = claim.get("spec", {}).get("volumeName")
+        spec = facts.get("persistentvolumes", "", name).get("spec", {}) if name else {}
+        terms = spec.get("nodeAffinity", {}).get("required", {}).get("nodeSelectorTerms", ())
+        matching = [n for n in facts.items("nodes") if any(selects(t, labels_of(n)) for t in terms)]
+        if terms and node not in matching:
+            which = f"only {listed(map(name_of, matching))}" if matching else "no existing node"
+            yield (
+                f"the node affinity of its PersistentVolume {name} requires "
+                f"{' or '.join(map(format_selector, terms))}, which matches {which}"
+            )
 
 
 def _tolerates(toleration: Json, taint: Json) -> bool:

@@ -10,13 +10,14 @@ import uuid
 from collections.abc import Collection
 from typing import Any
 
+from labtool.diagnosis.parts import TEST_NAMESPACE
 from labtool.plan.topology import Topology
 from labtool.spec.versions import images
 
 Json = dict[str, Any]
 Manifests = list[tuple[str, Json]]
 
-NAMESPACE = "labtool-verify"
+NAMESPACE = TEST_NAMESPACE
 # A second namespace, for the ResourceQuota and the LimitRange.
 LIMITS = "labtool-verify-limits"
 ACCOUNT = "verify"

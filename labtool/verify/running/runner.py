@@ -198,10 +198,13 @@ def _observe_after(topology: Topology, results: Sequence[Result]) -> Observation
     """Observe the lab. If the provider fails, the failed checks are the only evidence."""
     has_failed = any(result.failure and not result.by_user for result in results)
     try:
-        if has_failed:
-            # The host is still busy, and the checks have already taken much longer.
-            topology = replace(topology, spec={**topology.spec, "patience": 2 * topology.patience})
-        return collect.observe(topology, _provider(topology), detailed=has_failed)
+        provider = _provider(topology)
+        if not has_failed:
+            return collect.observe(topology, provider, detailed=False)
+        # The host is still busy, and the checks have already taken much longer.
+        topology = replace(topology, spec={**topology.spec, "patience": 2 * topology.patience})
+        observer = collect.Observer(topology, provider, collect.node_states(topology, provider))
+        return examine.observe_in_detail(topology, observer)
     except LabtoolError:
         return Observation({})
 

@@ -162,6 +162,9 @@ class Session:
     def _is_disabled(self, row: Row, nodes: Mapping[str, NodeView]) -> bool:
         """Return whether the user has manually disabled the feature that a check tests."""
         name, deciding = row.check.name, list[str]()
+        if configuration.needs_flannel_vxlan(self.topology, name, row.label):
+            is_dry_run = isinstance(nodes[row.nodes[0]], RecordingView)
+            return not is_dry_run and self._has_other_flannel_backend()
         if name in configuration.OPTIONAL_PER_NODE:
             deciding = list(row.nodes)
         elif name in configuration.OPTIONAL_PER_CLUSTER:
@@ -171,6 +174,13 @@ class Session:
         return bool(deciding) and all(
             name in configuration.inapplicable(nodes[node].running) for node in deciding
         )
+
+    def _has_other_flannel_backend(self) -> bool:
+        """Return whether the user has changed Flannel's backend. The traffic checks judge it."""
+        with suppress(CheckFailed, KeyError, TypeError, ValueError):
+            text = self.api.get(configuration.FLANNEL_CONFIG)["data"]["net-conf.json"]
+            return not configuration.is_default_flannel_backend(text)
+        return False
 
     def _start_probes(self, rows: list[Row]) -> None:
         """Start the probes on all needed nodes, and the checks that do not use the API.

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
-from labtool.diagnosis.model import Part
+from labtool.diagnosis.model import Kind, Part
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
     POLICY_ENFORCER,
@@ -91,6 +91,7 @@ def _expect_enforced(
             [*leaked, *blocked][0],
             tried=f"TCP from pod {client} for {SECONDS} s",
             got="\n".join([*leaked, *blocked]),
+            kind=Kind.WRONG_VALUE if leaked else Kind.TIMEOUT,
             peer=Part("", first.node),
         ) from error
 
