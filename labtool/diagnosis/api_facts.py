@@ -164,10 +164,21 @@ def _pod(pod: Json) -> Json:
         "name": f"{pod['metadata']['namespace']}_{pod['metadata']['name']}",
         "node": pod["spec"].get("nodeName", ""),
         "ready": conditions.get("Ready", {}).get("status") == "True",
+        "fails": "deletionTimestamp" not in pod["metadata"] and any(map(_fails, containers)),
         "problem": conditions.get("PodScheduled", {}).get("message")
         or status.get("message")
         or "".join(waiting[:1]),
     }
+
+
+def _fails(container: Json) -> bool:
+    """Return whether a container cannot start or keeps exiting, in any phase of its back-off."""
+    state, last = container["state"], container.get("lastState", {})
+    if "waiting" in state:
+        reason = str(state["waiting"].get("reason"))
+        return reason.endswith(("BackOff", "Error", "Pull", "Name"))
+    exits = (s.get("terminated", {}).get("reason") for s in (state, last))
+    return all(reason in {"Error", "OOMKilled", "StartError"} for reason in exits)
 
 
 def _age(response: httpx2.Response, timestamp: str) -> float:

@@ -365,9 +365,13 @@ def _workloads(topology: Topology, observation: Observation, api: ApiFacts) -> I
                 for pod in api.pods
                 if re.fullmatch(pattern, pod["name"]) and (anywhere or pod["node"] == node.name)
             ]
+            part = Part(component.name, key[1])
+            # During a rollout, an old pod keeps serving while the new ones fail.
+            failing = [p for p in pods if p.get("fails") and p["node"] in observation.nodes]
             if not any(pod["ready"] for pod in pods) and (pods or not topology.blank):
-                part = Part(component.name, key[1])
                 yield _workload_symptom(component, part, pods, observation, topology.pod_network)
+            elif failing:
+                yield _workload_symptom(component, part, failing, observation, topology.pod_network)
 
 
 def _workload_symptom(
@@ -392,6 +396,8 @@ def _workload_symptom(
     placed += [Part(pod_network, pod["node"]) for pod in pods if pod["node"] and not part.node]
     suspects = [part, *placed] if pods else [part, Part(CONTROLLER_MANAGER), Part(ADMISSION)]
     what = f"{name} has no ready pod" if pods else f"{name} has no pod"
+    if pods and all(pod.get("fails") for pod in pods):
+        what = f"{name} has a pod that fails to run"
     return _symptom(what, Kind.ABSENT, *dict.fromkeys(suspects), error=error)
 
 

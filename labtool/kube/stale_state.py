@@ -18,6 +18,7 @@ from lightkube.resources.coordination_v1 import Lease
 from lightkube.resources.core_v1 import Pod
 from lightkube.resources.discovery_v1 import EndpointSlice
 
+from labtool.console import counted
 from labtool.kube import workloads
 from labtool.plan.components import ELECTED
 from labtool.plan.restarted import Restarted
@@ -53,7 +54,7 @@ def stale(topology: Topology, api: Client, restarted: Restarted) -> list[str]:
     }  # fmt: skip
     if stale_pods:
         _skip_backoff(stale_pods.values(), restarted)
-        return [f"{len(stale_pods)} pods to restart, including {next(iter(stale_pods))}"]
+        return [f"{counted(len(stale_pods), 'pod')} to restart, including {next(iter(stale_pods))}"]
     return [] if _dns_addresses(api) >= _pod_addresses(pods) else ["the CoreDNS Service"]
 
 

@@ -75,3 +75,13 @@ def test_timeouts_on_an_overloaded_host_do_not_blame_a_harmless_change():
     diagnosis = recording.diagnoses()["verify"]
     assert [(c.component, c.confidence) for c in diagnosis.causes] == [(HOST, "possible")]
     assert "kubeReserved" in diagnosis.notes[0].what
+
+
+@pytest.mark.parametrize("fails", [True, False])
+def test_rollout_whose_new_pod_crashes_is_a_fault_while_an_old_pod_serves(fails):
+    recording = Recording.load(DIRECTORY / f"corefile-unknown-plugin{SUFFIX}")
+    observation = recording.observation
+    old, new, *_ = (pod for pod in observation["api"]["pods"] if "coredns" in pod["name"])
+    old["ready"], new["fails"], observation["nodes"]["m1"]["queries"] = True, fails, []
+    causes = replace(recording, failures=None).diagnoses()["status"].causes
+    assert any("coredns exits with code 1. Cause:" in cause.what for cause in causes) == fails

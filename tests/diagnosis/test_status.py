@@ -214,3 +214,19 @@ def test_only_the_workloads_that_lack_ready_pods_are_listed():
     with httpx2.Client(base_url="https://127.0.0.1", transport=transport) as http:
         names = [workload["name"] for workload in api_facts._unready(http, plan("1-node"))]
     assert names == ["deployment/stuck", "statefulset/rejected", "pod/pending"]
+
+
+@pytest.mark.parametrize(
+    ("state", "last", "fails"),
+    [
+        ({"waiting": {"reason": "CrashLoopBackOff"}}, "Error", True),
+        ({"waiting": {"reason": "ErrImagePull"}}, "", True),
+        ({"waiting": {"reason": "ContainerCreating"}}, "", False),
+        ({"terminated": {"reason": "Error"}}, "Error", True),
+        ({"terminated": {"reason": "Unknown"}}, "Error", False),
+        ({"running": {}}, "Error", False),
+    ],
+)
+def test_container_fails_if_it_cannot_start_or_exits_repeatedly(state, last, fails):
+    status = {"state": state, "lastState": {"terminated": {"reason": last}}}
+    assert api_facts._fails(status) == fails

@@ -107,12 +107,12 @@ DNS = pod("coredns", AFTER, app="kube-dns")
         (Api([HEARTBEAT, LEADER_LEASES[0]]), "a kube-scheduler leader"),
         (
             Api([HEARTBEAT, *LEADER_LEASES], [pod("old", BEFORE)]),
-            "1 pods to restart, including old",
+            "1 pod to restart, including old",
         ),
-        (Api([HEARTBEAT, *LEADER_LEASES], [pod("off", None)]), "1 pods to restart, including off"),
+        (Api([HEARTBEAT, *LEADER_LEASES], [pod("off", None)]), "1 pod to restart, including off"),
         (
             Api([HEARTBEAT, *LEADER_LEASES], [pod("new", AFTER, ready=False)]),
-            "1 pods to restart, including new",
+            "1 pod to restart, including new",
         ),
         (Api([HEARTBEAT, *LEADER_LEASES], [DNS], ["10.244.0.7"]), "the CoreDNS Service"),
         (Api([HEARTBEAT, *LEADER_LEASES], [DNS], ["10.244.0.9"]), ""),
@@ -165,7 +165,7 @@ def test_static_daemonset_and_deployment_system_pods_are_awaited_after_restart(
     stale = stale_state.stale(
         three_masters, cast("Client", Api([HEARTBEAT, *LEADER_LEASES], [stale_pod])), RESTARTED
     )
-    assert stale == ["1 pods to restart, including kube-apiserver-m1"]
+    assert stale == ["1 pod to restart, including kube-apiserver-m1"]
 
 
 @pytest.mark.parametrize(
