@@ -150,12 +150,13 @@ def build(
     }
     children["cluster"] = {"children": {"masters": {}, "workers": {}}}
     # Plays refer to these groups, so they must be defined even if they are empty.
-    children["remote"] = {"hosts": {n.machine: {} for n in topology.nodes if topology.over_ssh}}
+    remote = [n for n in topology.nodes if not topology.capabilities(n).has_container]
+    children["remote"] = {"hosts": {n.machine: {} for n in remote}}
     # The nodes of a stock lab are prepared like those of a blank lab.
     for group, applies in (("blank", topology.by_kubeadm), ("stock", topology.stock)):
         children[group] = {"hosts": {n.machine: {} for n in topology.cluster_nodes if applies}}
     children["settled"] = {"hosts": {}}
-    if topology.over_ssh:
+    if remote:
         children["remote"]["vars"] = _ssh_variables(state)
     mtu_variable = topology.cni.mtu_variable
     mtu = {mtu_variable: topology.mtu} if mtu_variable and topology.mtu else {}

@@ -193,8 +193,8 @@ class _NodeLogCollector:
 
     def _node(self, node: Node) -> None:
         state, prefix = self._states[node.name], f"nodes/{node.name}"
-        is_container = not self._topology.over_ssh and state != "missing"
-        if is_container:
+        has_container = self._topology.capabilities(node).has_container and state != "missing"
+        if has_container:
             with self._reporting(f"{prefix}/console.log"):
                 query = f"/containers/{node.machine}/logs?stdout=1&stderr=1&tail=5000"
                 self._archive.add(f"{prefix}/console.log", _unframe(endpoint.request(query)[1]))
@@ -219,7 +219,7 @@ class _NodeLogCollector:
         units = [c.name for c in components if c.runs_as is RunsAs.SYSTEMD_UNIT]
         commands: dict[str, Sequence[str]] = {f"{u}.log": (*_JOURNAL, "-u", u) for u in units}
         # The rest of an SSH host's journal is not about the lab.
-        if not self._topology.over_ssh:
+        if self._topology.capabilities(node).has_container:
             commands["journal.log"] = _JOURNAL
         commands["units.txt"] = ("systemctl", "list-units", "--no-pager", "--type=service")
         commands["host.txt"] = (

@@ -39,7 +39,8 @@ SOCKETS = (_SSH, _RESOLVER)
 
 def for_node(topology: Topology, node: Node) -> list[Component]:
     """Return the sockets that may listen on a node. Older node images have no SSH server."""
-    enabled = ((_SSH, not topology.over_ssh), (_RESOLVER, bool(image_resolver(topology))))
+    has_node_image = topology.capabilities(node).has_container
+    enabled = ((_SSH, has_node_image), (_RESOLVER, bool(image_resolver(topology))))
     return [socket for socket, wanted in enabled if wanted and node.role in socket.roles]
 
 

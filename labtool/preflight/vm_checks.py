@@ -7,6 +7,7 @@ from labtool.plan import vm_sizes
 from labtool.plan.topology import Topology
 from labtool.preflight.findings import Finding, Level
 from labtool.preflight.resource_checks import GIB
+from labtool.spec import networks
 
 # The VM image, and the temporary copy of the base disk while it is built.
 _IMAGE_GIB = 4
@@ -17,6 +18,9 @@ def check(
 ) -> list[Finding]:
     """Return the findings about VMs. `disk_free` is None if the daemon's disk is not visible."""
     findings = [_acceleration(topology, kvm=kvm), *_sizes(topology, host)]
+    if set(topology.nameservers) & set(networks.parts(topology.gateway)):
+        what = "VMs cannot resolve external names: the host's DNS server listens only on loopback"
+        findings.append(Finding(Level.WARN, "vm dns", what, "add a nameserver to /etc/resolv.conf"))
     return findings if disk_free is None else [*findings, _disks(topology, disk_free)]
 
 

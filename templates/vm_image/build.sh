@@ -41,6 +41,7 @@ echo 'step: writing the disk'
 cp -r "$files/guest/." /
 systemctl -q unmask kmod-static-nodes systemd-logind systemd-modules-load systemd-remount-fs \
   systemd-udev-trigger systemd-udevd systemd-user-sessions
+systemctl -q mask systemd-journal-flush systemd-sysusers
 systemctl -q enable labtool-guest labtool-channel labtool-console
 # A bind mount hides /proc, /run and the files that Docker mounts.
 mkdir /run/root

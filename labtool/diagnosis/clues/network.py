@@ -63,7 +63,7 @@ def _interfaces(view: NodeView) -> Iterator[Clue]:
         return
     main, cni = _node_interface(view.node, view.facts), view.topology.cni
     everything = [NETWORK, *view.components]
-    if main is None and not view.topology.over_ssh:
+    if main is None and view.topology.capabilities(view.node).has_container:
         what = f"{view.name} no longer has its IP address, {view.node.address}"
         yield view.clue(Weight.FAULT, what, everything, "ip address", down=True)
     users = dict.fromkeys((*cni.devices.values(), _BRIDGE), (cni.component, NETWORK))
@@ -125,7 +125,7 @@ def _routes(view: NodeView) -> Iterator[Clue]:
     if not (routes := view.facts.routes):
         return
     destinations = {route["dst"] for route in routes}
-    if "default" not in destinations and not view.topology.over_ssh:
+    if "default" not in destinations and view.topology.capabilities(view.node).has_container:
         what = f"{view.name} has no default route, so it cannot reach Service addresses"
         yield view.clue(
             Weight.DEFECT, what, [NETWORK, PROXY], "ip route", terms=("unreachable",), outlook=""

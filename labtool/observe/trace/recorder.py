@@ -121,7 +121,8 @@ class Recorder:
         topology = self._topology
         self._connect(pod_node)
         # Containers share the kernel's clock, so a measured offset would only add noise.
-        offsets = self._offsets if topology.over_ssh else {}
+        own_clocks = {n.name for n in topology.nodes if topology.capabilities(n).own_kernel}
+        offsets = {node: value for node, value in self._offsets.items() if node in own_clocks}
 
         def entries(node: str, *request: Any) -> list[Json]:
             response = self.query(node, *request) or ()

@@ -56,7 +56,7 @@ def run_probe(topology: Topology, node: Node, probe_jobs: Jobs) -> dict[str, Any
     if node.machine in PYTEST_HOSTS:  # Ansible would take the script's braces for a template
         line = f"echo {base64.b64encode(line.encode()).decode()} | base64 -d | sh"
     # SSH hosts have their own CPUs.
-    with nullcontext() if topology.over_ssh else _PROBE_SLOTS:
+    with _PROBE_SLOTS if topology.capabilities(node).has_container else nullcontext():
         sent, result = _send(topology, node, line)
         if result.rc == 0 and not str(result.stdout).endswith("}"):
             # `docker exec` occasionally loses output (github.com/moby/moby/issues/27289).
