@@ -201,7 +201,8 @@ class _NodeLogCollector:
         if state == "running":
             for name, argv in self._commands(node).items():
                 self._add_output(f"{prefix}/{name}", node, argv)
-        elif is_container:  # its journal is in memory, but its disk can still be read
+        elif has_container and node not in self._topology.vm_nodes:
+            # Its journal is in memory, but its disk can still be read.
             self._archive.skip(f"{prefix}: journal and status", f"the node is {state}")
         else:
             self._archive.skip(f"{prefix}: all logs", f"the node is {state}")
