@@ -5,19 +5,20 @@ from __future__ import annotations
 import ipaddress
 import secrets
 import shlex
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, ExitStack
+from functools import partial
 from pathlib import Path
 from typing import Any, Self
 
 from testinfra.host import Host
 
-from labtool import lifecycle, verify
+from labtool import lifecycle, parallel, verify
 from labtool.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.etcd.drill import timed_faults
-from labtool.machines import Provider
+from labtool.machines import Provider, guest_faults
 from labtool.machines.docker import DockerProvider
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -114,7 +115,7 @@ class Lab:
         return verify.run(self._topology, checks, self._console)
 
     def stop(self, *names: str) -> AbstractContextManager[object]:
-        """Power off nodes."""
+        """Stop nodes without a shutdown. A container keeps the data that it has not synced."""
         nodes, undo = self._begin_fault(names)
         undo.callback(self._provider.start, self._topology, nodes)
         DockerProvider().kill(self._topology, nodes)
@@ -136,6 +137,29 @@ class Lab:
         )
         return undo
 
+    def cut_power(self, *names: str) -> AbstractContextManager[object]:
+        """Cut the power to VMs. They lose the data that they have not synced to disk."""
+        return self._guest_fault(names, lambda nodes: guest_faults.cut_power(self._topology, nodes))
+
+    def step_clock(
+        self, *names: str, seconds: int = guest_faults.CLOCK_STEP_SECONDS
+    ) -> AbstractContextManager[object]:
+        """Step the clock of VMs forward, or backward if `seconds` is negative."""
+        step = partial(guest_faults.step_clock, self._topology, seconds=seconds)
+        return self._guest_fault(names, partial(parallel.each, step))
+
+    def slow_disk(
+        self, *names: str, writes_per_second: int = guest_faults.SLOW_WRITES_PER_SECOND
+    ) -> AbstractContextManager[object]:
+        """Limit the writes to etcd's disk on VMs, or to the root disk of those without etcd."""
+        limit = partial(guest_faults.slow_disk, self._topology, writes_per_second=writes_per_second)
+        return self._guest_fault(names, partial(parallel.each, limit))
+
+    def fail_disk(self, *names: str) -> AbstractContextManager[object]:
+        """Make every write to etcd's disk on VMs fail. Ending the fault reboots them."""
+        fail = partial(guest_faults.fail_disk, self._topology)
+        return self._guest_fault(names, partial(parallel.each, fail))
+
     def restore(self) -> None:
         """End all faults and wait until the cluster is ready."""
         self._end_faults()
@@ -151,7 +175,27 @@ class Lab:
             self._disturbed = False
             lifecycle.delete(self.name, [self._provider], self._console)
 
+    def _guest_fault(
+        self, names: Sequence[str], inject: Callable[[list[Node]], object]
+    ) -> ExitStack:
+        guest_faults.require_vms(self._topology, self._fault_nodes(names))
+        nodes, undo = self._begin_fault(names)
+        undo.callback(guest_faults.restore, self._topology, nodes)
+        with ExitStack() as on_failure:
+            on_failure.push(undo)
+            inject(nodes)
+            on_failure.pop_all()
+        return undo
+
     def _begin_fault(self, names: Sequence[str]) -> tuple[list[Node], ExitStack]:
+        nodes, undo = self._fault_nodes(names), ExitStack()
+        for node in nodes:
+            self._faults[node.name] = undo
+            undo.callback(self._faults.pop, node.name)
+        self._disturbed = True
+        return nodes, undo
+
+    def _fault_nodes(self, names: Sequence[str]) -> list[Node]:
         if self._topology.over_ssh:
             raise UsageError(f"cannot inject faults into lab {self.name}: it runs on SSH hosts")
         names = [self._topology.node_name(name) for name in names]
@@ -160,13 +204,7 @@ class Lab:
             raise UsageError(f"invalid nodes {list(names)}: lab {self.name} has {', '.join(known)}")
         if busy := [name for name in names if name in self._faults]:
             raise UsageError(f"{busy[0]} already has a fault", next_step="call restore() first")
-        nodes = [node for name, node in known.items() if name in names]
-        undo = ExitStack()
-        for node in nodes:
-            self._faults[node.name] = undo
-            undo.callback(self._faults.pop, node.name)
-        self._disturbed = True
-        return nodes, undo
+        return [node for name, node in known.items() if name in names]
 
     def _end_faults(self) -> None:
         with ExitStack() as stack:

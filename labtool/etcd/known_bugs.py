@@ -110,11 +110,6 @@ def by_number(number: int) -> Bug:
     return {bug.number: bug for bug in BUGS}[number]
 
 
-def affecting(version: str) -> tuple[Bug, ...]:
-    """Return the bugs that a version is known to have."""
-    return tuple(bug for bug in BUGS if bug.affects(version))
-
-
 @dataclass(frozen=True, slots=True)
 class UnsafeFlag:
     """A Boolean flag that voids a guarantee.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from labtool.etcd.drill import faults
+from labtool.etcd.drill import faults, vm_faults
 from labtool.observe.api import Json
 from labtool.scenarios import aliases, library
 from labtool.ui import courses
@@ -27,7 +27,14 @@ def _faults(session: Session) -> dict[str, str]:
     """Return the title of each `etcd drill` fault that applies to the lab, by ID."""
     members = len(session.topology.etcd_members)
     # No fault is requested by name (`()`), and the members are not grouped into sites (`None`).
-    applicable = faults.select((), list(faults.BY_ID), members, None, local=False)
+    applicable = faults.select(
+        (),
+        list(faults.BY_ID),
+        members,
+        None,
+        local=False,
+        vms=vm_faults.supported(session.topology),
+    )
     return {fault.id: fault.title for fault in applicable}
 
 

@@ -1,15 +1,20 @@
 """The API endpoints of the web UI's Cluster view, which shows a live diagram of the lab.
 
-They return the diagram, the diagnosis and a component's description, manifest and log, and stop or
-restore nodes.
+They return the diagram, the diagnosis and a component's description, manifest and log, and inject
+faults into nodes or restore them.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import asdict
+from functools import partial
 
+from labtool import parallel
 from labtool.errors import ProviderError, UsageError
+from labtool.machines import guest_faults
 from labtool.machines.docker import DockerProvider
+from labtool.machines.guest_faults import GuestFault
 from labtool.observe import explain, logs
 from labtool.observe.api import Json
 from labtool.observe.diagram_svg import as_svg
@@ -68,15 +73,34 @@ def _output(session: Session, node: str, command: list[str]) -> Json:
     return {"text": result.output}
 
 
+def faults(session: Session, _: Parameters) -> Json:
+    """Return the hardware faults that each VM can have and has now, by node name."""
+    topology = session.topology
+    active = parallel.each(guest_faults.active, topology.vm_nodes)
+    return {
+        node.name: {"offered": guest_faults.applicable(topology, node), "active": node_faults}
+        for node, node_faults in zip(topology.vm_nodes, active, strict=True)
+    }
+
+
 def power(session: Session, parameters: Parameters) -> Json:
-    """Stop, freeze or restore a node."""
+    """Inject a fault into a node, or restore the node."""
     topology, provider = session.topology, session.provider
     node = topology.node(parameters["node"])
     if not isinstance(provider, DockerProvider):
         raise UsageError("labtool cannot stop or start the hosts of an SSH lab")
-    actions = {"stop": provider.kill, "freeze": provider.pause, "restore": provider.start}
+    restore = guest_faults.restore if node in topology.vm_nodes else provider.start
+    actions: dict[str, Callable[[], object]] = {
+        "stop": partial(provider.kill, topology, [node]),
+        "freeze": partial(provider.pause, topology, [node]),
+        "restore": partial(restore, topology, [node]),
+        "cut-power": partial(guest_faults.cut_power, topology, [node]),
+        GuestFault.CLOCK_STEP: partial(guest_faults.step_clock, topology, node),
+        GuestFault.SLOW_DISK: partial(guest_faults.slow_disk, topology, node),
+        GuestFault.DISK_ERRORS: partial(guest_faults.fail_disk, topology, node),
+    }
     action = actions[parameters.choice("action", actions)]
     with operations.lock(topology.name):
         session.live.alert()
-        action(topology, [node])
+        action()
     return {}

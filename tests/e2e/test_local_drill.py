@@ -254,14 +254,19 @@ class Disks:
 
 
 class PowerFailureInjector(LocalInjector):
-    """An injector that simulates a power failure when it kills members."""
+    """An injector that simulates a power failure without virtual machines."""
 
     def __init__(self, cluster: LocalCluster, disks: Disks) -> None:
         super().__init__(cluster)
         self._disks = disks
 
+    step_clock = slow_disk = fail_disk = NotImplemented
+
+    def log(self, name: str) -> str:
+        return self.member(name).log.read_text()
+
     @contextmanager
-    def kill(self, names: Sequence[str]) -> Iterator[None]:
+    def cut_power(self, names: Sequence[str]) -> Iterator[None]:
         """Kill the members, and discard the data that they wrote last without syncing.
 
         All disks are synced at the same moment. A member that kept entries that the others lost
@@ -271,7 +276,7 @@ class PowerFailureInjector(LocalInjector):
             for name in names:
                 self._disks.sync(name)
         time.sleep(1)
-        with super().kill(names):
+        with self.kill(names):
             for name in names:
                 self._disks.fail(name)
             yield
@@ -291,7 +296,7 @@ def test_power_failure_fails_the_drill_only_without_fsync(
     with ExitStack() as stack:
         disks = stack.enter_context(Disks(directory, ("n1", "n2", "n3")))
         cluster = stack.enter_context(local.cluster(etcd_binaries.etcd, directory, flags=flags))
-        faults = [f for f in FAULTS if f.id == "X7"]
+        faults = [f for f in FAULTS if f.id == "X23"]
         result = runner.run(
             PowerFailureInjector(cluster, disks),
             faults,
@@ -300,7 +305,7 @@ def test_power_failure_fails_the_drill_only_without_fsync(
         )
         problems = report.list_problems(result)
     assert result.verdict is verdict, problems
+    assert result.durability_tested
     if verdict is Verdict.NO:
-        # Lost writes either show up in the clients' history, or prevent the members from starting.
-        never_ready = any("did not become ready" in what for what, _ in problems)
-        assert never_ready or result.judgement.verdict is Verdict.NO, problems
+        assert result.data_loss, problems
+        assert result.data_loss.lost[0].key in problems[0][1][0]

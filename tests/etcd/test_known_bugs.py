@@ -35,7 +35,7 @@ def test_known_bug_names_the_nearest_fixed_release(
 ) -> None:
     bug = known_bugs.by_number(number)
     assert bug.fix_for(version) == fix
-    assert (bug in known_bugs.affecting(version)) == (fix is not None)
+    assert bug.affects(version) == (fix is not None)
 
 
 @pytest.mark.parametrize("bug", known_bugs.BUGS, ids=str)
@@ -52,7 +52,7 @@ def test_any_reported_etcd_version_is_parsed_or_unknown() -> None:
     pieces = ("3.5.", "3", "9" * 5000, ".", "v", "-rc", "+", " ", "\n", "x")
     for _ in range(2000):
         version = "".join(generator.choices(pieces, k=generator.randrange(5)))
-        assert known_bugs.release(version) or not known_bugs.affecting(version)
+        assert known_bugs.release(version) or not any(b.affects(version) for b in known_bugs.BUGS)
 
 
 @pytest.mark.parametrize(

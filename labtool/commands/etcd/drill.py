@@ -19,8 +19,9 @@ from labtool.commands._renamed_option import RenamedOption
 from labtool.console import Console, table
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import executables, reporting
-from labtool.etcd.drill import deployment, disk_stall, faults, report, runner, sites
+from labtool.etcd.drill import deployment, disk_stall, faults, report, runner, sites, vm_faults
 from labtool.etcd.drill.deployment import Deployment
+from labtool.etcd.drill.failover import FAULT_TOLERANT_SIZE
 from labtool.etcd.drill.linearizability import Verdict
 from labtool.etcd.drill.local_injector import etcdutl_for
 from labtool.etcd.drill.rehearsal import Plan, Rehearsal
@@ -149,7 +150,7 @@ def _plan_local(
     deployments = _deployments(options, etcd)
     # A kubeadm manifest lists only the members that existed when its node joined.
     listed = min(deployments[0].members, sites.MAX_MEMBERS)
-    size = options["size"] or max(listed, faults.FAULT_TOLERANT_SIZE)
+    size = options["size"] or max(listed, FAULT_TOLERANT_SIZE)
     names = layout.names if layout else [f"n{i + 1}" for i in range(size)]
     selected, run_options = _faults_and_options(args, len(names), layout, options)
     if not args:
@@ -195,7 +196,13 @@ def _plan_lab(
     if options["settings"] or options["compare"]:
         deployments = _deployments(options, executables.find(topology).etcd)
     fault_ids = args[1:] if starts_with_lab else args
-    selected, run_options = _faults_and_options(fault_ids, len(names), layout, options)
+    vms = vm_faults.supported(topology)
+    selected, run_options = _faults_and_options(fault_ids, len(names), layout, options, vms=vms)
+    if not fault_ids and not _is_rehearsal(options):
+        if vms:
+            console.info(f"Skipping X14, which requires {faults.X14_REQUIREMENT}")
+        else:
+            console.info(f"Skipping X23 to X27, which require {vm_faults.REQUIREMENT}")
     stage = LabStage(topology, provider, len(selected), run_options, console)
     return Plan(stage, selected, run_options, console), deployments
 
@@ -205,10 +212,19 @@ def _deployments(options: dict[str, Any], etcd: Path) -> list[Deployment]:
     return [first, deployment.load(options["compare"], etcd)] if options["compare"] else [first]
 
 
+def _is_rehearsal(options: dict[str, Any]) -> bool:
+    return bool(options["sites"] or options["settings"] or options["compare"])
+
+
 def _faults_and_options(
-    args: tuple[str, ...], size: int, layout: sites.Sites | None, options: dict[str, Any]
+    args: tuple[str, ...],
+    size: int,
+    layout: sites.Sites | None,
+    options: dict[str, Any],
+    *,
+    vms: bool = False,
 ) -> tuple[list[faults.Fault], runner.Options]:
-    rehearsing = layout or options["settings"] or options["compare"]
+    rehearsing = _is_rehearsal(options)
     # When testing settings or sites, default to the faults that depend on timeouts and the network.
     default = faults.REHEARSAL if rehearsing else faults.STANDARD
     baseline = options["baseline"] or (_BASELINE_SECONDS if rehearsing else runner.CALM_SECONDS)
@@ -222,7 +238,7 @@ def _faults_and_options(
     else:
         default = tuple(name for name in default if name != faults.UPGRADE)
     return (
-        faults.select(named, default, size, layout, local=options["local"]),
+        faults.select(named, default, size, layout, local=options["local"], vms=vms),
         runner.Options(
             options["clients"], options["seconds"], options["max_outage"], baseline, layout
         ),

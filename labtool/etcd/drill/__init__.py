@@ -10,8 +10,8 @@ report.py         writes the results as JSON, JUnit XML and HTML
 
 The other modules, by subject:
 
-Faults: injector.py is the interface; repairs.py and local_faults.py add faults, which use
-failover.py and timing.py.
+Faults: injector.py is the interface; repairs.py, local_faults.py and vm_faults.py add faults, which
+use failover.py, timing.py and ledger.py.
 Labs: lab_injector.py, lab_network.py, shaper.py and timed_faults.py.
 Local clusters: local.py, local_injector.py, links.py, link_proxy.py and disk_stall.py.
 The extended load of a local drill: store_workload.py, store_client.py and log_filler.py.

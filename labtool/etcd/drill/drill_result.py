@@ -11,10 +11,11 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from labtool.etcd.drill.deployment import Deployment
-from labtool.etcd.drill.faults import FAULT_TOLERANT_SIZE
+from labtool.etcd.drill.failover import FAULT_TOLERANT_SIZE
 from labtool.etcd.drill.history import Operation
 from labtool.etcd.drill.judge import Judgement
 from labtool.etcd.drill.leadership import LeaderTerm
+from labtool.etcd.drill.ledger import DataLossError
 from labtool.etcd.drill.linearizability import Verdict
 from labtool.etcd.drill.timing import Timing
 from labtool.etcd.drill.violations import Guarantee, Violation
@@ -66,6 +67,8 @@ class FaultResult:
         site: the simulated site, such as a data center, that the fault took down; empty if none.
         recovered: whether the cluster was healthy again afterwards.
         probes, tests_durability: as in Fault.
+        data_loss: what the fault lost, if anything.
+        no_effect: why the fault did not take effect; empty if it did.
     """
 
     fault: str
@@ -81,6 +84,8 @@ class FaultResult:
     recovered: bool = True
     probes: tuple[Guarantee, ...] = ()
     tests_durability: bool = False
+    data_loss: DataLossError | None = None
+    no_effect: str = ""
 
     @property
     def seconds(self) -> float:
@@ -95,6 +100,7 @@ class FaultResult:
             "seconds": self.seconds,
             "without_leader": self.without_leader,
             "error": self.error,
+            "no_effect": self.no_effect,
             "elections": self.elections,
             "limit": self.limit,
             "site": self.site,
@@ -170,6 +176,11 @@ class DrillResult:
         return self.same_data and not diverged
 
     @property
+    def data_loss(self) -> DataLossError | None:
+        """What a fault lost, if anything. Such a fault ends the drill."""
+        return next((w.data_loss for w in self.windows if w.data_loss), None)
+
+    @property
     def durability_tested(self) -> bool:
         """Whether a fault discarded the data that members had not synced."""
         return any(w.tests_durability for w in self.windows)
@@ -179,18 +190,25 @@ class DrillResult:
         """The sentences that qualify the headline."""
         untested = "Durability was not tested: no fault discarded data that was not synced to disk"
         unsafe = [f"etcd ran with {flag}: {flag.risk}" for flag in self.unsafe_flags]
-        return unsafe if self.durability_tested else [untested, *unsafe]
+        ineffective = [
+            f"{w.fault} had no effect: {w.no_effect}" for w in self.windows if w.no_effect
+        ]
+        return [*([] if self.durability_tested else [untested]), *unsafe, *ineffective]
 
     def outcome(self, window: FaultResult) -> str:
         """Return a fault's result, including the violations that it is designed to find."""
         probed = [v for v in self.violations if v.guarantee in window.probes]
         if window.error or not all(v.bug for v in probed):
             return "failed"
-        return "known bug" if probed else "passed"
+        if probed:
+            return "known bug"
+        return "no effect" if window.no_effect else "passed"
 
     @property
     def headline(self) -> str:
         """A one-sentence summary of the verdict."""
+        if self.data_loss:
+            return "Failed: etcd lost data"
         if self.judgement.verdict is Verdict.NO or self.unexplained:
             return "Failed: clients saw inconsistent data"
         sites = {w.site for w in self.windows if w.site}
@@ -207,7 +225,11 @@ class DrillResult:
         elif lost or self.members < FAULT_TOLERANT_SIZE:
             parts.append(f"does not survive the loss of {lost or 'a member'}")
         other_faults = [w for w in self.windows if not w.site]
-        for verb, outcome in (("fails", "failed"), ("passes", "passed")):
+        for verb, outcome in (
+            ("fails", "failed"),
+            ("passes", "passed"),
+            ("did not test", "no effect"),
+        ):
             if ids := [w.fault for w in other_faults if self.outcome(w) == outcome]:
                 parts.append(f"{verb} {', '.join(ids)}")
         if not self.same_data:
@@ -238,6 +260,7 @@ class DrillResult:
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain data for JSON, without the history."""
+        loss = self.data_loss
         return {
             "name": self.name,
             "verdict": self.verdict_text,
@@ -250,6 +273,15 @@ class DrillResult:
             "known_bugs": [bug.number for bug in self.known_bugs],
             "versions": list(self.versions),
             "durability_tested": self.durability_tested,
+            "data_loss": loss
+            and {
+                "what": loss.what,
+                "lost_writes": [
+                    {"key": w.key, "value": w.value, "revision": w.revision} for w in loss.lost
+                ],
+                "member_errors": loss.cause.splitlines(),
+                "next_step": loss.next_step,
+            },
             "unsafe_flags": [str(flag) for flag in self.unsafe_flags],
             "caveats": self.caveats,
             "extended_load": dict(self.extended_load),

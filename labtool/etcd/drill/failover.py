@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 
 from labtool.errors import LabtoolError
@@ -17,10 +17,18 @@ class OutageError(LabtoolError):
     """A fault failed, but the cluster may still recover. For example, no member took over."""
 
 
+class NoEffectError(LabtoolError):
+    """A fault did not create the circumstances that it tests. That is not a failure of etcd."""
+
+
 # A failover may take one election round, and a second one after a split vote.
 FAILOVER_ROUNDS = 2
 # How long to wait for a majority to take over before giving up.
 MAX_ROUNDS = 10
+# The smallest cluster that keeps its quorum if one member fails.
+FAULT_TOLERANT_SIZE = 3
+# Deleting this key adds an entry to the raft log, but no revision that watches would report.
+ABSENT_KEY = "labtool-drill-absent"
 
 
 def leader_of(injector: FaultInjector) -> str:
@@ -29,7 +37,8 @@ def leader_of(injector: FaultInjector) -> str:
     Raises:
         LabtoolError: there is no leader.
     """
-    for _ in poll(injector.timing.outage_limit(FAILOVER_ROUNDS), every=0.2):
+    patience = injector.target.patience
+    for _ in poll(injector.timing.outage_limit(FAILOVER_ROUNDS, patience), every=0.2 * patience):
         if leader := inspect_cluster(injector.target).leader:
             return leader.name
     raise LabtoolError("etcd has no leader", next_step=injector.target.command("status"))
@@ -39,6 +48,24 @@ def followers_of(injector: FaultInjector) -> list[str]:
     """Return the names of all members except the leader."""
     leader = leader_of(injector)
     return [name for name in injector.names if name != leader]
+
+
+@contextmanager
+def hold(block: FaultContext, seconds: float) -> Iterator[None]:
+    """Inject a fault and keep it for `seconds` before yielding."""
+    with block:
+        time.sleep(seconds)
+        yield
+
+
+def on_leader(
+    injector: FaultInjector, inject: Callable[[str], FaultContext], seconds: float
+) -> FaultContext:
+    """Inject a fault into the current leader, and expect another member to take over."""
+    leader = leader_of(injector)
+    if len(injector.names) < FAULT_TOLERANT_SIZE:  # no election is possible; test the recovery
+        return hold(inject(leader), seconds)
+    return failover(injector, [leader], inject(leader), seconds)
 
 
 @contextmanager
@@ -58,7 +85,7 @@ def failover(
     )
     with block:
         end = time.monotonic() + seconds
-        for _ in poll(timeout, every=0.3):
+        for _ in poll(timeout, every=0.3 * target.patience):
             if any(_commits_write(injector, url) for url in urls):
                 break
         else:
@@ -73,6 +100,6 @@ def failover(
 def _commits_write(injector: FaultInjector, url: str) -> bool:
     with suppress(LabtoolError), injector.target.client(url) as client:
         if client.status().is_leader:
-            client.delete("labtool-drill-absent")  # goes through raft and changes nothing
+            client.delete(ABSENT_KEY)
             return True
     return False

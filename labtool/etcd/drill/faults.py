@@ -1,8 +1,8 @@
-"""The faults, X1 to X22, that `labtool etcd drill` can inject, such as killing the leader.
+"""The faults, X1 to X27, that `labtool etcd drill` can inject, such as killing the leader.
 
 Each is a context manager that reverts the fault on exit. It acts through a FaultInjector, so the
-same fault works on a lab and on a cluster of local processes. Those of local_faults.py are the
-exception.
+same fault works on a lab and on a cluster of local processes. Those of local_faults.py and
+vm_faults.py are the exceptions.
 
 `patience` is the lab's timeout multiplier.
 """
@@ -18,8 +18,16 @@ from functools import partial
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import maintenance
-from labtool.etcd.drill import disk_stall, local_faults
-from labtool.etcd.drill.failover import FAILOVER_ROUNDS, failover, followers_of, leader_of
+from labtool.etcd.drill import disk_stall, local_faults, vm_faults
+from labtool.etcd.drill.failover import (
+    FAILOVER_ROUNDS,
+    FAULT_TOLERANT_SIZE,
+    failover,
+    followers_of,
+    hold,
+    leader_of,
+    on_leader,
+)
 from labtool.etcd.drill.injector import FaultContext, FaultInjector, wait_until_ready
 from labtool.etcd.drill.repairs import (
     corrupt_follower,
@@ -49,6 +57,8 @@ class Fault:
         local_only: whether it needs the disposable members and the extended load of --local.
         probes: the guarantees that it is designed to test.
         tests_durability: whether it discards the data that members have not synced to disk.
+        needs_vms: whether the members must be virtual machines.
+        reboots: whether it restarts a member's machine, which ends a simulated network.
     """
 
     id: str
@@ -61,47 +71,29 @@ class Fault:
     local_only: bool = False
     probes: tuple[Guarantee, ...] = ()
     tests_durability: bool = False
+    needs_vms: bool = False
+    reboots: bool = False
 
 
-# The smallest cluster that keeps its quorum if one member fails.
-FAULT_TOLERANT_SIZE = 3
 _SETTLE_SECONDS = 60
 
 
-@contextmanager
-def _hold(block: FaultContext, seconds: float) -> Iterator[None]:
-    """Inject a fault and keep it for `seconds` before yielding."""
-    with block:
-        time.sleep(seconds)
-        yield
-
-
 def _follower_killed(injector: FaultInjector, seconds: float) -> FaultContext:
-    return _hold(injector.kill(followers_of(injector)[:1]), seconds)
-
-
-def _on_leader(
-    injector: FaultInjector, inject: Callable[[str], FaultContext], seconds: float
-) -> FaultContext:
-    """Inject a fault into the current leader, and expect another member to take over."""
-    leader = leader_of(injector)
-    if len(injector.names) < FAULT_TOLERANT_SIZE:  # no election is possible; test the recovery
-        return _hold(inject(leader), seconds)
-    return failover(injector, [leader], inject(leader), seconds)
+    return hold(injector.kill(followers_of(injector)[:1]), seconds)
 
 
 def _leader_killed(injector: FaultInjector, seconds: float) -> FaultContext:
-    return _on_leader(injector, lambda name: injector.kill([name]), seconds)
+    return on_leader(injector, lambda name: injector.kill([name]), seconds)
 
 
 def _leader_frozen(injector: FaultInjector, seconds: float) -> FaultContext:
     """Pause the leader. On resuming it still believes that it leads, but must not act on that."""
-    return _on_leader(injector, lambda name: injector.pause([name]), seconds)
+    return on_leader(injector, lambda name: injector.pause([name]), seconds)
 
 
 def _leader_isolated(injector: FaultInjector, seconds: float) -> FaultContext:
     """Isolate the leader. It still receives requests, but must not acknowledge any."""
-    return _on_leader(injector, injector.partition, seconds)
+    return on_leader(injector, injector.partition, seconds)
 
 
 def _one_way_partition(injector: FaultInjector, seconds: float) -> FaultContext:
@@ -113,13 +105,13 @@ def _one_way_partition(injector: FaultInjector, seconds: float) -> FaultContext:
     def block_incoming(leader: str) -> FaultContext:
         return injector.block([(name, leader) for name in injector.names if name != leader])
 
-    return _on_leader(injector, block_incoming, seconds)
+    return on_leader(injector, block_incoming, seconds)
 
 
 def _link_broken(injector: FaultInjector, seconds: float) -> FaultContext:
     leader = leader_of(injector)
     other = next(name for name in reversed(injector.names) if name != leader)
-    return _hold(injector.block([(leader, other), (other, leader)]), seconds)
+    return hold(injector.block([(leader, other), (other, leader)]), seconds)
 
 
 def _site_lost(
@@ -147,18 +139,18 @@ def move_leader(injector: FaultInjector, members: Sequence[str]) -> None:
 
 
 def _network_degraded(injector: FaultInjector, seconds: float) -> FaultContext:
-    return _hold(injector.degrade_network(), seconds)
+    return hold(injector.degrade_network(), seconds)
 
 
 def _quorum_killed(injector: FaultInjector, seconds: float) -> FaultContext:
     leader = leader_of(injector)
     others = [name for name in injector.names if name != leader]
     majority = [leader, *others][: quorum_size(len(injector.names))]
-    return _hold(injector.kill(majority), seconds)
+    return hold(injector.kill(majority), seconds)
 
 
 def _all_killed(injector: FaultInjector, seconds: float) -> FaultContext:
-    return _hold(injector.kill(injector.names), seconds)
+    return hold(injector.kill(injector.names), seconds)
 
 
 @contextmanager
@@ -225,20 +217,67 @@ FAULTS = (
         local_only=True,
         probes=(Guarantee.REJECTION,),
     ),
+    Fault(
+        "X23",
+        "cut the power to all members",
+        vm_faults.all_lose_power,
+        tests_durability=True,
+        needs_vms=True,
+        reboots=True,
+    ),
+    Fault(
+        "X24",
+        "cut the leader's power",
+        vm_faults.leader_loses_power,
+        rounds=FAILOVER_ROUNDS,
+        needs_vms=True,
+        reboots=True,
+    ),
+    Fault(
+        "X25",
+        "step the leader's clock",
+        vm_faults.clock_stepped,
+        rounds=FAILOVER_ROUNDS,
+        needs_vms=True,
+    ),
+    Fault(
+        "X26",
+        "slow down the leader's disk",
+        vm_faults.disk_slow,
+        rounds=FAILOVER_ROUNDS,
+        needs_vms=True,
+    ),
+    Fault(
+        "X27",
+        "fail the leader's disk",
+        vm_faults.disk_fails,
+        rounds=FAILOVER_ROUNDS,
+        needs_vms=True,
+        reboots=True,
+    ),
 )
 BY_ID = {fault.id: fault for fault in FAULTS}
 RESTORE, SNAPSHOT, DISK_STALL, UPGRADE, CORRUPTING = "X12", "X19", "X20", "X21", "X22"
+X14_REQUIREMENT = "members that are not virtual machines; X26 slows down the disk of a VM"
 # The default faults of a plain drill.
-STANDARD = tuple(f"X{number}" for number in (*range(1, 15), *range(18, 23)))
+STANDARD = tuple(f"X{number}" for number in (*range(1, 15), *range(18, 28)))
 # The default faults when testing settings or sites: their outcome depends on the timeouts and the
 # network.
 REHEARSAL = ("X2", "X3", "X4", "X15", "X16", "X17")
 
 
-def select(
-    named: Sequence[str], default: Sequence[str], size: int, sites: Sites | None, *, local: bool
+def select(  # noqa: PLR0913 - each describes the cluster
+    named: Sequence[str],
+    default: Sequence[str],
+    size: int,
+    sites: Sites | None,
+    *,
+    local: bool,
+    vms: bool = False,
 ) -> list[Fault]:
     """Return the named faults, or the default ones that apply, with X15 once for each site.
+
+    `size` is the number of members, and `vms` is whether they are virtual machines.
 
     Raises:
         UsageError: a named fault is unknown or does not apply.
@@ -251,6 +290,12 @@ def select(
         requirements |= dict.fromkeys(("X10", "X11", "X14"), "a follower")
     if sites is None:
         requirements["X15"] = "--sites"
+    else:
+        requirements |= {f.id: "a drill without --sites" for f in FAULTS if f.reboots}
+    if vms:
+        requirements["X14"] = X14_REQUIREMENT
+    else:
+        requirements |= {f.id: vm_faults.REQUIREMENT for f in FAULTS if f.needs_vms}
     if not local:
         requirements |= {f.id: "--local" for f in FAULTS if f.local_only}
     elif DISK_STALL in named and not disk_stall.supported():

@@ -19,6 +19,8 @@ from labtool.etcd.target import Target
 from labtool.wait import poll
 
 FaultContext = AbstractContextManager[None]
+# A static pod takes seconds to come back, and much longer on a busy host.
+SETTLE_SECONDS = 120.0
 _POLL_SECONDS = 0.3
 
 
@@ -92,7 +94,7 @@ def wait_until_ready(target: Target, seconds: float) -> ClusterStatus:
     Raises:
         WaitTimeoutError: some members did not become ready in time.
     """
-    for _ in poll(seconds, every=_POLL_SECONDS):
+    for _ in poll(seconds, every=_POLL_SECONDS * target.patience):
         cluster = inspect_cluster(target)
         # `linear` is the result of a test read that needs a quorum (a linearizable read).
         unready = [s for s in cluster.endpoints if not s.linear.succeeded]

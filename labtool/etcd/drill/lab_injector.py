@@ -8,8 +8,9 @@ member is a static pod or a systemd unit, so several faults have a variant for e
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 
 from labtool import parallel
@@ -22,12 +23,18 @@ from labtool.etcd.drill.injector import wait_until_ready
 from labtool.etcd.drill.registers import Connector, api_connectors, etcd_connectors
 from labtool.etcd.drill.shaper import Shape
 from labtool.etcd.drill.sites import Link
-from labtool.etcd.drill.timed_faults import MARGIN_SECONDS, SETTINGS_UNIT, NodeFault, injected
+from labtool.etcd.drill.timed_faults import (
+    MARGIN_SECONDS,
+    SETTINGS_UNIT,
+    NodeFault,
+    injected,
+    on_machines,
+)
 from labtool.etcd.drill.timing import Timing
 from labtool.etcd.health import node_facts
 from labtool.etcd.health.node_facts import DATA
 from labtool.etcd.target import Target
-from labtool.machines import Provider
+from labtool.machines import Provider, guest_faults
 from labtool.plan.node import PEER_PORT, Node
 from labtool.plan.topology import Topology
 from labtool.restart import pods_and_units
@@ -74,6 +81,8 @@ _UNIT = "/etc/systemd/system/etcd.service"
 _DATABASE = f"{DATA}/member/snap/db"
 _WAIT_FOR_EXIT = "timeout 60 sh -c 'while pidof etcd >/dev/null; do sleep 0.1; done'"
 _DATABASE_BACKUP = "/run/labtool/drill-db"
+_UNIT_LOG = "journalctl -u etcd -n 300 -o cat"
+_POD_LOG = "ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | head -n 1 | xargs -r tail -n 300"
 
 
 def _pod_with_quota(quota: int) -> NodeFault:
@@ -195,7 +204,8 @@ class LabInjector:
         topology: the lab.
         provider: the provider of the lab's nodes.
         seconds: how long a fault should last. A fault reverts itself MARGIN_SECONDS after that, or
-            REPAIR_SECONDS after that if it involves waiting for members to return.
+            REPAIR_SECONDS after that if it involves waiting for members to return. Both
+            are multiplied by `patience`.
     """
 
     def __init__(self, topology: Topology, provider: Provider, seconds: float) -> None:
@@ -312,6 +322,34 @@ class LabInjector:
         """Limit the write IOPS of a member's cgroup."""
         return self._inject([name], _DISK_THROTTLED)
 
+    def cut_power(self, names: Sequence[str]) -> AbstractContextManager[None]:
+        """Cut the power to the members' VMs, and boot them on exit."""
+        nodes = [self._topology.node(name) for name in names]
+
+        def cut() -> None:
+            guest_faults.flush_root_disks(nodes)  # earlier faults change units and certificates
+            guest_faults.cut_power(self._topology, nodes)
+
+        return on_machines(self._topology, nodes, cut)
+
+    def step_clock(self, name: str) -> AbstractContextManager[None]:
+        """Step the clock of a member's VM forward, and back on exit."""
+        return self._on_machine(name, guest_faults.step_clock)
+
+    def slow_disk(self, name: str) -> AbstractContextManager[None]:
+        """Limit the write IOPS of a member's virtual disk."""
+        return self._on_machine(name, guest_faults.slow_disk)
+
+    def fail_disk(self, name: str) -> AbstractContextManager[None]:
+        """Make all writes to a member's virtual disk fail, and reboot its VM on exit."""
+        return self._on_machine(name, guest_faults.fail_disk)
+
+    def log(self, name: str) -> str:
+        """Return the end of a member's log."""
+        script = _UNIT_LOG if self._topology.etcd_external else _POD_LOG
+        node = self._topology.node(name)
+        return self._provider.execute(self._topology, node, ["sh", "-c", script]).output
+
     @contextmanager
     def limit_quota(self, quota: int) -> Iterator[None]:
         """Change every member's quota in a rolling restart, as an operator would."""
@@ -373,6 +411,12 @@ class LabInjector:
     def _kill_fault(self) -> NodeFault:
         return _UNIT_KILLED if self._topology.etcd_external else _POD_KILLED
 
+    def _on_machine(
+        self, name: str, inject: Callable[[Topology, Node], None]
+    ) -> AbstractContextManager[None]:
+        node = self._topology.node(name)
+        return on_machines(self._topology, [node], partial(inject, self._topology, node))
+
     @contextmanager
     def _inject_each(self, faults: Mapping[str, NodeFault], margin: float) -> Iterator[None]:
         with ExitStack() as stack:
@@ -384,4 +428,5 @@ class LabInjector:
         self, names: Sequence[str], fault: NodeFault, margin: float = MARGIN_SECONDS
     ) -> AbstractContextManager[None]:
         nodes: list[Node] = [self._topology.node(name) for name in names]
-        return injected(self._topology, self._provider, nodes, fault, self.seconds + margin)
+        seconds = self.seconds + margin * self._topology.patience
+        return injected(self._topology, self._provider, nodes, fault, seconds)

@@ -61,6 +61,7 @@ class LeaderMonitor(Background):
         self.names: dict[str, str] = {}
 
     def _poll_member(self, url: str) -> None:
+        pause = min(_EVERY_SECONDS * self._target.patience, _SILENT_SECONDS / 2)
         while not self.stopping.is_set():
             with self._target.client(url) as client:
                 try:
@@ -71,9 +72,9 @@ class LeaderMonitor(Background):
                         self.samples.append(
                             LeaderSample(queried_at, status.member, status.term, status.leader)
                         )
-                        self.pause(_EVERY_SECONDS)
+                        self.pause(pause)
                 except LabtoolError:
-                    self.pause(_EVERY_SECONDS)
+                    self.pause(pause)
 
 
 def leader_terms(

@@ -23,6 +23,7 @@ from labtool.etcd.drill.background import Background
 from labtool.etcd.drill.deployment import version
 from labtool.etcd.drill.failover import (
     FAILOVER_ROUNDS,
+    NoEffectError,
     OutageError,
     failover,
     followers_of,
@@ -45,6 +46,10 @@ _TIMEOUT_SECONDS, _POLL_SECONDS = 120.0, 0.2
 _LOG_LENGTHS = {"snapshot-count": 100_000, "snapshot-catchup-entries": 5000}
 # The isolated member may hold entries that were not committed yet.
 _LOG_MARGIN = 200
+# After sending a snapshot, such as to the new member of X10, a leader keeps its whole log for 30 s
+# (etcd, server/etcdserver/server.go, releaseDelayAfterSnapshot).
+_KEEPS_LOG_SECONDS = 31
+_SNAPSHOT_ATTEMPTS = 3
 # How long a lease is observed beyond its TTL, and after the stall.
 _LEASE_MARGIN_SECONDS = 3
 _KEEPALIVE_SECONDS = 1.0
@@ -99,11 +104,28 @@ def isolate_until_snapshot(injector: FaultInjector, seconds: float) -> Iterator[
     """Isolate a watched follower until the others have dropped the log entries that it lacks.
 
     Raises:
-        OutageError: the follower caught up without a snapshot.
+        NoEffectError: the follower always caught up without a snapshot.
     """
     del seconds  # the fault lasts until the follower needs a snapshot
     local = disposable(injector)
-    store, follower = local.store, local.member(followers_of(local)[0])
+    snapshots = local.store.observed.snapshots
+    for _ in range(_SNAPSHOT_ATTEMPTS):
+        local.store.record_snapshots()
+        if snapshots:
+            time.sleep(max(snapshots[-1].end + _KEEPS_LOG_SECONDS - time.monotonic(), 0))
+        follower, earlier = local.member(followers_of(local)[0]), len(snapshots)
+        _isolate(local, follower)
+        _retry(partial(local.store.record_snapshots_of, follower))
+        if any(snapshot.member == follower.name for snapshot in snapshots[earlier:]):
+            break
+    else:
+        raise NoEffectError("the follower caught up without a snapshot")
+    yield
+
+
+def _isolate(local: LocalInjector, follower: LocalMember) -> None:
+    """Isolate a watched follower for longer than the raft log lasts, and let it catch up."""
+    store = local.store
     flags = {name.removeprefix("experimental-"): value for name, value in local.flags[0].items()}
     log_length = sum(int(flags.get(name, default)) for name, default in _LOG_LENGTHS.items())
     # A compaction would cancel the watches instead of letting them catch up.
@@ -114,16 +136,11 @@ def isolate_until_snapshot(injector: FaultInjector, seconds: float) -> Iterator[
             for _ in range(2):
                 _wait_for_write(store, follower, current)
             store.record_snapshots()
-            isolated = time.monotonic()
             with local.partition(follower.name):
                 _fill_log(local, follower, log_length + _LOG_MARGIN)
             wait_until_ready(local.target, _TIMEOUT_SECONDS)
             for _ in range(2):
                 _wait_for_write(store, follower, current)
-    store.record_snapshots()
-    if not any(s.member == follower.name and s.end > isolated for s in store.observed.snapshots):
-        raise OutageError(f"{follower.name} caught up without a snapshot")
-    yield
 
 
 def _watching(store: StoreWorkload, member: LocalMember, watches: Sequence[Watch]) -> Background:

@@ -15,13 +15,13 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from urllib.parse import urlsplit
 
+from labtool.etcd.drill.failover import ABSENT_KEY
 from labtool.etcd_client import etcd_errors
 from labtool.etcd_client.client import encode
 
 _CONNECTIONS = 30
 _CONNECT_SECONDS = 30.0
-# Deleting an absent key adds a log entry, but no revision that watches would have to report.
-_BODY = json.dumps({"key": encode("labtool-drill-absent")})
+_BODY = json.dumps({"key": encode(ABSENT_KEY)})
 _REQUEST = (
     f"POST /v3/kv/deleterange HTTP/1.1\r\nHost: etcd\r\nContent-Length: {len(_BODY)}\r\n\r\n{_BODY}"
 ).encode()

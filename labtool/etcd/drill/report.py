@@ -15,6 +15,7 @@ from pathlib import Path
 from labtool.etcd import reporting
 from labtool.etcd.drill.drill_result import DrillResult
 from labtool.etcd.drill.history import Operation
+from labtool.etcd.drill.ledger import DataLossError
 from labtool.etcd.drill.linearizability import Verdict
 from labtool.etcd.drill.rehearsal import Rehearsal
 from labtool.etcd.drill.violations import Guarantee
@@ -39,10 +40,12 @@ _CASE_NAMES = {
     "X13": "server and peer certificates issued anew",
     "X14": "a follower's disk slow, then the leader's",
 }
+_DURABILITY_CASE = "acknowledged writes survive a power loss"
 # The width of one bar on the timeline.
 BIN_SECONDS = 0.5
 # How many operations to show on each side of the point at which a search got stuck.
 _CONTEXT_OPERATIONS = 5
+_LISTED_WRITES = 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -189,6 +192,8 @@ def comparison(rehearsal: Rehearsal) -> list[tuple[str, ...]]:
 
 def list_problems(result: DrillResult) -> list[tuple[str, list[str]]]:
     """Return a message for each problem that is not a known bug, with its evidence."""
+    if result.data_loss:
+        return _data_loss_problems(result, result.data_loss)
     problems = [(c.what, [str(o) for o in c.operations]) for c in result.judgement.contradictions]
     for key, search in result.judgement.keys.items():
         if search.verdict is Verdict.YES:
@@ -208,6 +213,25 @@ def list_problems(result: DrillResult) -> list[tuple[str, list[str]]]:
     return problems
 
 
+def _data_loss_problems(result: DrillResult, loss: DataLossError) -> list[tuple[str, list[str]]]:
+    """List the lost writes, and only count the many contradictions that follow from them."""
+    writes = [f"{w.key} = {w.value}, acknowledged at revision {w.revision}" for w in loss.lost]
+    if len(writes) > _LISTED_WRITES:
+        omitted = len(writes) - _LISTED_WRITES
+        writes[_LISTED_WRITES - 1 : -1] = [f"... {omitted} more; the JSON report lists them all"]
+    evidence = [*writes, *loss.cause.splitlines(), f"to recover: {loss.next_step}"]
+    problems = [
+        (f"{w.fault} {w.title}: {w.error}", evidence if w.data_loss else [])
+        for w in result.windows
+        if w.error
+    ]
+    if contradictions := result.judgement.contradictions:
+        first = contradictions[0]
+        message = f"the other clients saw {len(contradictions)} contradictions; the first"
+        problems.append((f"{message}: {first.what}", [str(o) for o in first.operations]))
+    return problems
+
+
 def list_known_bugs(result: DrillResult) -> list[tuple[str, list[str]]]:
     """Return a message for each violation that matches a published bug, with its evidence."""
     return [(v.what, v.details(result.versions)) for v in result.violations if v.bug]
@@ -221,6 +245,7 @@ def junit(result: DrillResult) -> str:
     cases: list[tuple[str, str, float, str]] = [
         ("fault", f"{w.fault}: {_CASE_NAMES.get(w.fault, w.title)}", w.seconds, w.error)
         for w in result.windows
+        if w.error or not w.no_effect
     ]
     problems = dict([*list_problems(result), *list_known_bugs(result)])
     for key, search in result.judgement.keys.items():
@@ -237,14 +262,23 @@ def junit(result: DrillResult) -> str:
         violated = [v for v in result.violations if v.guarantee is guarantee]
         messages = (f"{v.what} (likely {v.bug})" if v.bug else v.what for v in violated)
         cases.append(("guarantee", guarantee.value, 0.0, "\n".join(messages)))
+    if result.durability_tested:
+        cases.append(
+            ("data", _DURABILITY_CASE, 0.0, result.data_loss.what if result.data_loss else "")
+        )
     detail = "\n".join(line for lines in problems.values() for line in lines)
     suite = [
         reporting.Case(f"labtool.etcd.drill.{kind}", name, error, error and detail, seconds=seconds)
         for kind, name, seconds, error in cases
     ]
+    suite += [
+        reporting.Case("labtool.etcd.drill.fault", f"{w.fault}: {w.title}", skipped=w.no_effect)
+        for w in result.windows
+        if w.no_effect and not w.error
+    ]
     if not result.durability_tested:
-        name, reason = "acknowledged writes survive a power loss", "; ".join(result.caveats)
-        suite.append(reporting.Case("labtool.etcd.drill.data", name, skipped=reason))
+        reason = "; ".join(result.caveats)
+        suite.append(reporting.Case("labtool.etcd.drill.data", _DURABILITY_CASE, skipped=reason))
     return reporting.junit(f"labtool etcd drill {result.name}", suite, result.ended - result.began)
 
 

@@ -18,11 +18,12 @@ from labtool.errors import LabtoolError
 from labtool.etcd import known_bugs
 from labtool.etcd.drill import drill_result, leadership, store_checks, violations, watch_checks
 from labtool.etcd.drill.drill_result import ClientStats, DrillResult, FaultResult, RoundTrip
-from labtool.etcd.drill.failover import OutageError
+from labtool.etcd.drill.failover import NoEffectError, OutageError
 from labtool.etcd.drill.faults import Fault, move_leader
-from labtool.etcd.drill.injector import FaultInjector, wait_until_ready
+from labtool.etcd.drill.injector import SETTLE_SECONDS, FaultInjector, wait_until_ready
 from labtool.etcd.drill.judge import judge
 from labtool.etcd.drill.leadership import LeaderTerm, longest_gap
+from labtool.etcd.drill.ledger import DataLossError
 from labtool.etcd.drill.local_faults import disposable
 from labtool.etcd.drill.observations import Observations
 from labtool.etcd.drill.sites import Sites
@@ -37,8 +38,6 @@ from labtool.wait import poll
 # The fault-free time before the first fault and after each one, for comparison.
 CALM_SECONDS = 1.0
 JUDGE_SECONDS = 120.0
-# A static pod takes seconds to come back, and much longer on a busy host.
-SETTLE_SECONDS = 120.0
 CATCH_UP_SECONDS = 20.0
 
 
@@ -138,7 +137,9 @@ def _run(
             last_revision = max(
                 (o.revision or 0 for o in workloads["etcd"].operations if o.ok), default=0
             )
-            watcher.finish(last_revision, CATCH_UP_SECONDS * patience)
+            # A lost revision never arrives.
+            data_lost = any(w.data_loss for w in results)
+            watcher.finish(last_revision, 0 if data_lost else CATCH_UP_SECONDS * patience)
         if load.store:
             load.store.record_snapshots()
         final = inspect_cluster(injector.target)
@@ -275,6 +276,7 @@ def _run_fault(
     timing, patience = injector.timing, injector.target.patience
     settle_seconds = SETTLE_SECONDS * patience + 2 * timing.round_seconds
     start_time, error, recovered = time.monotonic(), "", True
+    data_loss, no_effect = None, ""
     try:
         if options.sites and fault.site:  # test the worst case, in which the site has the leader
             move_leader(injector, options.sites.members[fault.site])
@@ -285,8 +287,12 @@ def _run_fault(
                 pass
         except OutageError as outage:
             error = outage.what
+        except NoEffectError as reason:
+            no_effect = reason.what
         wait_until_ready(injector.target, settle_seconds)
         _wait_for_writes(observers.workloads, settle_seconds)
+    except DataLossError as loss:
+        error, recovered, data_loss = loss.what, False, loss
     except LabtoolError as failure:
         error, recovered = "; ".join(filter(None, [error, failure.what, failure.cause])), False
     end_time = time.monotonic()
@@ -315,6 +321,8 @@ def _run_fault(
         recovered,
         fault.probes,
         fault.tests_durability,
+        data_loss,
+        no_effect,
     )
 
 

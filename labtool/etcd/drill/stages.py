@@ -15,11 +15,11 @@ from pathlib import Path
 from labtool.console import Console
 from labtool.etcd.drill import local, timed_faults
 from labtool.etcd.drill.deployment import Deployment, upgraded, version
-from labtool.etcd.drill.injector import FaultInjector, wait_until_ready
+from labtool.etcd.drill.injector import SETTLE_SECONDS, FaultInjector, wait_until_ready
 from labtool.etcd.drill.lab_injector import REPAIR_SECONDS, LabInjector
 from labtool.etcd.drill.local_injector import LocalInjector, Upgrade
-from labtool.etcd.drill.runner import SETTLE_SECONDS, Options
-from labtool.machines import Provider
+from labtool.etcd.drill.runner import Options
+from labtool.machines import Provider, guests
 from labtool.plan.topology import Topology
 from labtool.state import operations
 
@@ -72,19 +72,21 @@ class LabStage:
             # The fault duration, 0, is a placeholder. `lab.plan` sets it below.
             lab = LabInjector(topology, self.provider, 0)
             with self.console.step(f"Prepare the etcd members of lab {topology.name}") as step:
-                wait_until_ready(lab.target, SETTLE_SECONDS)
+                wait_until_ready(lab.target, SETTLE_SECONDS * topology.patience)
                 stack.enter_context(timed_faults.record_drill(topology))
                 changes = lab.plan(deployment.flags, options.seconds)
                 # If labtool is killed, the nodes revert everything after this time.
-                lifetime = options.baseline + self.faults * (lab.seconds + SETTLE_SECONDS)
+                lifetime = options.baseline + self.faults * lab.seconds
                 # `patience` is the lab's timeout multiplier.
-                lifetime += REPAIR_SECONDS * topology.patience
+                lifetime += (self.faults * SETTLE_SECONDS + REPAIR_SECONDS) * topology.patience
                 for name, flags in changes.items():
                     step.update(f"restarting {name} with the drill's settings")
                     stack.enter_context(lab.reconfigure(name, flags, lifetime))
                 # Simulate the delay and packet loss between sites (--sites).
                 if options.sites:
                     stack.enter_context(lab.shape(options.sites.shapes, lifetime))
+                # A power loss must only affect what etcd writes during the drill.
+                guests.flush_disks(topology.vm_nodes)
                 step.update("")
             yield lab
             with self.console.step("Restore the lab's own settings", summary=bool(changes)):

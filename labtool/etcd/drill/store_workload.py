@@ -89,13 +89,22 @@ class StoreWorkload(Background):
     def record_snapshots(self) -> None:
         """Record which members have received a snapshot since the previous call."""
         for member in self.cluster.members:
-            with suppress(LabtoolError), self._target.client(member.client_url) as client:
-                asked, metrics = time.monotonic(), client.metrics()
-                started, count = metrics.value(START_TIME) or 0, metrics.value(_SNAPSHOTS) or 0
-                since, earlier_start, earlier_count = self._snapshot_counts[member.name]
-                if count > (earlier_count if started == earlier_start else 0):
-                    self.observed.snapshots.append(Incident(member.name, since, time.monotonic()))
-                self._snapshot_counts[member.name] = (asked, started, count)
+            with suppress(LabtoolError):
+                self.record_snapshots_of(member)
+
+    def record_snapshots_of(self, member: LocalMember) -> None:
+        """Record whether one member has received a snapshot since the previous call.
+
+        Raises:
+            LabtoolError: the member did not respond.
+        """
+        with self._target.client(member.client_url) as client:
+            asked, metrics = time.monotonic(), client.metrics()
+        started, count = metrics.value(START_TIME) or 0, metrics.value(_SNAPSHOTS) or 0
+        since, earlier_start, earlier_count = self._snapshot_counts[member.name]
+        if count > (earlier_count if started == earlier_start else 0):
+            self.observed.snapshots.append(Incident(member.name, since, time.monotonic()))
+        self._snapshot_counts[member.name] = (asked, started, count)
 
     def _run_client(self, number: int) -> None:
         rng = random.Random(number)  # noqa: S311 - not used for security

@@ -3,12 +3,13 @@
 Each fault is tied to a transient systemd unit on the node. When the unit stops for any reason
 (labtool stops it, it expires, or the node shuts down), it runs the revert script. If a drill is
 killed, the lab therefore recovers within MARGIN_SECONDS, or at once on the next labtool command.
+The faults of a VM's hardware have no such unit, so only the next command reverts them.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -17,7 +18,7 @@ from labtool import parallel
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.etcd import start
-from labtool.machines import Provider
+from labtool.machines import Provider, guest_faults
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.state import operations
@@ -47,6 +48,8 @@ systemctl stop {unit} 2>/dev/null || true
 
 
 def _undo_file(unit: str) -> str:
+    if unit == SETTINGS_UNIT:  # unlike the other faults, changed settings outlive a reboot
+        return f"/var/lib/{unit}-undo"
     return f"/run/labtool/{unit.removeprefix('labtool-')}-undo"
 
 
@@ -107,20 +110,41 @@ def injected(
 @contextmanager
 def record_drill(topology: Topology) -> Iterator[None]:
     """Record that a drill is running, so that a later command can detect an interrupted one."""
-    # Only the record's existence matters, so its data is empty.
     operations.record(topology.name, Kind.DRILL, "")
     yield
     operations.finish(topology.name, Kind.DRILL)
 
 
+@contextmanager
+def on_machines(
+    topology: Topology, nodes: Sequence[Node], inject: Callable[[], object]
+) -> Iterator[None]:
+    """Keep a fault of guest_faults.py on VMs for the duration of a `with` block.
+
+    The drill's record names the VMs in the meantime. It is empty otherwise.
+    """
+    operations.record(topology.name, Kind.DRILL, " ".join(node.name for node in nodes))
+    try:
+        inject()
+        yield
+    finally:
+        guest_faults.restore(topology, nodes)
+        operations.record(topology.name, Kind.DRILL, "")
+
+
 def revert_leftover_faults(topology: Topology, provider: Provider, console: Console) -> None:
     """Revert the faults left by an interrupted drill, if there was one."""
-    if operations.find(topology.name, Kind.DRILL) is None:
+    if (drill := operations.find(topology.name, Kind.DRILL)) is None:
         return
     lock_holder = operations.lock_holder(topology.name)
     if lock_holder and lock_holder["pid"] != os.getpid():
         return
     states = provider.states(topology)
+    named = [n for n in topology.vm_nodes if n.name in drill.data.split()]
+    if machines := [n for n in named if states[n.name] != "missing"]:
+        with console.step("Restore the virtual machines of an interrupted drill"):
+            guest_faults.restore(topology, machines)
+        states = provider.states(topology)
     running = [n for n in topology.etcd_members if states[n.name] == "running"]
     undo = partial(
         _run, topology, provider, script=_revert_script(UNIT, NETWORK_UNIT, SETTINGS_UNIT)

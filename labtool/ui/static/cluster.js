@@ -13,6 +13,7 @@ export function clusterView(lab, signal) {
   const problem = h("div");
   const powerError = h("div");
   let snapshot, selected, panel, busyNode;
+  let vms = {};
 
   async function update() {
     try {
@@ -82,30 +83,60 @@ export function clusterView(lab, signal) {
     fill(powerError);
     showSelection();
     await post("cluster/power", { node, action }).catch((error) => fill(powerError, failure(error)));
+    if (lab.vms) await updateFaults();
     busyNode = null;
     showSelection();
   }
 
+  async function updateFaults() {
+    const next = await get("cluster/faults", {}, signal).catch(() => vms);
+    if (JSON.stringify(next) === JSON.stringify(vms)) return;
+    vms = next;
+    if (snapshot) showSelection();
+  }
+
   function nodeRow({ name, state }) {
     const up = state === "running";
-    const control = ([action, label]) => {
+    const vm = vms[name];
+    const faulty = up && vm?.active.length > 0;
+    const control = (action, label) => {
       const more = { ariaLabel: `${label} ${name}`, ariaDisabled: Boolean(busyNode) };
-      const element = button(label, () => busyNode || power(name, action), up ? "small" : "small.primary", more);
-      element.dataset.id = action === "freeze" ? `${name}/freeze` : name;
+      const style = action === "restore" ? "small.primary" : "small";
+      const element = button(label, () => busyNode || power(name, action), style, more);
+      // Restore takes over the focus from the button that it replaces.
+      element.dataset.id = ["stop", "cut-power", "restore"].includes(action) ? name : `${name}/${action}`;
       return element;
     };
-    const actions = up ? { freeze: t("Freeze"), stop: t("Stop") } : { restore: t("Restore") };
+    const fault = (action) => {
+      const [label, status] = hardwareFaults()[action];
+      return vm.active.includes(action) ? badge(status, "bad") : control(action, label);
+    };
+    const stop = vm ? control("cut-power", t("Cut power")) : control("stop", t("Stop"));
     return h(
-      "div.row.item",
-      name === busyNode ? spinner() : h(up ? "span.dot.good" : "span.dot.bad"),
-      h("strong", name),
-      h("span.grow.muted", !up && t(state)),
-      lab.power && Object.entries(actions).map(control),
+      "div.item",
+      h(
+        "div.row",
+        name === busyNode ? spinner() : h(up && !faulty ? "span.dot.good" : "span.dot.bad"),
+        h("strong", name),
+        h("span.grow.muted", up ? vm && t("VM") : t(state)),
+        lab.power && (up && !faulty ? [control("freeze", t("Freeze")), stop] : control("restore", t("Restore"))),
+      ),
+      up && vm && h("div.row.wrap.hardware", vm.offered.map(fault)),
     );
   }
 
   repeat(update, 50, signal);
+  if (lab.vms) repeat(updateFaults, 5000, signal);
   return h("div.view.cluster", h("div.column.grow", problem, diagnosisPanel(signal), tiles, canvas), side);
+}
+
+/** The button's label and the status of each fault of a virtual machine. */
+function hardwareFaults() {
+  return {
+    clock: [t("Step clock"), t("clock stepped")],
+    "slow-disk": [t("Slow disk"), t("disk is slow")],
+    "disk-errors": [t("Fail disk"), t("disk fails")],
+  };
 }
 
 function summary({ leaders, backends, instances }) {

@@ -1,0 +1,95 @@
+"""Finds out exactly which acknowledged writes a fault of `labtool etcd drill` lost.
+
+The workload's clients overwrite a few keys, so their history proves a loss but cannot list it. The
+ledger writes each of its keys only once.
+"""
+
+from __future__ import annotations
+
+import itertools
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+
+from labtool.errors import LabtoolError
+from labtool.etcd.drill.background import Background
+from labtool.etcd.drill.history import Operation
+from labtool.etcd.drill.workload import key_prefix
+from labtool.etcd.target import Target
+from labtool.etcd_client.client import RESPONSE_SECONDS, decode, prefix_range
+from labtool.etcd_client.responses import Json
+
+PREFIX = key_prefix("ledger")
+_PAUSE_SECONDS = 0.05
+
+
+class DataLossError(LabtoolError):
+    """Acknowledged writes are missing, or a member cannot read its data.
+
+    Attributes:
+        lost: the writes that are missing, or all of them if no member can be read.
+    """
+
+    def __init__(
+        self, what: str, lost: Sequence[Operation], *, cause: str = "", next_step: str = ""
+    ) -> None:
+        super().__init__(what, cause=cause, next_step=next_step)
+        self.lost = tuple(lost)
+
+
+class Ledger(Background):
+    """Writes one new key after another for the duration of a `with` block.
+
+    Attributes:
+        acknowledged: the writes that etcd acknowledged, in order.
+    """
+
+    def __init__(self, target: Target) -> None:
+        self._target = target
+        super().__init__([self._run])
+        self.acknowledged: list[Operation] = []
+
+    def missing(self, url: str) -> list[Operation]:
+        """Return the acknowledged writes that a linearizable read through a member lacks.
+
+        Raises:
+            LabtoolError: the member did not respond.
+        """
+        rows = self._call(url, "kv/range", keys_only=True).get("kvs", ())
+        present = {decode(row["key"]) for row in rows}
+        return [write for write in self.acknowledged if write.key not in present]
+
+    def clear(self, url: str) -> None:
+        """Delete the keys, including any left by an earlier drill.
+
+        Raises:
+            LabtoolError: the member did not respond.
+        """
+        self._call(url, "kv/deleterange")
+
+    def _call(self, url: str, name: str, **options: bool) -> Json:
+        with self._target.client(url) as client:
+            seconds = RESPONSE_SECONDS * self._target.patience
+            return client.call(name, {**prefix_range(PREFIX), **options}, seconds=seconds)
+
+    def _run(self) -> None:
+        numbers = itertools.count(1)
+        for url in itertools.cycle(self._target.urls):
+            with suppress(LabtoolError), self._target.client(url) as client:
+                while not self.pause(_PAUSE_SECONDS):
+                    number, start = next(numbers), time.monotonic()
+                    key = f"{PREFIX}{number}"
+                    revision = client.put(key, str(number))
+                    self.acknowledged.append(
+                        Operation(
+                            client="ledger",
+                            op="write",
+                            key=key,
+                            value=number,
+                            start=start,
+                            end=time.monotonic(),
+                            revision=revision,
+                        )
+                    )
+            if self.stopping.is_set():
+                return

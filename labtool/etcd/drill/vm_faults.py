@@ -1,0 +1,190 @@
+"""The faults, X23 to X27, that need etcd members in virtual machines.
+
+`patience` is the lab's timeout multiplier.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from typing import Protocol, runtime_checkable
+
+from labtool.diagnosis.upstream_errors import DAMAGED_DATA
+from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
+from labtool.etcd.drill.failover import OutageError, hold, leader_of, on_leader
+from labtool.etcd.drill.injector import SETTLE_SECONDS, FaultContext, FaultInjector
+from labtool.etcd.drill.ledger import DataLossError, Ledger
+from labtool.etcd.health.observe import inspect_cluster
+from labtool.etcd.target import Target
+from labtool.plan.topology import Topology
+from labtool.spec.quorum import quorum_size
+from labtool.wait import poll
+
+REQUIREMENT = "etcd members that are virtual machines (labtool create --vm etcd)"
+# How many of its writes the ledger needs acknowledged before the fault.
+_MIN_WRITES = 20
+# A member has damaged data if its log says so, and it is still down after this time.
+_DAMAGE_SECONDS = 10
+_MAX_ERROR_LENGTH = 400
+
+
+@runtime_checkable
+class Machines(Protocol):
+    """What an injector can do if it controls the members' machines."""
+
+    def cut_power(self, names: Sequence[str]) -> FaultContext:
+        """Cut the power to the members' machines, and boot them on exit."""
+
+    def step_clock(self, name: str) -> FaultContext:
+        """Step a member's clock forward, and back on exit."""
+
+    def slow_disk(self, name: str) -> FaultContext:
+        """Limit a member's virtual disk to a few writes per second."""
+
+    def fail_disk(self, name: str) -> FaultContext:
+        """Make all writes to a member's disk fail, and reboot its machine on exit."""
+
+    def log(self, name: str) -> str:
+        """Return the end of a member's log."""
+
+
+def supported(topology: Topology) -> bool:
+    """Return whether all of a lab's etcd members are virtual machines."""
+    return all(topology.capabilities(node).virtual_hardware for node in topology.etcd_members)
+
+
+def _machines(injector: FaultInjector) -> Machines:
+    if not isinstance(injector, Machines):
+        raise UsageError(f"X23 to X27 require {REQUIREMENT}")
+    return injector
+
+
+def all_lose_power(injector: FaultInjector, seconds: float) -> FaultContext:
+    """Cut the power to all members at once, so that only synced data survives."""
+    cut = _machines(injector).cut_power
+    return _keeping_writes(injector, seconds, lambda: hold(cut(injector.names), seconds))
+
+
+def leader_loses_power(injector: FaultInjector, seconds: float) -> FaultContext:
+    """Cut the leader's power. Unlike a killed process, it does not close its connections."""
+    cut = _machines(injector).cut_power
+    return _keeping_writes(
+        injector, seconds, lambda: on_leader(injector, lambda name: cut([name]), seconds)
+    )
+
+
+def clock_stepped(injector: FaultInjector, seconds: float) -> FaultContext:
+    """Step the leader's clock forward and back. Raft's timers must not notice."""
+    return hold(_machines(injector).step_clock(leader_of(injector)), seconds)
+
+
+def disk_slow(injector: FaultInjector, seconds: float) -> FaultContext:
+    """Throttle the leader's disk."""
+    return hold(_machines(injector).slow_disk(leader_of(injector)), seconds)
+
+
+def disk_fails(injector: FaultInjector, seconds: float) -> FaultContext:
+    """Fail the writes to the leader's disk. It must give way to another member."""
+    fail = _machines(injector).fail_disk
+    return _keeping_writes(injector, seconds, lambda: on_leader(injector, fail, seconds))
+
+
+@contextmanager
+def _keeping_writes(
+    injector: FaultInjector, seconds: float, inject: Callable[[], FaultContext]
+) -> Iterator[None]:
+    """Inject a fault while a ledger writes, then check that its acknowledged writes all exist.
+
+    Raises:
+        DataLossError: some are missing, or a member cannot start with its data.
+        OutageError: no member took over, but no data was lost.
+    """
+    target, outage = injector.target, None
+    ledger = Ledger(target)
+    ledger.clear(target.urls[0])
+    with ledger:
+        time.sleep(seconds)
+        _wait_for_ledger(target, ledger)
+        try:
+            with inject():
+                ledger.stopping.set()
+        except OutageError as error:
+            outage = error
+    ready, damaged = _wait_for_members(injector)
+    lost = ledger.missing(ready[0]) if ready else []
+    with suppress(LabtoolError):
+        ledger.clear((ready or target.urls)[0])
+    if lost or damaged:
+        total = len(ledger.acknowledged)
+        problems = [f"lost {len(lost)} of {total} acknowledged writes"] if lost else []
+        if damaged:
+            problems.append(f"{', '.join(damaged)} cannot start with the data on disk")
+        if not ready:
+            problems.append(f"none of {total} acknowledged writes can be read")
+        raise DataLossError(
+            "; ".join(problems),
+            lost if ready else ledger.acknowledged,
+            cause="\n".join(f"{name}: {error}" for name, error in damaged.items()),
+            next_step=_recovery(target, [*damaged], has_quorum=bool(ready)),
+        )
+    if outage:
+        raise outage
+    yield
+
+
+def _wait_for_ledger(target: Target, ledger: Ledger) -> None:
+    seconds = SETTLE_SECONDS * target.patience
+    for _ in poll(seconds, every=0.1):
+        if len(ledger.acknowledged) >= _MIN_WRITES:
+            return
+    raise WaitTimeoutError(f"etcd did not acknowledge {_MIN_WRITES} writes within {seconds:.0f} s")
+
+
+def _wait_for_members(injector: FaultInjector) -> tuple[list[str], Mapping[str, str]]:
+    """Wait until each member is ready or has damaged data, or too many have for a quorum.
+
+    Returns:
+        The URLs of the ready members, and etcd's error for each damaged one.
+
+    Raises:
+        WaitTimeoutError: some members are down for another reason.
+    """
+    target, size = injector.target, len(injector.names)
+    seconds, interval = SETTLE_SECONDS * target.patience, _DAMAGE_SECONDS * target.patience
+    errors: dict[str, str] = {}
+    logs_due = time.monotonic() + interval / 2
+    for _ in poll(seconds, every=target.patience):
+        endpoints = inspect_cluster(target).endpoints
+        ready = [s.url for s in endpoints if s.linear.succeeded]
+        down = [n for n, url in zip(injector.names, target.urls, strict=True) if url not in ready]
+        damaged = {name: errors[name] for name in down if name in errors}
+        if not down:
+            return ready, {}
+        if time.monotonic() > logs_due:
+            if len(damaged) == len(down) or size - len(damaged) < quorum_size(size):
+                return ready, damaged
+            errors = {n: e for n in down if (e := _damage(_machines(injector).log(n)))}
+            logs_due = time.monotonic() + interval
+    if damaged:
+        return ready, damaged
+    raise WaitTimeoutError(
+        f"{', '.join(down)} did not become ready within {seconds:.0f} s",
+        cause="\n".join(s.error or s.linear.error for s in endpoints if s.url not in ready),
+        next_step=target.command("status"),
+    )
+
+
+def _damage(log: str) -> str:
+    """Return the last error about damaged data in a member's log, or ""."""
+    lines = (line for line in reversed(log.splitlines()) if DAMAGED_DATA.search(line))
+    return next(lines, "").strip()[:_MAX_ERROR_LENGTH]
+
+
+def _recovery(target: Target, damaged: Sequence[str], *, has_quorum: bool) -> str:
+    if not has_quorum:
+        return f"{target.command('recover')}, or add --from FILE to use a snapshot"
+    if damaged:
+        return "; ".join(target.rebuild_command(name) for name in damaged)
+    # The API servers have cached revisions that no longer exist. A restore restarts them.
+    return f"{target.command('snapshot FILE')}; {target.command('restore FILE')}"
