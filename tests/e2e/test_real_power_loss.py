@@ -94,11 +94,10 @@ def test_python_api_changes_the_clock_and_disk_only_inside_the_block(
 
 
 def test_power_loss_without_fsync_fails_the_drill_and_lists_lost_writes(
-    vm_lab: Lab, tmp_path
+    vm_lab: Lab,
 ) -> None:
-    file = tmp_path / "lab.yaml"
-    file.write_text("extra_args:\n  etcd:\n    unsafe-no-fsync: 'true'\n")
-    arguments = (*vm_lab.create_args, "--name", vm_lab.name, "--file", str(file))
+    setting = "--set=extra_args.etcd.unsafe-no-fsync=true"
+    arguments = (*vm_lab.create_args, "--name", vm_lab.name, setting)
     vm_lab.cli.run("create", *arguments, timeout=SECONDS)
     report = drill(vm_lab, "X23", code=1)
     assert report["summary"] == "Failed: etcd lost data"
