@@ -75,7 +75,7 @@ def _paused(stage: Testbed, node: Node) -> Iterator[None]:
 
 @contextmanager
 def _stopped(stage: Testbed, node: Node) -> Iterator[None]:
-    """Kill the node without a shutdown, as in a power failure."""
+    """Kill the node without a shutdown."""
     run_docker("kill", node.machine)
     try:
         yield
@@ -94,7 +94,7 @@ def _on_node(fault: Held) -> Callable[[Testbed, Node], Block]:
 # Each fault's title, its context manager, and the node roles that it applies to.
 FAULTS: dict[str, tuple[str, Callable[[Testbed, Node], Block], frozenset[Role]]] = {
     "paused": ("node hangs", _paused, frozenset(Role)),
-    "stopped": ("node powered off", _stopped, frozenset(Role)),
+    "stopped": ("node killed", _stopped, frozenset(Role)),
     "cut-off": ("no network", _on_node(_CUT_OFF), frozenset(Role) - {Role.LOAD_BALANCER}),
     "etcd-frozen": (
         "etcd hangs",
