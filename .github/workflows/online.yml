@@ -87,6 +87,24 @@ jobs:
           ./lab kubectl -- get pods,events --all-namespaces
       - run: ./lab delete --yes
 
+  kvm:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    env:
+      LABTOOL_SOURCE: release
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Set up the host
+        run: sudo sh labtool/preflight/setup-host.sh
+      - run: ./lab create 3-master --vm all
+      - name: Check that the guests use KVM
+        run: test "$(./lab shell 3-master m1 -- systemd-detect-virt)" = kvm
+      - run: ./lab verify
+      - run: ./lab delete --yes
+      - run: ./lab test tests/e2e/test_real_vm_guest.py tests/e2e/test_real_power_loss.py
+
   # These runners cannot start a VM, so only the client is tested.
   macos:
     runs-on: ${{ matrix.runner }}

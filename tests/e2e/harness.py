@@ -23,6 +23,7 @@ import httpx2
 import pace
 from lightkube import Client, KubeConfig
 
+from labtool.plan.topology import Topology
 from labtool.spec import versions
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -305,7 +306,10 @@ class Lab:
 
     def on(self, node: str, *argv: str, code: int | None = 0) -> CommandResult:
         """Run a command on a node, without a shell."""
-        return docker_cli("exec", self.machine(node), *argv, code=code)
+        topology = self.topology if (self.state / "topology.json").exists() else {"spec": {}}
+        vms = Topology.from_dict(topology).vm_nodes if "vm" in topology["spec"] else ()
+        prefix = ["guest"] if node in {vm.name for vm in vms} else []
+        return docker_cli("exec", self.machine(node), *prefix, *argv, code=code)
 
     def script(self, node: str, text: str, code: int | None = 0) -> str:
         """Run a shell script on a node, and return its standard output."""
