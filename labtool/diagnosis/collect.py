@@ -28,6 +28,7 @@ from labtool.errors import LabtoolError
 from labtool.machines import Provider
 from labtool.machines.docker import DockerProvider
 from labtool.node_scripts.loader import collector_command
+from labtool.plan import vm_sizes
 from labtool.plan.cni.flannel import FLANNEL
 from labtool.plan.components import CLUSTER, KUBELET_PORT, STATS_PORT, Role, RunsAs
 from labtool.plan.node import API_PORT, CLIENT_PORT, PEER_PORT, Node
@@ -74,7 +75,8 @@ class Observer:
         topology, provider, states = self._topology, self._provider, self._states
         running = [node for node in topology.nodes if states.states[node.name] == RUNNING]
         busy = min(math.ceil(states.load / _BUSY_LOAD), _MAX_BUSY_FACTOR)
-        scale = topology.patience * max(busy, math.ceil(len(running) / _NODES_AT_ONCE), 1)
+        crowding = max(busy, math.ceil(len(running) / _NODES_AT_ONCE), 1)
+        scale = vm_sizes.probe_patience(topology) * crowding
         timeout, deadline = _REQUEST_SECONDS * scale, time.monotonic() + _NODE_SECONDS * scale
         pending = {
             node.name: parallel.start(
@@ -112,7 +114,8 @@ def etcd_members(topology: Topology, provider: Provider, nodes: Sequence[Node]) 
     """Observe only the view that the etcd member on each of the nodes has of its cluster."""
 
     def view(node: Node) -> tuple[str, NodeFacts]:
-        request = _request(topology, node, _NODE_SECONDS * topology.patience, detailed=False)
+        timeout = _NODE_SECONDS * vm_sizes.probe_patience(topology)
+        request = _request(topology, node, timeout, detailed=False)
         command = collector_command([components], {**request, "components": []})
         with suppress(LabtoolError, ValueError):
             return node.name, NodeFacts.from_dict(

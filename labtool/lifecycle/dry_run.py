@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, fields, replace
 
 from labtool.console import Console
-from labtool.host import host_facts, kvm
+from labtool.host import host_facts
 from labtool.lifecycle import creation, free_ports, sequences, target
 from labtool.machines import ssh
 from labtool.machines.remote import hosts
@@ -144,7 +144,7 @@ def _plan_containers(spec: LabSpec, others: Sequence[Topology]) -> Topology:
     facts = host_facts.gather() if platform.system() == "Linux" else _UNKNOWN_HOST
     used = [topology.subnet for topology in others if not topology.over_ssh]
     saved = target.saved_subnets(except_lab=spec.lab_name)
-    spec = vm_sizes.with_patience(spec, kvm=kvm.is_available())
+    spec = vm_sizes.with_patience(spec)
     return planning.plan(
         spec, facts, used_subnets=used, avoided_subnets=saved, api_port=spec.api_port
     )

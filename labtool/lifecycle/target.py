@@ -18,7 +18,7 @@ from labtool import machines, paths
 from labtool.artifacts import node_image_tag, patch_releases
 from labtool.console import Console
 from labtool.errors import ProviderError, UsageError
-from labtool.host import engine, host_address, host_facts, kvm, owners
+from labtool.host import engine, host_address, host_facts, owners
 from labtool.lab_ops import host_ports
 from labtool.machines import Provider
 from labtool.machines.docker import DockerProvider
@@ -65,7 +65,7 @@ def resolve(spec: LabSpec, console: Console) -> tuple[Topology, bool, Provider]:
             next_step=f"labtool delete {spec.lab_name}, or choose another --name",
         )
     facts = host_facts.gather()
-    spec = vm_sizes.with_patience(proxy_mode.choose(spec, console), kvm=kvm.is_available())
+    spec = vm_sizes.with_patience(proxy_mode.choose(spec, console))
     port = spec.api_port or host_ports.choose(port.host_port for port in spec.ports)
     versions = patch_releases.select(spec.kubernetes, console)
     with lab.planning_lock():

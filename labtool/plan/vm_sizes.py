@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from labtool.host import kvm
 from labtool.plan.component_types import CLUSTER, Role
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -42,9 +43,18 @@ def of(topology: Topology, node: Node) -> Size:
     return Size(vm.cpus or default.cpus, vm.memory or default.memory_mib)
 
 
-def with_patience(spec: LabSpec, *, kvm: bool) -> LabSpec:
+def probe_patience(topology: Topology) -> int:
+    """Return the timeout multiplier for labtool's own scripts on the nodes.
+
+    Under emulation they are equally slow on every VM, even if its components need less patience.
+    """
+    is_emulated = topology.vm_nodes and not kvm.is_available()
+    return max(topology.patience, _EMULATED_CLUSTER_PATIENCE if is_emulated else 1)
+
+
+def with_patience(spec: LabSpec) -> LabSpec:
     """Return the spec with longer timeouts if its VMs are emulated, unless it sets `patience`."""
-    if kvm or not spec.vm.roles or "patience" in spec.model_fields_set:
+    if not spec.vm.roles or "patience" in spec.model_fields_set or kvm.is_available():
         return spec
     runs_pods = any(spec.vm.includes(role) for role in CLUSTER)
     patience = _EMULATED_CLUSTER_PATIENCE if runs_pods else _EMULATED_SUPPORT_PATIENCE

@@ -96,9 +96,12 @@ def test_any_text_is_accepted_or_rejected_as_a_usage_error(field, text):
         ({}, False, 1),
     ],
 )
-def test_emulation_raises_the_default_patience(fields, has_kvm, patience):
+def test_emulation_raises_the_default_patience(monkeypatch, fields, has_kvm, patience):
+    monkeypatch.setattr(kvm, "is_available", lambda: has_kvm)
     spec = lab_yaml.build({"topology": "1-master-3-etcd", **fields})
-    assert vm_sizes.with_patience(spec, kvm=has_kvm).patience == patience
+    assert vm_sizes.with_patience(spec).patience == patience
+    is_emulated = bool(fields) and not has_kvm
+    assert vm_sizes.probe_patience(planned(**fields)) == (10 if is_emulated else 1)
 
 
 @pytest.mark.parametrize(("before", "after"), [("etcd", False), (False, "etcd"), ("etcd", "all")])

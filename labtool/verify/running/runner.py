@@ -31,6 +31,7 @@ from labtool.errors import LabBusyError, LabtoolError
 from labtool.machines import Provider
 from labtool.machines.docker import DockerProvider
 from labtool.machines.ssh import SshProvider
+from labtool.plan import vm_sizes
 from labtool.plan.topology import Topology
 from labtool.verify import causes, check_registry
 from labtool.verify.cluster import discovery
@@ -232,7 +233,8 @@ def _scale_timeouts(topology: Topology, cores: int) -> Topology:
     if topology.over_ssh:
         return topology
     factor = math.ceil(len(topology.nodes) / (NODES_PER_CPU * cores))
-    return replace(topology, spec={**topology.spec, "patience": topology.patience * factor})
+    patience = vm_sizes.probe_patience(topology) * factor
+    return replace(topology, spec={**topology.spec, "patience": patience})
 
 
 @contextlib.contextmanager
