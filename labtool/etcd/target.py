@@ -64,7 +64,7 @@ class Target:
             return Client(url, relay=self.nodes)
         context = self.tls.context() if url.startswith("https:") else None
         relay = tunnel.transport(self.topology, url, context) if self.topology else None
-        return Client(url, context, session=self.session, relay=relay)
+        return Client(url, context, session=self.session, relay=relay, patience=self.patience)
 
     def inspect(self, url: str) -> PortProbe:
         """Probe a port without credentials; from a node if this host has no route to it."""

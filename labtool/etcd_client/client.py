@@ -69,6 +69,7 @@ class Client:
         context: the TLS context for an https URL; None for any other URL.
         session: enables login and protocol detection.
         relay: a transport that sends the HTTP requests, if this host cannot connect directly.
+        patience: multiplies CONNECT_SECONDS and RESPONSE_SECONDS, for a slow member.
 
     Attributes:
         overhead: seconds that the relay added to the last request.
@@ -81,7 +82,10 @@ class Client:
         *,
         session: Session | None = None,
         relay: httpx2.BaseTransport | None = None,
+        patience: int = 1,
     ) -> None:
+        self._connect_seconds = CONNECT_SECONDS * patience
+        self._response_seconds = RESPONSE_SECONDS * patience
         self._context, self._session = context, session
         self._direct = relay is None and not url.startswith(_UNIX)
         self.overhead = 0.0
@@ -93,7 +97,7 @@ class Client:
             transport=relay
             or httpx2.HTTPTransport(verify=context or False, uds=socket, trust_env=False),
             trust_env=False,
-            timeout=httpx2.Timeout(RESPONSE_SECONDS, connect=CONNECT_SECONDS),
+            timeout=httpx2.Timeout(self._response_seconds, connect=self._connect_seconds),
         )
         # Lower and upper bounds on the member's clock offset, narrowed by each response.
         self._clock_offset = [float("-inf"), float("inf")]
@@ -235,7 +239,7 @@ class Client:
         Raises:
             EtcdError: the member did not respond, or returned an error.
         """
-        timeout = seconds or RESPONSE_SECONDS
+        timeout = seconds or self._response_seconds
         self._log_in()
         try:
             return self._call(name, body or {}, timeout)
@@ -252,7 +256,9 @@ class Client:
             return
         login = {"name": session.user, "password": session.password}
         try:
-            session.tokens[self.url] = self._call(_LOGIN, login, RESPONSE_SECONDS).get("token", "")
+            session.tokens[self.url] = self._call(_LOGIN, login, self._response_seconds).get(
+                "token", ""
+            )
         except EtcdError as error:
             if error_messages.AUTH_DISABLED not in error.what:
                 raise
@@ -306,10 +312,10 @@ class Client:
         """Return the endpoint's gRPC channel. It always connects directly, without the relay."""
         from labtool.etcd_client.grpc_channel import Channel  # noqa: PLC0415 - slow import
 
-        return Channel(self.url, self._context, self._headers, CONNECT_SECONDS)
+        return Channel(self.url, self._context, self._headers, self._connect_seconds)
 
     def _post(self, name: str, body: Json, seconds: float) -> Json:
-        timeout = httpx2.Timeout(seconds, connect=CONNECT_SECONDS)
+        timeout = httpx2.Timeout(seconds, connect=self._connect_seconds)
         response = self._send(
             "POST", f"/v3/{name}", json=body, timeout=timeout, headers=self._headers
         )
@@ -336,7 +342,7 @@ class Client:
         if self._grpc_only:
             yield from self._grpc(name, body, seconds)
             return
-        path, timeout = f"/v3/{name}", httpx2.Timeout(seconds, connect=CONNECT_SECONDS)
+        path, timeout = f"/v3/{name}", httpx2.Timeout(seconds, connect=self._connect_seconds)
         request = self._http.stream(
             "POST", self._base_url + path, json=body, timeout=timeout, headers=self._headers
         )
@@ -356,7 +362,9 @@ class Client:
             EtcdError: the stream was interrupted, or was silent for RESPONSE_SECONDS.
         """
         body = {"create_request": {**prefix_range(prefix), "start_revision": str(revision)}}
-        for response in map(WatchResponse.read, self._stream("watch", body, RESPONSE_SECONDS)):
+        for response in map(
+            WatchResponse.read, self._stream("watch", body, self._response_seconds)
+        ):
             yield response
             if response.compacted:
                 return

@@ -14,7 +14,7 @@ from test_drill_report import WINDOW, drill_result
 
 from labtool.console import Console
 from labtool.errors import UsageError, WaitTimeoutError
-from labtool.etcd.drill import faults, report, timed_faults, vm_faults
+from labtool.etcd.drill import faults, report, runner, timed_faults, vm_faults
 from labtool.etcd.drill.history import Operation
 from labtool.etcd.drill.ledger import DataLossError
 from labtool.etcd.drill.linearizability import Verdict
@@ -67,6 +67,7 @@ def wait_for_members(monkeypatch, ready, logs):
     monkeypatch.setattr(vm_faults, "_machines", lambda injector: injector)
     injector = Mock(names=names, log=lambda name: logs.get(name, "waiting for a leader"))
     injector.target = Mock(urls=names, patience=0.002)
+    monkeypatch.setattr(vm_faults, "slowdown", lambda _: 0.01)
     return vm_faults._wait_for_members(injector)
 
 
@@ -114,6 +115,14 @@ def test_fault_without_effect_neither_passes_nor_fails():
     assert "X2 had no effect: no snapshot" in result.caveats
     suite = ET.fromstring(report.junit(result))  # noqa: S314 - the test wrote this XML
     assert suite.find("*[skipped]").get("name").startswith("X2")
+
+
+def test_slow_lab_gets_fewer_clients_unless_the_user_sets_their_number():
+    def clients(patience, requested):
+        injector = Mock(connectors={"etcd": [Mock()]}, target=Mock(patience=patience))
+        return len(runner._workloads(injector, requested)["etcd"]._threads)
+
+    assert [clients(1, None), clients(3, None), clients(10, None), clients(3, 8)] == [8, 2, 1, 8]
 
 
 def test_next_command_restores_only_the_vms_of_an_interrupted_drill(monkeypatch):

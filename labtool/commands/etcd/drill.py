@@ -84,7 +84,11 @@ Exit code: 0 passed, 1 failed, 4 the linearizability check timed out,
 @click.option("--compare", type=_FILE, help="Repeat the drill with the settings of another file.")
 @click.option("--sites", type=_FILE, help="Simulate the sites and network described in this file.")
 @click.option("--no-rerun", is_flag=True, help="Skip the run that tests the recommended timeouts.")
-@click.option("--clients", default=8, show_default=True, help="Run this many concurrent clients.")
+@click.option(
+    "--clients",
+    type=int,
+    help="Run this many concurrent clients.  [default: 8, fewer on a slow lab]",
+)
 @click.option(
     "--for",
     "seconds",

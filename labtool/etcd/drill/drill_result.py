@@ -188,7 +188,7 @@ class DrillResult:
     @property
     def caveats(self) -> list[str]:
         """The sentences that qualify the headline."""
-        untested = "Durability was not tested: no fault discarded data that was not synced to disk"
+        untested = "Durability was not tested: no fault discarded the unsynced data of all members"
         unsafe = [f"etcd ran with {flag}: {flag.risk}" for flag in self.unsafe_flags]
         ineffective = [
             f"{w.fault} had no effect: {w.no_effect}" for w in self.windows if w.no_effect

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 
 from labtool.errors import LabtoolError
-from labtool.etcd.drill.injector import FaultContext, FaultInjector
+from labtool.etcd.drill.injector import FaultContext, FaultInjector, slowdown
 from labtool.etcd.health.observe import inspect_cluster
 from labtool.spec.quorum import quorum_size
 from labtool.wait import poll
@@ -38,7 +38,10 @@ def leader_of(injector: FaultInjector) -> str:
         LabtoolError: there is no leader.
     """
     patience = injector.target.patience
-    for _ in poll(injector.timing.outage_limit(FAILOVER_ROUNDS, patience), every=0.2 * patience):
+    for _ in poll(
+        injector.timing.outage_limit(FAILOVER_ROUNDS, patience),
+        every=0.2 * slowdown(injector.target),
+    ):
         if leader := inspect_cluster(injector.target).leader:
             return leader.name
     raise LabtoolError("etcd has no leader", next_step=injector.target.command("status"))
@@ -85,7 +88,7 @@ def failover(
     )
     with block:
         end = time.monotonic() + seconds
-        for _ in poll(timeout, every=0.3 * target.patience):
+        for _ in poll(timeout, every=0.3 * slowdown(target)):
             if any(_commits_write(injector, url) for url in urls):
                 break
         else:

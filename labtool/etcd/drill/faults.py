@@ -56,7 +56,7 @@ class Fault:
         site: the site that it takes down.
         local_only: whether it needs the disposable members and the extended load of --local.
         probes: the guarantees that it is designed to test.
-        tests_durability: whether it discards the data that members have not synced to disk.
+        tests_durability: whether it discards the unsynced data of all members.
         needs_vms: whether the members must be virtual machines.
         reboots: whether it restarts a member's machine, which ends a simulated network.
     """

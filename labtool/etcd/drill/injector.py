@@ -22,6 +22,7 @@ FaultContext = AbstractContextManager[None]
 # A static pod takes seconds to come back, and much longer on a busy host.
 SETTLE_SECONDS = 120.0
 _POLL_SECONDS = 0.3
+_MAX_SLOWDOWN = 30
 
 
 class FaultInjector(Protocol):
@@ -88,13 +89,22 @@ class FaultInjector(Protocol):
         """Renew all server and peer certificates, one member at a time."""
 
 
+def slowdown(target: Target) -> int:
+    """Return the multiplier for the pauses between requests.
+
+    It grows faster than the timeouts do. Otherwise, the TLS handshakes of clients that retry can
+    take all the CPU time of an emulated member, which then never recovers.
+    """
+    return min(2 * target.patience * target.patience - 1, _MAX_SLOWDOWN)
+
+
 def wait_until_ready(target: Target, seconds: float) -> ClusterStatus:
     """Wait until every member serves a linearizable read, and return the cluster's status.
 
     Raises:
         WaitTimeoutError: some members did not become ready in time.
     """
-    for _ in poll(seconds, every=_POLL_SECONDS * target.patience):
+    for _ in poll(seconds, every=_POLL_SECONDS * slowdown(target)):
         cluster = inspect_cluster(target)
         # `linear` is the result of a test read that needs a quorum (a linearizable read).
         unready = [s for s in cluster.endpoints if not s.linear.succeeded]

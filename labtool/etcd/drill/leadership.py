@@ -14,6 +14,7 @@ from functools import partial
 
 from labtool.errors import LabtoolError
 from labtool.etcd.drill.background import Background
+from labtool.etcd.drill.injector import slowdown
 from labtool.etcd.target import Target
 from labtool.spec.quorum import quorum_size
 
@@ -61,7 +62,7 @@ class LeaderMonitor(Background):
         self.names: dict[str, str] = {}
 
     def _poll_member(self, url: str) -> None:
-        pause = min(_EVERY_SECONDS * self._target.patience, _SILENT_SECONDS / 2)
+        pause = _EVERY_SECONDS * self._target.patience
         while not self.stopping.is_set():
             with self._target.client(url) as client:
                 try:
@@ -74,11 +75,11 @@ class LeaderMonitor(Background):
                         )
                         self.pause(pause)
                 except LabtoolError:
-                    self.pause(pause)
+                    self.pause(_EVERY_SECONDS * slowdown(self._target))
 
 
 def leader_terms(
-    samples: Iterable[LeaderSample], start: float, end: float, members: int
+    samples: Iterable[LeaderSample], start: float, end: float, members: int, patience: int = 1
 ) -> list[LeaderTerm]:
     """Split the time from `start` to `end` into periods by leader.
 
@@ -90,12 +91,13 @@ def leader_terms(
         start: the start of the interval.
         end: the end of the interval.
         members: the size of the cluster.
+        patience: the lab's timeout multiplier.
     """
     # Replay the samples in time order, keeping each member's latest. A new period begins whenever
     # the leader that those samples agree on changes.
     changes: defaultdict[float, list[tuple[str, LeaderSample | None]]] = defaultdict(list)
     changes[start] = []
-    for at, member, sample in _changes(samples):
+    for at, member, sample in _changes(samples, _SILENT_SECONDS * patience):
         if at < end:
             changes[max(at, start)].append((member, sample))
     latest: dict[str, LeaderSample | None] = {}
@@ -111,7 +113,9 @@ def leader_terms(
     return [*terms, LeaderTerm(term_start, end, leader)]
 
 
-def _changes(samples: Iterable[LeaderSample]) -> Iterator[tuple[float, str, LeaderSample | None]]:
+def _changes(
+    samples: Iterable[LeaderSample], silent_seconds: float
+) -> Iterator[tuple[float, str, LeaderSample | None]]:
     """Yield (time, member, sample) for each sample, and a None sample when a member goes silent."""
     by_member: defaultdict[str, list[LeaderSample]] = defaultdict(list)
     for sample in sorted(samples, key=lambda s: s.at):
@@ -119,7 +123,7 @@ def _changes(samples: Iterable[LeaderSample]) -> Iterator[tuple[float, str, Lead
     for member, member_samples in by_member.items():
         for sample, following in itertools.zip_longest(member_samples, member_samples[1:]):
             yield sample.at, member, sample
-            if following is None or following.at - sample.at > _SILENT_SECONDS:
+            if following is None or following.at - sample.at > silent_seconds:
                 yield sample.at + _EVERY_SECONDS, member, None
 
 

@@ -16,7 +16,7 @@ from labtool.etcd.drill.background import Background
 from labtool.etcd.drill.history import Operation
 from labtool.etcd.drill.workload import key_prefix
 from labtool.etcd.target import Target
-from labtool.etcd_client.client import RESPONSE_SECONDS, decode, prefix_range
+from labtool.etcd_client.client import decode, prefix_range
 from labtool.etcd_client.responses import Json
 
 PREFIX = key_prefix("ledger")
@@ -69,8 +69,7 @@ class Ledger(Background):
 
     def _call(self, url: str, name: str, **options: bool) -> Json:
         with self._target.client(url) as client:
-            seconds = RESPONSE_SECONDS * self._target.patience
-            return client.call(name, {**prefix_range(PREFIX), **options}, seconds=seconds)
+            return client.call(name, {**prefix_range(PREFIX), **options})
 
     def _run(self) -> None:
         numbers = itertools.count(1)

@@ -215,7 +215,9 @@ def api_connectors(topology: Topology, namespace: str) -> list[Connector]:
 
     @contextmanager
     def connect() -> Iterator[ApiRegisters]:
-        with api_client.client(topology, TIMEOUT_SECONDS, retry_seconds=0) as api:
+        with api_client.client(
+            topology, TIMEOUT_SECONDS * topology.patience, retry_seconds=0
+        ) as api:
             yield ApiRegisters(api, namespace)
 
     return [connect]

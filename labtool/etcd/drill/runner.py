@@ -20,7 +20,7 @@ from labtool.etcd.drill import drill_result, leadership, store_checks, violation
 from labtool.etcd.drill.drill_result import ClientStats, DrillResult, FaultResult, RoundTrip
 from labtool.etcd.drill.failover import NoEffectError, OutageError
 from labtool.etcd.drill.faults import Fault, move_leader
-from labtool.etcd.drill.injector import SETTLE_SECONDS, FaultInjector, wait_until_ready
+from labtool.etcd.drill.injector import SETTLE_SECONDS, FaultInjector, slowdown, wait_until_ready
 from labtool.etcd.drill.judge import judge
 from labtool.etcd.drill.leadership import LeaderTerm, longest_gap
 from labtool.etcd.drill.ledger import DataLossError
@@ -39,6 +39,7 @@ from labtool.wait import poll
 CALM_SECONDS = 1.0
 JUDGE_SECONDS = 120.0
 CATCH_UP_SECONDS = 20.0
+_CLIENTS = 8
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,14 +47,15 @@ class Options:
     """How to run a drill. Times are in seconds; None derives them from etcd's timeouts.
 
     Attributes:
-        clients: the number of clients, divided between etcd and the Kubernetes API.
+        clients: the number of clients, divided between etcd and the Kubernetes API. The default is
+            lower on a slow lab, where a rebooted member could not catch up with the load.
         seconds: the duration of each fault.
         max_outage: how long writes may stall during a fault.
         sites: the simulated network between the members, if any.
         baseline: how long to measure before the first fault.
     """
 
-    clients: int = 8
+    clients: int | None = None
     seconds: float | None = None
     max_outage: float | None = None
     baseline: float = CALM_SECONDS
@@ -170,7 +172,9 @@ def _run(
             ]
         )
     statuses = (s.status for s in (*initial.endpoints, *final.endpoints) if s.status)
-    terms = leadership.leader_terms(monitor.samples, start_time, end_time, len(injector.names))
+    terms = leadership.leader_terms(
+        monitor.samples, start_time, end_time, len(injector.names), patience
+    )
     return DrillResult(
         name=injector.target.name,
         began=start_time,
@@ -259,11 +263,17 @@ def _run_faults(
     return results
 
 
-def _workloads(injector: FaultInjector, clients: int) -> dict[str, Workload]:
+def _workloads(injector: FaultInjector, clients: int | None) -> dict[str, Workload]:
+    if clients is None:
+        clients = _CLIENTS // injector.target.patience
     clients_per_kind = max(1, clients // len(injector.connectors))
     return {
         client_kind: Workload(
-            connectors, key_prefix(client_kind), name=client_kind, clients=clients_per_kind
+            connectors,
+            key_prefix(client_kind),
+            name=client_kind,
+            clients=clients_per_kind,
+            slowdown=slowdown(injector.target),
         )
         for client_kind, connectors in injector.connectors.items()
     }
@@ -297,7 +307,7 @@ def _run_fault(
         error, recovered = "; ".join(filter(None, [error, failure.what, failure.cause])), False
     end_time = time.monotonic()
     terms = leadership.leader_terms(
-        observers.monitor.samples, start_time, end_time, len(injector.names)
+        observers.monitor.samples, start_time, end_time, len(injector.names), patience
     )
     write_times = [at for workload in observers.workloads.values() for at in workload.acknowledged]
     stats = {

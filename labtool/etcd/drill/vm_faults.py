@@ -13,7 +13,7 @@ from typing import Protocol, runtime_checkable
 from labtool.diagnosis.upstream_errors import DAMAGED_DATA
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
 from labtool.etcd.drill.failover import OutageError, hold, leader_of, on_leader
-from labtool.etcd.drill.injector import SETTLE_SECONDS, FaultContext, FaultInjector
+from labtool.etcd.drill.injector import SETTLE_SECONDS, FaultContext, FaultInjector, slowdown
 from labtool.etcd.drill.ledger import DataLossError, Ledger
 from labtool.etcd.health.observe import inspect_cluster
 from labtool.etcd.target import Target
@@ -154,7 +154,7 @@ def _wait_for_members(injector: FaultInjector) -> tuple[list[str], Mapping[str, 
     seconds, interval = SETTLE_SECONDS * target.patience, _DAMAGE_SECONDS * target.patience
     errors: dict[str, str] = {}
     logs_due = time.monotonic() + interval / 2
-    for _ in poll(seconds, every=target.patience):
+    for _ in poll(seconds, every=0.3 * slowdown(target)):
         endpoints = inspect_cluster(target).endpoints
         ready = [s.url for s in endpoints if s.linear.succeeded]
         down = [n for n, url in zip(injector.names, target.urls, strict=True) if url not in ready]

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Self
 
 from labtool.errors import LabtoolError
 from labtool.etcd.drill.background import Background
+from labtool.etcd.drill.injector import slowdown
 from labtool.etcd.drill.observations import Watch
 from labtool.etcd.target import Target
 from labtool.etcd_client.client import prefix_range
@@ -64,7 +65,7 @@ class Watcher(Background):
                     if self.stopping.is_set():
                         break
             watch.closed = time.monotonic()
-            if self.stopping.wait(_PAUSE_SECONDS):
+            if self.stopping.wait(_PAUSE_SECONDS * slowdown(self._target)):
                 return
 
 

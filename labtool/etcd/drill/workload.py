@@ -55,9 +55,10 @@ class Workload(Background):
         prefix: the prefix of the keys.
         name: the prefix of the client IDs in the history. If empty, the IDs are plain numbers.
         clients, keys: the number of clients and of numeric keys.
+        slowdown: multiplies the pauses between requests.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 - each is a setting
         self,
         connectors: Sequence[Connector],
         prefix: str,
@@ -65,7 +66,9 @@ class Workload(Background):
         name: str = "",
         clients: int = 8,
         keys: int = 5,
+        slowdown: int = 1,
     ) -> None:
+        self._slowdown = slowdown
         self._connectors = connectors
         self._name = name
         self._list_key = f"{prefix}list"
@@ -110,7 +113,7 @@ class Workload(Background):
             with next(connectors)() as registers, suppress(LabtoolError):
                 self._send_batch(registers, self._client_id(number), rng)
                 continue
-            self.pause(_ERROR_PAUSE_SECONDS)
+            self.pause(_ERROR_PAUSE_SECONDS * self._slowdown)
 
     def _send_batch(self, registers: Registers, client: int | str, rng: random.Random) -> None:
         """Send a batch of random requests, stopping at the first failure."""
@@ -127,7 +130,7 @@ class Workload(Background):
             else:
                 change = _Change(next(self._values), known.get(key), swap=kind == "cas")
                 self._write(registers, client, key, change)
-            self.pause(_REQUEST_PAUSE_SECONDS)
+            self.pause(_REQUEST_PAUSE_SECONDS * self._slowdown)
 
     def _read(self, registers: Registers, client: int | str, key: str) -> ReadResult:
         start = time.monotonic()
