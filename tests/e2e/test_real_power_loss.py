@@ -34,11 +34,11 @@ def drill(lab: Lab, *faults: str, code: int = 0) -> dict[str, Any]:
 
 
 def boot_ids(lab: Lab) -> set[str]:
-    return {lab.on(n, "guest", "cat", "/proc/sys/kernel/random/boot_id").out for n in MEMBERS}
+    return {lab.on(n, "cat", "/proc/sys/kernel/random/boot_id").out for n in MEMBERS}
 
 
 def clock_offset(lab: Lab, node: str) -> float:
-    return int(lab.on(node, "guest", "date", "+%s").out) - time.time()
+    return int(lab.on(node, "date", "+%s").out) - time.time()
 
 
 def test_power_loss_of_all_members_loses_no_acknowledged_write(vm_lab: Lab) -> None:
@@ -74,7 +74,7 @@ def test_python_api_changes_the_clock_and_disk_only_inside_the_block(
         monkeypatch.setenv(name, vm_lab.cli.env[name])
 
     def write_error() -> str:
-        result = vm_lab.on("e1", "guest", "sh", "-c", WRITE_BLOCKS, code=None)
+        result = vm_lab.on("e1", "sh", "-c", WRITE_BLOCKS, code=None)
         return result.err if result.code else ""
 
     with labtool.Lab.open(vm_lab.name) as lab:
@@ -90,7 +90,7 @@ def test_python_api_changes_the_clock_and_disk_only_inside_the_block(
         with lab.fail_disk("e1"):
             assert write_error()
         assert not write_error()
-        vm_lab.on("e1", "guest", "rm", "/var/lib/etcd/probe")
+        vm_lab.on("e1", "rm", "/var/lib/etcd/probe")
 
 
 def test_power_loss_without_fsync_fails_the_drill_and_lists_lost_writes(
