@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+import os
 from dataclasses import dataclass
 
 from labtool.host import kvm
@@ -46,10 +48,12 @@ def of(topology: Topology, node: Node) -> Size:
 def probe_patience(topology: Topology) -> int:
     """Return the timeout multiplier for labtool's own scripts on the nodes.
 
-    Under emulation they are equally slow on every VM, even if its components need less patience.
+    Under emulation each script keeps a host CPU busy, whatever the VM's role.
     """
-    is_emulated = topology.vm_nodes and not kvm.is_available()
-    return max(topology.patience, _EMULATED_CLUSTER_PATIENCE if is_emulated else 1)
+    if not topology.vm_nodes or kvm.is_available():
+        return topology.patience
+    vms_per_cpu = math.ceil(len(topology.vm_nodes) / (os.cpu_count() or 1))
+    return max(topology.patience, _EMULATED_CLUSTER_PATIENCE * vms_per_cpu)
 
 
 def with_patience(spec: LabSpec) -> LabSpec:

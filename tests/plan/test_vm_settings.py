@@ -100,8 +100,15 @@ def test_emulation_raises_the_default_patience(monkeypatch, fields, has_kvm, pat
     monkeypatch.setattr(kvm, "is_available", lambda: has_kvm)
     spec = lab_yaml.build({"topology": "1-master-3-etcd", **fields})
     assert vm_sizes.with_patience(spec).patience == patience
-    is_emulated = bool(fields) and not has_kvm
-    assert vm_sizes.probe_patience(planned(**fields)) == (10 if is_emulated else 1)
+
+
+@pytest.mark.parametrize(
+    ("has_kvm", "cpus", "patience"), [(True, 2, 1), (False, 4, 10), (False, 2, 20)]
+)
+def test_probes_get_more_time_if_emulated_vms_share_cpus(monkeypatch, has_kvm, cpus, patience):
+    monkeypatch.setattr(kvm, "is_available", lambda: has_kvm)
+    monkeypatch.setattr(vm_sizes.os, "cpu_count", lambda: cpus)
+    assert vm_sizes.probe_patience(planned(vm="etcd")) == patience
 
 
 @pytest.mark.parametrize(("before", "after"), [("etcd", False), (False, "etcd"), ("etcd", "all")])
