@@ -77,7 +77,11 @@ class Observer:
         busy = min(math.ceil(states.load / _BUSY_LOAD), _MAX_BUSY_FACTOR)
         crowding = max(busy, math.ceil(len(running) / _NODES_AT_ONCE), 1)
         scale = vm_sizes.probe_patience(topology) * crowding
-        timeout, deadline = _REQUEST_SECONDS * scale, time.monotonic() + _NODE_SECONDS * scale
+        timeout = _REQUEST_SECONDS * scale
+        # Under emulation, the probes would slow the cluster down enough to fail the API's checks.
+        api_first = vm_sizes.is_emulated(topology)
+        api = self._api(running, timeout, detailed=detailed) if api_first else None
+        deadline = time.monotonic() + _NODE_SECONDS * scale
         pending = {
             node.name: parallel.start(
                 _node_facts,
@@ -88,12 +92,8 @@ class Observer:
             )
             for node in running
         }
-        api: ApiFacts | None = None
-        if running and (not topology.blank or lab.kubeconfig(topology).exists()):
-            from labtool.diagnosis import api_facts  # noqa: PLC0415 - loads while the probes run
-
-            responsive = [node for node in running if not self._hangs(node.name)]
-            api = api_facts.collect(topology, provider, responsive, timeout, detailed=detailed)
+        if not api_first:
+            api = self._api(running, timeout, detailed=detailed)
         # A node that is only slow finishes its previous probes while the others are awaited.
         for _ in range(2):
             awaited = [future for name, future in pending.items() if not self._hangs(name)]
@@ -104,6 +104,15 @@ class Observer:
                 nodes[name] = future.result(0)
         self._previous = pending
         return replace(states, nodes=nodes, api=api)
+
+    def _api(self, running: Sequence[Node], timeout: float, *, detailed: bool) -> ApiFacts | None:
+        topology = self._topology
+        if not running or (topology.blank and not lab.kubeconfig(topology).exists()):
+            return None
+        from labtool.diagnosis import api_facts  # noqa: PLC0415 - loads while the probes run
+
+        responsive = [node for node in running if not self._hangs(node.name)]
+        return api_facts.collect(topology, self._provider, responsive, timeout, detailed=detailed)
 
     def _hangs(self, node: str) -> bool:
         """Return whether the probes of the previous observation are still running on a node."""

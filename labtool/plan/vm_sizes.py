@@ -45,12 +45,17 @@ def of(topology: Topology, node: Node) -> Size:
     return Size(vm.cpus or default.cpus, vm.memory or default.memory_mib)
 
 
+def is_emulated(topology: Topology) -> bool:
+    """Return whether a lab has VMs, and the host has no KVM for them."""
+    return bool(topology.vm_nodes) and not kvm.is_available()
+
+
 def probe_patience(topology: Topology) -> int:
     """Return the timeout multiplier for labtool's own scripts on the nodes.
 
     Under emulation each script keeps a host CPU busy, whatever the VM's role.
     """
-    if not topology.vm_nodes or kvm.is_available():
+    if not is_emulated(topology):
         return topology.patience
     vms_per_cpu = math.ceil(len(topology.vm_nodes) / (os.cpu_count() or 1))
     return max(topology.patience, _EMULATED_CLUSTER_PATIENCE * vms_per_cpu)
