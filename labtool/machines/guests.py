@@ -5,6 +5,7 @@ templates/vm_image has the other side: `labtool-vm` runs QEMU, and `guest` runs 
 
 from __future__ import annotations
 
+import datetime as dt
 import json
 import re
 import uuid
@@ -99,19 +100,21 @@ def wait_for_boot(api: APIClient, topology: Topology, node: Node) -> None:
         if state["Status"] != "running" or state["StartedAt"] != started_at:
             reason = "stopped while it was booting"
             break
-        if _KERNEL_PANIC in _console_tail(api, node, lines=1):
+        if _KERNEL_PANIC in _console_tail(api, node, started_at, lines=1):
             reason = "had a kernel panic while it was booting"
             break
     raise ProviderError(
         f"virtual machine {node.name} of lab {topology.name} {reason}",
-        cause=_console_tail(api, node, _CONSOLE_LINES),
+        cause=_console_tail(api, node, started_at, _CONSOLE_LINES),
         next_step=f"labtool shell {topology.name} {node.name} --console, or read the whole "
         f"console log: docker logs {node.machine}",
     )
 
 
-def _console_tail(api: APIClient, node: Node, lines: int) -> str:
-    text: str = api.logs(node.machine, tail=lines).decode(errors="replace")
+def _console_tail(api: APIClient, node: Node, started_at: str, lines: int) -> str:
+    """Return the end of the console log, without earlier boots and control characters."""
+    since = dt.datetime.fromisoformat(started_at).timestamp()
+    text: str = api.logs(node.machine, since=since, tail=lines).decode(errors="replace")
     return re.sub(r"\x1b(\[[0-9;?]*[A-Za-z]|.)|[\x00-\x08\x0b-\x1f\x7f]", "", text).strip()
 
 

@@ -105,7 +105,7 @@ def test_power_loss_loses_only_unsynced_data(lab):
 
 
 def test_guest_that_does_not_boot_shows_its_console_log(lab):
-    lab.script("e1", "rm /usr/lib/systemd/systemd; sync")
+    lab.script("e1", "ln -sf /bin/false /sbin/init; sync")
     docker_cli("kill", lab.machine("e1"))
     error = lab.create(code=1, timeout=900).err
     assert "virtual machine e1" in error
