@@ -23,6 +23,7 @@ from labtool.errors import LabtoolError
 from labtool.kube import api_client
 from labtool.lab_ops.managed_objects import managed_objects
 from labtool.machines import Provider
+from labtool.plan.cni.pod_network import Tunnel
 from labtool.plan.components import CLUSTER, ELECTED, Role
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -30,7 +31,6 @@ from labtool.plan.topology import Topology
 _FAILURES = (httpx2.HTTPError, OSError, ValueError, LabtoolError)
 _EVENT_SECONDS = 300
 _OBJECTS_TIMEOUTS = 4
-_FLANNEL = "flannel.alpha.coreos.com/"
 # The restricted Pod Security Standard admits this pod.
 _POD = {
     "metadata": {"generateName": "labtool-status-"},
@@ -84,7 +84,7 @@ def collect(
             queries["objects"] = lambda: _managed_objects(topology, provider, masters)
         deadline = time.monotonic() + 2.5 * timeout
         pending = {name: parallel.start(query) for name, query in queries.items()}
-        facts = _nodes(http, is_balanced=len(topology.masters) > 1)
+        facts = _nodes(http, topology.cni.tunnel, is_balanced=len(topology.masters) > 1)
         is_unreachable = classify(facts.error) in CONNECTION_KINDS
         wait(pending.values(), max(0 if is_unreachable else deadline - time.monotonic(), 0.1))
         if "objects" in pending and not facts.error and _all_respond(pending["kubelets"]):
@@ -119,7 +119,7 @@ def _in_namespaces(http: httpx2.Client, topology: Topology, resource: str) -> li
     return [item for path in paths for item in _items(http, path)]
 
 
-def _nodes(http: httpx2.Client, *, is_balanced: bool) -> ApiFacts:
+def _nodes(http: httpx2.Client, tunnel: Tunnel | None, *, is_balanced: bool) -> ApiFacts:
     try:
         try:
             items = _items(http, "/api/v1/nodes")
@@ -138,10 +138,10 @@ def _nodes(http: httpx2.Client, *, is_balanced: bool) -> ApiFacts:
                     for c in item["status"].get("conditions", ())
                 },
                 "taints": item["spec"].get("taints", []),
-                "flannel": {
-                    key.removeprefix(_FLANNEL): value
+                "tunnel": {
+                    key.removeprefix(tunnel.annotations): value
                     for key, value in item["metadata"].get("annotations", {}).items()
-                    if key.startswith(_FLANNEL)
+                    if tunnel and key.startswith(tunnel.annotations)
                 },
                 "pod_cidrs": item["spec"].get("podCIDRs", []),
                 "addresses": [a["address"] for a in item["status"].get("addresses", ())],

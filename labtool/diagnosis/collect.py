@@ -29,7 +29,6 @@ from labtool.machines import Provider
 from labtool.machines.docker import DockerProvider
 from labtool.node_scripts.loader import collector_command
 from labtool.plan import vm_sizes
-from labtool.plan.cni.flannel import FLANNEL
 from labtool.plan.components import CLUSTER, KUBELET_PORT, STATS_PORT, Role, RunsAs
 from labtool.plan.node import API_PORT, CLIENT_PORT, PEER_PORT, Node
 from labtool.plan.topology import Topology
@@ -185,8 +184,8 @@ def _request(topology: Topology, node: Node, timeout: float, *, detailed: bool) 
             for component, peer, host, port in _connections(topology, node)
         ],
         # A refused connection also shows that the tunnel works.
-        "tunnel": {"devices": [FLANNEL.devices[IPV4]], "port": KUBELET_PORT}
-        if has_services and topology.cni.name == FLANNEL.name
+        "tunnel": {"devices": [topology.cni.devices[IPV4]], "port": KUBELET_PORT}
+        if has_services and topology.cni.tunnel
         else None,
         "resolve": [{"component": DNS, "node": "", "host": topology.dns_address, "name": name}]
         if has_services and PROXY in installed

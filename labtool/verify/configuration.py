@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import json
 
-from labtool.plan.cni.flannel import FLANNEL
+from labtool.plan.cni.pod_network import Tunnel
 from labtool.plan.components import Bind, Port
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -19,8 +19,6 @@ from labtool.spec.networks import IPV4, LOOPBACK, in_url
 
 # Not an upstream flag: it combines --anonymous-auth and the AuthenticationConfiguration.
 ANONYMOUS_PATHS = "anonymous-paths"
-FLANNEL_CONFIG = "/api/v1/namespaces/kube-flannel/configmaps/kube-flannel-cfg"
-_FLANNEL_BACKEND = {"Type": "vxlan", "VNI": 1, "Port": 8472}
 _AUDIT_LOG = "/var/log/kubernetes/audit/audit.log"
 _ENCRYPTION = ("APISERVER-ENCRYPTION-AT-REST", "APISERVER-ENCRYPTION-SAME")
 # The checks that need kube-proxy, but no pod network.
@@ -116,17 +114,16 @@ def url(topology: Topology, node: Node, default: int) -> str:
     )
 
 
-def needs_flannel_vxlan(topology: Topology, check: str, label: str) -> bool:
-    """Return whether a row tests the VXLAN device of Flannel's default backend."""
-    is_port = check == "PORTS-OPEN" and label.endswith(f":{_FLANNEL_BACKEND['Port']}")
-    is_device = check in {"CNI-FLANNEL-VXLAN", "CNI-FLANNEL-POD-MTU"}
-    return (is_port or is_device) and topology.cni.name == FLANNEL.name
+def needs_default_backend(tunnel: Tunnel, check: str, label: str) -> bool:
+    """Return whether a row tests the port or device of the tunnel's default backend."""
+    is_port = check == "PORTS-OPEN" and label.endswith(f":{tunnel.backend['Port']}")
+    return is_port or check in tunnel.checks
 
 
-def is_default_flannel_backend(net_conf: str) -> bool:
-    """Return whether Flannel's net-conf.json selects the backend that labtool deploys."""
+def is_default_backend(tunnel: Tunnel, net_conf: str) -> bool:
+    """Return whether net-conf.json selects the backend that labtool deploys."""
     backend = dict(json.loads(net_conf)["Backend"])
-    return all(backend.get(key, value) == value for key, value in _FLANNEL_BACKEND.items())
+    return all(backend.get(key, value) == value for key, value in tunnel.backend.items())
 
 
 def inapplicable(topology: Topology) -> set[str]:

@@ -405,7 +405,7 @@ def cut_off_pod_network(lab):
 @pytest.mark.parametrize(("vni", "last_byte", "count"), [(1, "01", 0), (1, "02", 1), (2, "02", 0)])
 def test_mac_address_that_flannel_has_not_published_is_a_fault(lab, vni, last_byte, count):
     data = f'{{"VNI":{vni},"VtepMAC":"6a:00:00:00:00:01"}}'
-    lab.data["api"]["nodes"]["m2"]["flannel"] = {"backend-data": data}
+    lab.data["api"]["nodes"]["m2"]["tunnel"] = {"backend-data": data}
     lab.m2["interfaces"]["flannel.1"]["mac"] = f"6a:00:00:00:00:{last_byte}"
     if count:
         cut_off_pod_network(lab)

@@ -43,7 +43,7 @@ def removable(
         cached.discard(rootfs_entry().path)
     in_use = {path for path in cached if path.name in kept}
     rebuildable = _known_directories() | {image.path for image in images if image.inputs}
-    tags, known_tags = {*engines.node_tags(), *vm_image.tags()}, _known_tags()
+    tags, known_tags = set(engines.node_tags()), _known_tags()
     # By default, keep whatever is in use or can be built by this version. With `everything`, keep
     # only what is in use and cannot be rebuilt.
     if not everything:

@@ -209,14 +209,9 @@ def image_size(tag: str) -> int | None:
 
 
 def node_tags() -> list[str]:
-    """Return the tags of all node images in the daemon."""
-    return labelled_tags("node")
-
-
-def labelled_tags(value: str) -> list[str]:
-    """Return the tags of the images whose artifact label has this value."""
+    """Return the tags of all node images in the daemon, including those of VM nodes."""
     try:
-        images = labelled_images(client(), value)
+        images = labelled_images(client(), "node")
     except ArtifactError:
         return []
     return sorted({host_engine.short_name(tag) for image in images for tag in image.tags})

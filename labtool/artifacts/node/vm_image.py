@@ -22,7 +22,6 @@ from labtool.host import container_exec
 
 REPOSITORY = "labtool/vm"
 TEMPLATE = "vm_image"
-_LABEL_VALUE = "vm"
 _FILES = "scratch/files"
 _STEP_PREFIX = "step: "
 _ERROR_LINES = 15
@@ -43,15 +42,10 @@ def is_vm_image(tag: str) -> bool:
     return tag.startswith(f"{REPOSITORY}:")
 
 
-def tags() -> list[str]:
-    """Return the tags of all VM images in the daemon."""
-    return engines.labelled_tags(_LABEL_VALUE)
-
-
 def find(node_image: str) -> str:
     """Return the tag of a VM image for a node image, or "" if none has been built."""
     prefix = tag_prefix(node_image)
-    return next((tag for tag in tags() if tag.startswith(prefix)), "")
+    return next((tag for tag in engines.node_tags() if tag.startswith(prefix)), "")
 
 
 def ensure(node_image: str, console: Console) -> str:
@@ -97,7 +91,7 @@ def _build(node_image: str, tag: str, step: Step) -> None:
         _run_script(str(builder.id), step)
         step.update("saving the image")
         repository, _, version = tag.rpartition(":")
-        builder.commit(repository, version, changes=f"LABEL {engines.LABEL}={_LABEL_VALUE}")
+        builder.commit(repository, version, changes=f"LABEL {engines.LABEL}=node")
     finally:
         builder.remove(force=True, v=True)
 

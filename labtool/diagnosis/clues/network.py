@@ -165,12 +165,14 @@ def _pod_routes(view: NodeView, observation: Observation) -> Iterator[Clue]:
 def _tunnel_end(view: NodeView, observation: Observation) -> Iterator[Clue]:
     """Yield a clue if Flannel has published other addresses than the node has."""
     nodes = (observation.api.nodes if observation.api else None) or {}
-    published, plugin = nodes.get(view.name, {}).get("flannel", {}), view.topology.pod_network
+    published, plugin = nodes.get(view.name, {}).get("tunnel", {}), view.topology.pod_network
     process = view.facts.components.get(plugin, Instance()).process
-    if not (process and view.facts.time - process["started"] > _SETTLE_SECONDS and len(nodes) > 1):
+    is_settled = process and view.facts.time - process["started"] > _SETTLE_SECONDS
+    tunnel = view.topology.cni.tunnel
+    if not (tunnel and is_settled and len(nodes) > 1):
         return
     for vni, mac in _VTEP.findall(published.get("backend-data", "")):
-        device = f"flannel.{vni}"
+        device = tunnel.device.format(vni=vni)
         actual = (view.facts.interfaces or {}).get(device, {}).get("mac")
         if actual and actual != mac.lower():
             what = (
@@ -182,7 +184,7 @@ def _tunnel_end(view: NodeView, observation: Observation) -> Iterator[Clue]:
                 Weight.FAULT, what, [NETWORK, plugin], f"ip link show {device}", fix=fix
             )
     if (address := published.get("public-ip")) and address not in view.node.addresses:
-        what = f"the annotations of Node {view.name} make flannel send its pod traffic to {address}"
+        what = f"the annotations of Node {view.name} send its pod traffic to {address}"
         yield view.clue(Weight.CHANGE, what, [plugin, NETWORK], "ip address", is_state=True)
 
 

@@ -9,11 +9,12 @@ that it connects to.
 
 from __future__ import annotations
 
-from labtool.plan.cni.pod_network import VXLAN_HEADERS, PodNetwork
+from labtool.plan.cni.pod_network import VXLAN_HEADERS, PodNetwork, Tunnel
 from labtool.plan.component_types import CLUSTER, Bind, Component, Port, RunsAs
 from labtool.spec.cni_names import CniName
 from labtool.spec.networks import IPV4, IPV6
 
+CONFIG = "/api/v1/namespaces/kube-flannel/configmaps/kube-flannel-cfg"
 FLANNEL = PodNetwork(
     name=CniName.FLANNEL.value,
     checks="flannel",
@@ -44,4 +45,11 @@ FLANNEL = PodNetwork(
     },
     domains=("coreos.com",),
     mtu_variable="cni_flannel_node_mtu",
+    tunnel=Tunnel(
+        annotations="flannel.alpha.coreos.com/",
+        device="flannel.{vni}",
+        config=CONFIG,
+        backend={"Type": "vxlan", "VNI": 1, "Port": 8472},
+        checks=("CNI-FLANNEL-VXLAN", "CNI-FLANNEL-POD-MTU"),
+    ),
 )

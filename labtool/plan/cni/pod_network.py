@@ -47,6 +47,25 @@ class Crds:
 
 
 @dataclass(frozen=True, slots=True)
+class Tunnel:
+    """A VXLAN tunnel whose ends the plugin publishes in Node annotations.
+
+    Attributes:
+        annotations: the prefix of those annotations.
+        device: the name of the IPv4 device, with a placeholder for the VNI.
+        config: the API path of the ConfigMap whose net-conf.json selects the backend.
+        backend: the backend that labtool deploys.
+        checks: the checks that apply only to that backend.
+    """
+
+    annotations: str
+    device: str
+    config: str
+    backend: Mapping[str, Any]
+    checks: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class PodNetwork:
     """A CNI plugin.
 
@@ -71,6 +90,7 @@ class PodNetwork:
         crds: replaces the role's `<name>-crds.yaml` if it can be downloaded.
         mtu_variable: its role's variable for the nodes' MTU, if it cannot detect the MTU itself.
         log_directories: the directories in /var/log that it writes to.
+        tunnel: its tunnel, if the diagnosis can test it.
     """
 
     name: str
@@ -90,6 +110,7 @@ class PodNetwork:
     crds: Crds | None = None
     mtu_variable: str = ""
     log_directories: tuple[str, ...] = ()
+    tunnel: Tunnel | None = None
 
     @property
     def component(self) -> str:

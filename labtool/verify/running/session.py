@@ -22,6 +22,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from labtool.diagnosis.model import Kind
+from labtool.plan.cni.pod_network import Tunnel
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.verify import configuration
@@ -162,9 +163,10 @@ class Session:
     def _is_disabled(self, row: Row, nodes: Mapping[str, NodeView]) -> bool:
         """Return whether the user has manually disabled the feature that a check tests."""
         name, deciding = row.check.name, list[str]()
-        if configuration.needs_flannel_vxlan(self.topology, name, row.label):
+        tunnel = self.topology.cni.tunnel
+        if tunnel and configuration.needs_default_backend(tunnel, name, row.label):
             is_dry_run = isinstance(nodes[row.nodes[0]], RecordingView)
-            return not is_dry_run and self._has_other_flannel_backend()
+            return not is_dry_run and self._has_other_backend(tunnel)
         if name in configuration.OPTIONAL_PER_NODE:
             deciding = list(row.nodes)
         elif name in configuration.OPTIONAL_PER_CLUSTER:
@@ -175,11 +177,11 @@ class Session:
             name in configuration.inapplicable(nodes[node].running) for node in deciding
         )
 
-    def _has_other_flannel_backend(self) -> bool:
-        """Return whether the user has changed Flannel's backend. The traffic checks judge it."""
+    def _has_other_backend(self, tunnel: Tunnel) -> bool:
+        """Return whether the user has changed the tunnel's backend. The traffic checks judge it."""
         with suppress(CheckFailed, KeyError, TypeError, ValueError):
-            text = self.api.get(configuration.FLANNEL_CONFIG)["data"]["net-conf.json"]
-            return not configuration.is_default_flannel_backend(text)
+            text = self.api.get(tunnel.config)["data"]["net-conf.json"]
+            return not configuration.is_default_backend(tunnel, text)
         return False
 
     def _start_probes(self, rows: list[Row]) -> None:

@@ -14,12 +14,11 @@ import json
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labtool.plan.cni.flannel import FLANNEL
+from labtool.plan.cni.flannel import CONFIG, FLANNEL
 from labtool.spec import networks
 from labtool.spec.networks import IPV4, IPV6
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.pod_cidrs import pod_cidr_of
-from labtool.verify.configuration import FLANNEL_CONFIG
 from labtool.verify.model import RowSelector, cluster, expect, family_of, per_family, with_network
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import pod_on
@@ -63,7 +62,7 @@ def subnet_env(text: str) -> dict[str, str]:
 def test_cidr(node: NodeView, where: str, api: Api) -> None:
     family = family_of(node.topology, where)
     keys, cluster_cidr = FAMILY_KEYS[family], networks.by_family(node.topology.pod_cidr)[family]
-    network = json.loads(api.get(FLANNEL_CONFIG)["data"]["net-conf.json"]).get(keys.network)
+    network = json.loads(api.get(CONFIG)["data"]["net-conf.json"]).get(keys.network)
     message = f"flannel's {keys.network} is {network}, but the pod CIDR is {cluster_cidr}"
     expect(network == cluster_cidr, message, got=network)
     pod_cidr = pod_cidr_of(api, node, family)
