@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Capabilities:
-    """What one kind of node supports. `Topology.capabilities` returns those of a node.
+    """The capabilities of one kind of node, as returned by `Topology.capabilities`.
 
     Attributes:
         kind: the name in messages and JSON.

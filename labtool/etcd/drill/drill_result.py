@@ -177,7 +177,7 @@ class DrillResult:
 
     @property
     def data_loss(self) -> DataLossError | None:
-        """What a fault lost, if anything. Such a fault ends the drill."""
+        """The data loss that ended the drill, or None."""
         return next((w.data_loss for w in self.windows if w.data_loss), None)
 
     @property

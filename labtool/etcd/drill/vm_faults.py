@@ -31,7 +31,7 @@ _MAX_ERROR_LENGTH = 400
 
 @runtime_checkable
 class Machines(Protocol):
-    """What an injector can do if it controls the members' machines."""
+    """The operations of an injector that controls the members' virtual machines."""
 
     def cut_power(self, names: Sequence[str]) -> FaultContext:
         """Cut the power to the members' machines, and boot them on exit."""
