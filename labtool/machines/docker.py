@@ -7,8 +7,8 @@ are decided before the first container is created.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, TypeVar
 
@@ -168,7 +168,7 @@ class DockerProvider:
                 docker_containers.create(self._api, topology, node, privileges, image)
             if state in {"missing", "created"}:
                 self._write_image_names(topology, node)
-            self.start(topology, [node])
+            self.start_containers(topology, [node])
             return node.machine
 
         not_running = [n for n in selected if states[n.name] != "running"]
@@ -176,7 +176,8 @@ class DockerProvider:
             step.update("booting virtual machines")
         started = self._in_parallel(bring_up, not_running)
         # A guest that is already running may be booting, and may lack the names of new nodes.
-        self._wait_for_guests(topology, [n for n in topology.nodes if states[n.name] == "running"])
+        running = [n for n in topology.nodes if states[n.name] == "running"]
+        self._wait_for_guests(topology, [*not_running, *running])
         return started
 
     def create_containers(self, topology: Topology, images: Mapping[str, str]) -> None:
@@ -339,8 +340,11 @@ class DockerProvider:
     # -- helpers ----------------------------------------------------------------------
 
     def _wait_for_guests(self, topology: Topology, nodes: Sequence[Node]) -> None:
-        vms = [node for node in nodes if topology.capabilities(node).virtual_hardware]
-        self._in_parallel(partial(guests.wait_for_boot, self._api, topology), vms)
+        """Wait in this thread, which Ctrl-C interrupts. The guests still boot concurrently."""
+        with _daemon_errors():
+            for node in nodes:
+                if topology.capabilities(node).virtual_hardware:
+                    guests.wait_for_boot(self._api, topology, node)
 
     def _containers(self, lab: str) -> list[dict[str, Any]]:
         containers: list[dict[str, Any]] = self._api.containers(
@@ -405,10 +409,16 @@ class DockerProvider:
 
     def _in_parallel(self, action: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:
         """Apply an action to all items in parallel, and raise the first error once all finish."""
-        try:
+        with _daemon_errors():
             return parallel.each(action, items)
-        except APIError as error:
-            raise ProviderError(
-                f"the Docker daemon returned an error: {error.explanation}",
-                next_step="labtool doctor",
-            ) from error
+
+
+@contextmanager
+def _daemon_errors() -> Iterator[None]:
+    try:
+        yield
+    except APIError as error:
+        raise ProviderError(
+            f"the Docker daemon returned an error: {error.explanation}",
+            next_step="labtool doctor",
+        ) from error

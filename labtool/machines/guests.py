@@ -29,7 +29,9 @@ from labtool.wait import poll
 
 _RUN = "/run/labtool-vm"
 _NOT_BOOTED = b"the virtual machine has not finished booting"
-_BOOT_SECONDS = 120
+_BOOT_SECONDS, _COMMAND_SECONDS, _SYNC_SECONDS = 120, 10, 300
+# The exit code of timeout(1).
+_TIMED_OUT = 124
 _CONSOLE_LINES = 20
 _KERNEL_PANIC = "Kernel panic"
 # A guest has no access to Docker's resolver. The arguments are its /etc/hosts entries and its
@@ -79,8 +81,10 @@ def is_booting(code: int, error: bytes) -> bool:
     return bool(code) and error.strip() == _NOT_BOOTED
 
 
-def _run(node: Node, *argv: str) -> tuple[int, bytes, bytes]:
-    return container_exec.run(node.machine, [*VIRTUAL_MACHINE.exec_prefix, *argv])
+def _run(node: Node, seconds: int, *argv: str) -> tuple[int, bytes, bytes]:
+    """Run a command in a guest. Its channel stays open if the guest hangs, hence the timeout."""
+    prefix = ("timeout", str(seconds), *VIRTUAL_MACHINE.exec_prefix)
+    return container_exec.run(node.machine, [*prefix, *argv])
 
 
 def wait_for_boot(api: APIClient, topology: Topology, node: Node) -> None:
@@ -124,9 +128,10 @@ def write_names(topology: Topology, node: Node) -> bool:
     entries += [(a, " ".join(topology.host_names)) for a in networks.parts(topology.host_address)]
     hosts = "".join(f"{address} {names} # labtool\n" for address, names in entries if address)
     servers = "".join(f"nameserver {server}\n" for server in topology.nameservers)
-    code, _, error = _run(node, "sh", "-c", _WRITE_NAMES, "sh", hosts, f"# labtool\n{servers}")
+    command = ("sh", "-c", _WRITE_NAMES, "sh", hosts, f"# labtool\n{servers}")
+    code, _, error = _run(node, _COMMAND_SECONDS * topology.patience, *command)
     # A guest whose /etc is full or read-only has still booted.
-    return not is_booting(code, error)
+    return code != _TIMED_OUT and not is_booting(code, error)
 
 
 def flush_disks(nodes: Sequence[Node]) -> None:
@@ -134,7 +139,7 @@ def flush_disks(nodes: Sequence[Node]) -> None:
 
     def flush(node: Node) -> None:
         with suppress(OSError):
-            _run(node, "sync")
+            _run(node, _SYNC_SECONDS, "sync")
 
     parallel.each(flush, nodes)
 
