@@ -233,6 +233,25 @@ def test_volume_that_hides_the_command_is_named(data, mount, cause):
     assert links(data, "po/command")[-1].summary.endswith(f"its command {cause}")
 
 
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        ("mkdir: '/srv/a': Permission denied", "volume data at /srv deny access to user 1000"),
+        ("open /srv/a: read-only file system", "volume data at /srv, which is read-only"),
+        ("mkdir: '/srv2/a': Permission denied", "code 3"),
+        ("listening on /srv/socket", "code 3"),
+    ],
+)
+def test_volume_that_denies_access_is_named(data, line, cause):
+    ended = {"terminated": {"exitCode": 3, "reason": "Error"}}
+    for pod in copies(data, "pods", "crash"):
+        pod["spec"]["securityContext"] = {"runAsUser": 1000}
+        pod["spec"]["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "/srv"}]
+        pod["status"]["containerStatuses"][0] |= {"state": ended, "lastState": {}}
+    data |= {key: [line] for key in data if key.startswith("logs ")}
+    assert links(data, "po/crash")[-1].summary.endswith(cause)
+
+
 @pytest.mark.parametrize(("uptime", "state"), [(3, "broken"), (60, "warning")])
 def test_restarted_container_is_broken_until_it_outlives_its_previous_run(data, uptime, state):
     for pod in copies(data, "pods", "crash"):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import signal
+from collections.abc import Sequence
 from dataclasses import replace
 
 from labtool.observe.api import Json
@@ -49,6 +50,7 @@ _EXIT_CODES = {
     126: "the command is not executable",
     127: "a command was not found",
 }
+_DENIED = re.compile(r"(?i)permission denied|read-only file system")
 _SIGNAL_BASE = 128
 # A restarted container counts as recovered once it has outlived its previous run by this long.
 _RECOVERY_SECONDS = 10
@@ -102,6 +104,23 @@ def _hidden_command(spec: Json, error: str) -> str:
                 f"its command is not in volume {mount['name']}, "
                 f"which hides the image's files in {mount['mountPath']}"
             )
+    return ""
+
+
+def _denied_volume(pod: Json, spec: Json, log: Sequence[str]) -> str:
+    """Describe the volume that contains a path to which a container's log reports denied access."""
+    denied = " ".join(line for line in log if _DENIED.search(line))
+    paths = re.findall(r"/[\w./-]+", denied)
+    mounts = sorted(spec.get("volumeMounts", ()), key=lambda mount: -len(mount["mountPath"]))
+    for mount in mounts:
+        if not any(f"{path}/".startswith(f"{mount['mountPath'].rstrip('/')}/") for path in paths):
+            continue
+        where = f"volume {mount['name']} at {mount['mountPath']}"
+        if "read-only" in denied.lower():
+            return f"it writes to {where}, which is read-only"
+        context = {**pod["spec"].get("securityContext", {}), **spec.get("securityContext", {})}
+        user = f"user {context['runAsUser']}" if "runAsUser" in context else "the image's user"
+        return f"the owner and mode of the files in {where} deny access to {user}"
     return ""
 
 
@@ -229,7 +248,8 @@ class _Container:
 
     def _exit_cause(self, crash: Crash) -> str:
         if crash.reason != "OOMKilled":
-            return _EXIT_CODES.get(crash.exit_code, "")
+            denied = _denied_volume(self._pod, self._spec, crash.log)
+            return _EXIT_CODES.get(crash.exit_code, denied)
         limit = self._spec.get("resources", {}).get("limits", {}).get("memory")
         return f"it exceeded its memory limit of {limit}" if limit else "the node ran out of memory"
 
