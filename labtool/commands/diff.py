@@ -56,7 +56,10 @@ def command(console: Console, name: str | None, *, as_json: bool) -> None:
             action = "repair the lab" if diagnosis.causes else "undo these changes"
             console.info(f"To {action}, run the labtool create command that created the lab.")
         elif not drift.differences and not drift.unchecked:
-            console.info(f"Lab {topology.name} has no manual changes to what labtool deployed.")
+            unchanged = f"Lab {topology.name} has no manual changes to what labtool deployed"
+            console.info(
+                f"{unchanged}, so the fault is elsewhere." if diagnosis.causes else f"{unchanged}."
+            )
     click.get_current_context().exit(1 if repairable or drift.unchecked else 0)
 
 

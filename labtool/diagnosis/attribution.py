@@ -284,19 +284,16 @@ class Attribution:
                 yield Quote("error", upstream_errors.readable(symptom.error), None, is_reason)
         for part, facts, instance in instances:
             for line in upstream_errors.recent(instance, facts.time) if instance.process else ():
-                is_denied = upstream_errors.classify(line) in {Kind.TLS, Kind.REJECTED}
-                is_reason = is_denied and any(symptom.observed for symptom in finding.direct)
+                is_observed = any(symptom.observed for symptom in finding.direct)
+                is_reason = is_observed and upstream_errors.is_permanent(line)
                 yield Quote(f"{part.component} on {part.node} logs", line, part, is_reason)
 
     def _absorbs(self, owner: Explanation, other: Explanation) -> bool:
         """Return whether a better supported explanation also explains another finding."""
         if other.is_node_down or owner.is_node_down:
             return False
-        if (clue := owner.clue) and (fit := other.fits.get(clue)):
-            # A defect of the whole cluster, such as a different CA, also explains lesser defects.
-            is_deeper = EVERYTHING in clue.parts and fit >= Fit.RELATED_QUOTED
-            if fit == other.fit or (is_deeper and other.fit < Fit.OWN_FAULT):
-                return True
+        if _share_a_clue(owner, other):
+            return True
         has_own_error = any(quote.is_decisive and quote.part for quote in other.errors)
         symptoms = other.finding.symptoms
         if not has_own_error and symptoms and all(self._names(owner, s) for s in symptoms):
@@ -347,6 +344,18 @@ class Attribution:
         if component in ELECTED and Part(component) in unavailable:
             return symptom.timed_out and not symptom.observed
         return component in {API, ETCD, PROXY} and symptom.uses_objects and symptom.timed_out
+
+
+def _share_a_clue(owner: Explanation, other: Explanation) -> bool:
+    if not (clue := owner.clue):
+        return False
+    # One may name a changed setting, and the other the state that this setting produced.
+    if other.origin is clue or (owner.origin and owner.origin is other.clue):
+        return True
+    fit = other.fits.get(clue, Fit.NONE)
+    # A defect of the whole cluster, such as a different CA, also explains lesser defects.
+    is_deeper = EVERYTHING in clue.parts and fit >= Fit.RELATED_QUOTED
+    return bool(fit) and (fit == other.fit or (is_deeper and other.fit < Fit.OWN_FAULT))
 
 
 def _exit_errors(part: Part, facts: NodeFacts, instance: Instance) -> Iterator[Quote]:

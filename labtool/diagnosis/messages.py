@@ -217,9 +217,17 @@ def _unconfirmed_statement(
 
 def _effects(symptoms: Sequence[Symptom]) -> tuple[str, ...]:
     ordered = sorted(symptoms, key=lambda s: (not s.down, layer(s.suspects[0])))
-    effects = list(dict.fromkeys(symptom.what for symptom in ordered if symptom.observed))
+    effects = list(dict.fromkeys(_effect(symptom) for symptom in ordered if symptom.observed))
     more = f"; and {len(effects) - _MAX_EFFECTS} more" if len(effects) > _MAX_EFFECTS else ""
     return (f"symptoms: {'; '.join(effects[:_MAX_EFFECTS])}{more}",) if effects else ()
+
+
+def _effect(symptom: Symptom) -> str:
+    """Omit the exit code of a component that another keeps down: it varies between restarts."""
+    part = symptom.suspects[0]
+    if symptom.down and symptom.kind is Kind.NOT_STARTED and part.node:
+        return f"{part.component} on {part.node} is down"
+    return symptom.what
 
 
 def to_note(clue: Clue) -> Note:

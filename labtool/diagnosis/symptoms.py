@@ -330,7 +330,9 @@ def _sandboxes(topology: Topology, api: ApiFacts) -> Iterator[Symptom]:
         suspects = (
             (plugin, runtime) if upstream_errors.CNI_ERROR.search(error) else (runtime, plugin)
         )
-        yield _symptom(f"new pods cannot start on {node}", Kind.NOT_STARTED, *suspects, error=error)
+        what = f"new pods cannot start on {node}"
+        logs = f"labtool logs {topology.name} {node} {suspects[0].component}"
+        yield replace(_symptom(what, Kind.NOT_STARTED, *suspects, error=error), next_step=logs)
 
 
 def _static_pods(topology: Topology, observation: Observation, api: ApiFacts) -> Iterator[Symptom]:

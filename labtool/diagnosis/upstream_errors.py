@@ -136,6 +136,11 @@ def is_significant(text: str) -> bool:
     return bool(classify(text) or _AT_START.search(text) or _UNREADABLE_DATA.search(text))
 
 
+def is_permanent(text: str) -> bool:
+    """Return whether an error of a running component does not go away by waiting."""
+    return classify(text) in {Kind.TLS, Kind.REJECTED} or bool(_AT_START.search(text))
+
+
 def is_forbidden(text: str) -> bool:
     """Return whether the API server authenticated a request but did not authorize it."""
     return "forbidden" in text.lower()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
+from labtool.diagnosis.clues.etcd import voter_count
 from labtool.diagnosis.diagnose import diagnose
 from labtool.diagnosis.model import (
     HOST,
@@ -120,7 +121,9 @@ def analyse_user_tests(
     return not_run, tuple(causes)
 
 
-def still_working(topology: Topology, results: Iterable[Result]) -> tuple[str, ...]:
+def still_working(
+    topology: Topology, results: Iterable[Result], observation: Observation
+) -> tuple[str, ...]:
     """Return sentences that describe what still works, according to the passed checks."""
     rows = list(results)
     sentences = []
@@ -133,14 +136,14 @@ def still_working(topology: Topology, results: Iterable[Result]) -> tuple[str, .
             else "the API is reachable"
         )
     member_health = [r.passed for r in rows if r.name == "ETCD-HEALTH"]
-    tolerated_failures = sum(member_health) - quorum_size(len(topology.etcd_members))
+    voters = voter_count(topology, observation)
+    healthy = min(sum(member_health), voters)
+    tolerated_failures = healthy - quorum_size(voters)
     if len(member_health) == len(topology.etcd_members) and tolerated_failures >= 0:
         tolerance = (
             f"can tolerate losing {tolerated_failures}"
             if tolerated_failures
             else "cannot tolerate another failure"
         )
-        sentences.append(
-            f"etcd has {sum(member_health)} of {len(member_health)} members and {tolerance}"
-        )
+        sentences.append(f"etcd has {healthy} of {voters} members and {tolerance}")
     return tuple(sentences)

@@ -55,6 +55,13 @@ def test_log_keeps_a_multi_line_klog_value_with_its_error():
     ]
 
 
+def test_log_keeps_the_containerd_plugin_that_failed_first():
+    line = 'level=warning msg="failed to load plugin" error="bad" id=io.containerd.{} type=t'
+    first_start = [(1.0, line.format("metadata")), (1.1, line.format("cri"))]
+    second_start = [(9.0, line.format("metadata")), (9.1, line.format("cri"))]
+    assert components._problems([*first_start, *second_start]) == second_start[:1]
+
+
 def test_referenced_paths_include_the_source_of_a_mounted_file():
     manifest = "- --config=/in/a.yaml\n- mountPath: /in\n  path: /srv/out\nimage: example.com/x"
     assert files._referenced_paths(manifest) == {"/in/a.yaml", "/in", "/srv/out", "/srv/out/a.yaml"}

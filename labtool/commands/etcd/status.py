@@ -15,13 +15,14 @@ from rich.text import Text
 from labtool.commands import _causes, _labs
 from labtool.commands.etcd._target import connection_options, target
 from labtool.console import Console, table
-from labtool.diagnosis.model import ETCD
+from labtool.diagnosis.model import ETCD, Confidence
 
 if TYPE_CHECKING:
     from labtool.etcd.health.observe import ClusterStatus
     from labtool.etcd.target import Target
 
 _REFRESH_SECONDS = 2.0
+_SUPPORTED = {Confidence.CONFIRMED, Confidence.LIKELY}
 _COLUMNS = (
     "member",
     "role",
@@ -80,7 +81,7 @@ def _show_once(console: Console, cluster: Target, *, as_json: bool, explain: boo
         console.data({**overview.as_dict(status), "causes": [asdict(cause) for cause in causes]})
     else:
         # Starting nodes or recovering data does not help if, for example, a port is taken.
-        is_explained = any(c.component == ETCD and c.confidence == "confirmed" for c in causes[:1])
+        is_explained = any(c.component == ETCD and c.confidence in _SUPPORTED for c in causes[:1])
         console.show(render(status, advise=not is_explained))
         if lab:
             _causes.show(console, lab, causes)

@@ -64,7 +64,7 @@ def _affected(view: NodeView, path: str, role: str) -> list[str | Part]:
 def _deployed_file(view: NodeView, row: Json) -> Iterator[Clue]:
     path, where = row["path"], f"{row['path']} on {view.name}"
     affects = _affected(view, path, row["role"])
-    terms: tuple[str, ...] = (posixpath.basename(path),)
+    terms: tuple[str, ...] = (posixpath.basename(path), path)
     is_manifest = posixpath.dirname(path) == DEFAULT_DIRECTORY
     if row["change"] == "missing":
         # A unit starts without its environment files, which the dash before the path allows.

@@ -55,6 +55,13 @@ def _main_cluster(topology: Topology, observation: Observation) -> list[str]:
     return max(clusters.values(), key=similarity, default=[])
 
 
+def voter_count(topology: Topology, observation: Observation) -> int:
+    """Return the number of voting members in the member list, or the planned one if unknown."""
+    main = _main_cluster(topology, observation)
+    listed = _member_list(observation, main[0]) if main else ()
+    return sum(not member.learner for member in listed) or len(topology.etcd_members)
+
+
 def separate_members(topology: Topology, observation: Observation) -> dict[str, Status]:
     """Return the status of each member that belongs to another cluster than the main one."""
     main = _main_cluster(topology, observation)

@@ -118,7 +118,15 @@ def _kernel_parameters(view: NodeView) -> Iterator[Clue]:
             )
         affects = [KERNEL, NETWORK, PROXY, *filter(None, [view.topology.pod_network])]
         fix = view.shell(f"sysctl -w {name}={deployed}")
-        yield view.clue(weight, what, affects, f"sysctl {name}", fix=fix, terms=(name,))
+        setting = rf"(?m)^\s*-?{re.escape(name)}\s*=\s*{re.escape(str(current))}\s*$"
+        details = tuple(
+            f"{path} sets this value, so also change it there."
+            for path in view.facts.files or ()
+            if path.startswith("/etc/sysctl.") and re.search(setting, view.facts.text(path))
+        )
+        yield view.clue(
+            weight, what, affects, f"sysctl {name}", fix=fix, terms=(name,), details=details
+        )
 
 
 def _routes(view: NodeView) -> Iterator[Clue]:

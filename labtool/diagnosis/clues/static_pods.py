@@ -10,7 +10,7 @@ from typing import Any
 
 from labtool.diagnosis.clues.node_view import KUBELET_CONFIG, NodeView, parse_flags
 from labtool.diagnosis.clues.parsing import InvalidFileError, parse
-from labtool.diagnosis.model import KUBELET, Clue, Weight
+from labtool.diagnosis.model import ETCD, KUBELET, Clue, Weight
 from labtool.diagnosis.observation import Json, Observation
 from labtool.machines import join_names
 from labtool.plan.components import CLUSTER, RunsAs
@@ -18,6 +18,7 @@ from labtool.plan.components import CLUSTER, RunsAs
 DEFAULT_DIRECTORY = "/etc/kubernetes/manifests"
 # The flags that name a file which the component reads, rather than writes.
 _INPUT_FLAG = re.compile(r".*(?<!log-)(file|config|key|certificate|authority)")
+_DATA_FLAGS = {"data-dir", "wal-dir"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,13 +176,19 @@ def _volume_problems(view: NodeView, manifest: _Manifest) -> Iterator[tuple[str,
             is_input = manifest.name in view.components and _INPUT_FLAG.fullmatch(flag)
             if is_input and (problem := _file_problem(path, mounts, volumes, paths)):
                 yield f"--{flag} in {where} names {path}, which {problem}", (path,)
+            if manifest.name == ETCD and flag in _DATA_FLAGS and not _containing(path, mounts):
+                problem = "is not mounted into the pod, so etcd starts without its data"
+                yield f"--{flag} in {where} names {path}, which {problem}", (path,)
+
+
+def _containing(path: str, mounts: dict[str, Json]) -> list[str]:
+    return [mount for mount in mounts if f"{path}/".startswith(f"{mount}/")]
 
 
 def _file_problem(path: str, mounts: dict[str, Json], volumes: Json, paths: dict[str, str]) -> str:
     if not path.startswith("/"):
         return ""
-    containing = [mount for mount in mounts if f"{path}/".startswith(f"{mount}/")]
-    if not containing:
+    if not (containing := _containing(path, mounts)):
         exists = paths.get(posixpath.normpath(path)) != "absent"
         return "is not mounted into the pod" if exists else "does not exist"
     mount = max(containing, key=len)

@@ -25,6 +25,7 @@ from labtool.node_scripts.helpers import (
 _POD_LOGS = Path("/var/log/pods")
 _ETCD_PKI = "/etc/kubernetes/pki/etcd"
 _UNIT_FIELDS = "LoadState,ActiveState,UnitFileState,ExecMainStatus"
+_PLUGIN = re.compile(r" id=io\.containerd\.\S+ type=\S+$")
 # The informational lines of klog, zap, logrus and CoreDNS, and indented usage text or stack traces.
 _INFO = re.compile(r'^(I\d{4} |\[INFO\]|\s|$)|level"?[:=]"?(info|debug)|\[INFO\]')
 _FIRST_LINES, _LAST_LINES, _LINE_LENGTH, _TAIL_BYTES = 5, 30, 900, 1 << 18
@@ -194,7 +195,10 @@ def _problems(entries: list[tuple[float, str]]) -> list[tuple[float, str]]:
     distinct: dict[str, tuple[float, str]] = {}
     for logged, line in _join_values(entries):
         if not _INFO.search(line):
-            key = re.sub(r"\d+", "", line)[:300]
+            key = re.sub(r"\d+", "", _PLUGIN.sub("", line))[:300]
+            # One plugin's error is repeated at once by all plugins that depend on it.
+            if _PLUGIN.search(line) and key in distinct and logged - distinct[key][0] < 1:
+                continue
             distinct.pop(key, None)
             distinct[key] = (logged, line[:_LINE_LENGTH])
     lines = list(distinct.values())

@@ -32,10 +32,12 @@ _CONFIG_FILES = (
     "/etc/resolv.conf",
     "/etc/hosts",
     "/etc/crictl.yaml",
+    "/etc/sysctl.conf",
 )
 _CONFIG_DIRECTORIES = (
     "/etc/kubernetes/manifests",
     "/etc/cni/net.d",
+    "/etc/sysctl.d",
     "/etc/containerd/conf.d",
     "/etc/systemd/system/kubelet.service.d",
     "/etc/systemd/system/containerd.service.d",

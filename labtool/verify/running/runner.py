@@ -182,7 +182,7 @@ def _analysis_fields(
         "causes": diagnosis.causes,
         "notes": diagnosis.notes,
         # what still works despite the failures
-        "holds": causes.still_working(topology, results),
+        "holds": causes.still_working(topology, results, observation),
         "facts": lab_facts,
     }
 

@@ -86,7 +86,7 @@ def _expect_healthy(node: NodeView, endpoint: str) -> None:
 def test_readyz(node: NodeView) -> None:
     if "[-]informer-sync" in node["readyz"].get("body", ""):
         log = node.host.run(_DECRYPTION_ERRORS).stdout
-        fix = "run labtool create again, which combines your keys with the lab's"
+        fix = "the original labtool create command, which combines your keys with the lab's"
         expect(
             not log,
             f"kube-apiserver on {node.name} cannot decrypt stored objects: its encryption "

@@ -145,7 +145,9 @@ def _expect_sysctl_enabled(host: Host, name: str, message_if_absent: str) -> Non
         tried=tried,
         kind=Kind.ABSENT,
     )
-    expect(host.sysctl(name) == 1, f"{name} is {host.sysctl(name)}, not 1", tried=tried)
+    if host.sysctl(name) != 1:
+        # The bridge CNI plugin enables forwarding for each test pod, so a retry would pass.
+        raise CheckFailed(f"{name} is {host.sysctl(name)}, not 1", tried=tried, final=True)
 
 
 @check(
