@@ -1134,3 +1134,95 @@
       steady || exit 1
   cause: apiserver-kubelet-client.crt on m1 was reissued with CN=kubernetes, a user without RBAC access to the kubelet API, so logs, exec and port-forward are forbidden.
   expect: 'Cause: .*apiserver-kubelet-client.crt on m1 was replaced, and identifies the user kubernetes'
+- id: etcd-data-dir-not-mounted
+  source: https://github.com/etcd-io/website/issues/788
+  story: Restored a snapshot to a new directory and changed etcd's --data-dir, but not the hostPath volume.
+  lab: 1-node
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      edit() { local new; new=$(sed "$2" "$1"); [ "$new" != "$(cat "$1")" ] || { echo "edit did not apply to $1: $2" >&2; exit 1; }; printf '%s\n' "$new" >"$1"; }
+      ectl() { local p=/etc/kubernetes/pki/etcd host=$1; shift; etcdctl --cacert $p/ca.crt --cert $p/healthcheck-client.crt --key $p/healthcheck-client.key --dial-timeout 2s --command-timeout 3s --endpoints "https://$host:2379" "$@"; }
+      ectl 127.0.0.1 --command-timeout 30s snapshot save /root/snapshot.db
+      etcdutl snapshot restore /root/snapshot.db --data-dir /var/lib/etcd-from-backup
+      edit /etc/kubernetes/manifests/etcd.yaml 's|--data-dir=/var/lib/etcd$|&-from-backup|'
+  confirm:
+    node: m1
+    run: |
+      newest() { crictl ps -a -q --name "^$1\$" | head -1 | grep .; }
+      crashing() { local s; s=$(crictl inspect "$(newest "$1")") && grep -q CONTAINER_EXITED <<<"$s" && grep -Eq '"attempt": *([2-9]|[1-9][0-9])' <<<"$s"; }
+      kc() { kubectl --request-timeout=10s "$@"; }
+      crashing etcd
+      if kc get namespace default; then exit 1; fi
+  cause: etcd on m1 has --data-dir=/var/lib/etcd-from-backup, but its pod still mounts only /var/lib/etcd, so it finds no data and exits.
+  expect: 'Cause: --data-dir .* is not mounted into the pod'
+- id: kubelet-config-file-missing
+  source: https://github.com/kubernetes/kubernetes/issues/73779
+  story: After an operating system update and a restart, the kubelet's configuration file was gone.
+  lab: 1-node
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      rm /var/lib/kubelet/config.yaml
+      systemctl restart kubelet || true
+  confirm:
+    node: m1
+    run: |
+      kc() { kubectl --request-timeout=10s "$@"; }
+      answers() { timeout 3 bash -c ": </dev/tcp/$1/$2" 2>/dev/null; }
+      if answers 127.0.0.1 10248; then exit 1; fi
+      kc get node m1 -o jsonpath='{.status.conditions[?(@.type=="Ready")].status}' | grep -Eq 'False|Unknown'
+  cause: The kubelet on m1 cannot start because /var/lib/kubelet/config.yaml is missing.
+  expect: 'Cause: /var/lib/kubelet/config.yaml on m1 is missing'
+- id: worker-registers-nat-address
+  source: https://github.com/kubernetes/kubernetes/issues/60835
+  story: Every Vagrant machine had the same NAT address, the worker's kubelet registered it, and logs and exec failed.
+  lab: 1-master-1-worker
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      agnhost() { crictl images | awk '$1 ~ /agnhost/ {print $1 ":" $2; exit}' | grep .; }
+      image=$(agnhost)
+      kubectl run web --image="$image" --overrides='{"spec":{"nodeName":"w1"}}' --command -- /agnhost netexec
+      kubectl wait --for=condition=Ready pod/web --timeout=90s
+      ip address add 10.0.2.15/32 dev "$(ip -o -4 address show to "$M1" | awk '{print $2; exit}')"
+  - node: w1
+    run: |
+      edit() { local new; new=$(sed "$2" "$1"); [ "$new" != "$(cat "$1")" ] || { echo "edit did not apply to $1: $2" >&2; exit 1; }; printf '%s\n' "$new" >"$1"; }
+      ip address add 10.0.2.15/32 dev "$(ip -o -4 address show to "$W1" | awk '{print $2; exit}')"
+      edit /var/lib/kubelet/kubeadm-flags.env "s|--node-ip=$W1|--node-ip=10.0.2.15|"
+      systemctl restart kubelet
+  confirm:
+    node: m1
+    run: |
+      kc() { kubectl --request-timeout=10s "$@"; }
+      [ "$(kc get node w1 -o jsonpath='{.status.addresses[?(@.type=="InternalIP")].address}')" = 10.0.2.15 ]
+      kc get pod web
+      if kc logs web --tail=1; then exit 1; fi
+  cause: The kubelet on w1 registers 10.0.2.15 as its InternalIP (--node-ip), an address that m1 has too, so the API server reaches the wrong kubelet and logs and exec fail for pods on w1.
+  expect: 'Cause: --node-ip .* to 10.0.2.15'
+- id: etcd-member-removed-while-node-stays
+  source: https://github.com/rancher-archives/rke/issues/2512
+  story: A control-plane node's etcd kept exiting because its member had been removed from the cluster.
+  lab: 3-master
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      ectl() { local p=/etc/kubernetes/pki/etcd host=$1; shift; etcdctl --cacert $p/ca.crt --cert $p/healthcheck-client.crt --key $p/healthcheck-client.key --dial-timeout 2s --command-timeout 3s --endpoints "https://$host:2379" "$@"; }
+      id=$(ectl "$M1" member list | awk -F', ' '$3 == "m3" {print $1}')
+      [ -n "$id" ]
+      for i in $(seq 10); do ectl "$M1" --command-timeout 10s member remove "$id" && break; sleep 2; done
+  confirm:
+    node: m1
+    run: |
+      ectl() { local p=/etc/kubernetes/pki/etcd host=$1; shift; etcdctl --cacert $p/ca.crt --cert $p/healthcheck-client.crt --key $p/healthcheck-client.key --dial-timeout 2s --command-timeout 3s --endpoints "https://$host:2379" "$@"; }
+      members=$(ectl "$M1" member list)
+      [[ $members != *', m3,'* ]]
+      ectl "$M1" endpoint health
+      if ectl "$M3" endpoint health; then exit 1; fi
+  cause: The etcd member of m3 was removed from the cluster, so etcd on m3 exits with its old data, and the API server on m3 has no etcd.
+  expect: 'member list lacks m3'

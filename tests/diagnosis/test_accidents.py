@@ -9,6 +9,11 @@ import yaml
 from recordings import DIRECTORY, SUFFIX, Recording
 
 from labtool.diagnosis.model import HOST
+from labtool.diagnosis.observation import Observation
+from labtool.plan.topology import Topology
+from labtool.verify import check_registry
+from labtool.verify.causes import still_working
+from labtool.verify.results import Failure, Result
 
 ACCIDENTS = yaml.safe_load(Path(__file__).with_name("accidents.yaml").read_bytes())
 
@@ -44,6 +49,25 @@ def test_component_that_does_no_work_explains_all_failed_checks(name):
 def test_failures_on_other_nodes_are_not_reported_as_further_causes(name):
     causes = Recording.load(DIRECTORY / f"{name}{SUFFIX}").diagnoses()["status"].causes
     assert [cause.nodes for cause in causes] == [("m2",)]
+
+
+@pytest.mark.parametrize("name", ["kubelet-config-file-missing", "worker-registers-nat-address"])
+def test_verify_reports_one_change_as_one_cause(name):
+    assert len(Recording.load(DIRECTORY / f"{name}{SUFFIX}").diagnoses()["verify"].causes) == 1
+
+
+def test_removed_etcd_member_does_not_count_towards_the_failure_tolerance():
+    recording = Recording.load(DIRECTORY / f"etcd-member-removed-while-node-stays{SUFFIX}")
+    topology, recorded = Topology.from_dict(recording.topology), recording.failures
+    observation = Observation.from_dict(recording.observation)
+    rows = [row for row in check_registry.rows(topology) if row.check.name == "ETCD-HEALTH"]
+    results = [
+        Result.from_row(row, 0, recorded[row.id] and Failure.from_dict(recorded[row.id]))
+        for row in rows
+    ]
+    assert still_working(topology, results, observation) == (
+        "etcd has 2 of 2 members and cannot tolerate another failure",
+    )
 
 
 def test_broken_scheduler_explains_all_test_pods_that_stay_pending():

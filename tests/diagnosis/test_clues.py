@@ -62,6 +62,15 @@ def test_healthy_lab_has_no_causes_or_notes(lab):
     assert lab.diagnose() == Diagnosis()
 
 
+def test_file_that_makes_a_wrong_sysctl_permanent_is_named(lab):
+    lab.m2["drift"]["sysctls"] = {"net.ipv4.ip_forward": ["1", "0"]}
+    for name, text in (("99-off", "net.ipv4.ip_forward = 0\n"), ("old", "#net.ipv4.ip_forward=0")):
+        lab.m2["files"][f"/etc/sysctl.d/{name}.conf"] = {"text": text, "modified": 0}
+    assert lab.cause().evidence == (
+        "/etc/sysctl.d/99-off.conf sets this value, so also change it there.",
+    )
+
+
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
     [
