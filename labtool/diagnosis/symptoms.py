@@ -54,6 +54,7 @@ def observed(topology: Topology, observation: Observation) -> list[Symptom]:
             symptoms += _components(topology, node, facts)
             symptoms += _kubeconfigs(topology, node, facts)
             symptoms += _connections(topology, node, facts)
+            symptoms += _queries(topology, node, observation)
             symptoms += _tunnels(topology, node, observation)
         elif observation.states.get(node.name) == RUNNING:
             what = f"{node.name} is running but not responding"
@@ -186,9 +187,19 @@ def _connections(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[S
             name, suspects = "the kubernetes Service", [peer, Part(API), *_api_servers(topology)]
         what, error = f"{node.name} cannot connect to {name}", f"{address}: {target['error']}"
         yield _symptom(what, _connection_kind(target), *suspects, error=error)
-    for query in (query for query in facts.queries if query["error"]):
+
+
+def _queries(topology: Topology, node: Node, observation: Observation) -> Iterator[Symptom]:
+    # The Service keeps sending queries to a pod whose node is down, until that Node is NotReady.
+    unreachable = [
+        Part(NODE, pod["node"])
+        for pod in (observation.api or ApiFacts()).pods or ()
+        if pod["name"].startswith(f"kube-system_{DNS}-")
+        and pod["node"] in observation.states.keys() - observation.nodes.keys()
+    ]
+    for query in (query for query in observation.nodes[node.name].queries if query["error"]):
         what = f"{node.name} cannot resolve {query['name']}"
-        path = [Part(name, node.name) for name in (PROXY, topology.pod_network)]
+        path = [*(Part(name, node.name) for name in (PROXY, topology.pod_network)), *unreachable]
         responded = query["error"].isupper()  # a DNS response code
         kind = Kind.REJECTED if responded else _connection_kind(query)
         yield _symptom(

@@ -62,6 +62,16 @@ def test_healthy_lab_has_no_causes_or_notes(lab):
     assert lab.diagnose() == Diagnosis()
 
 
+@pytest.mark.parametrize(("dns_node", "count"), [("m3", 1), ("m1", 2)])
+def test_stopped_node_explains_dns_timeouts_only_if_it_ran_coredns(lab, dns_node, count):
+    del lab.data["nodes"]["m3"]
+    lab.data["states"]["m3"] = "paused"
+    lab.m2["queries"][0]["error"] = "timed out"
+    for pod in lab.data["api"]["pods"]:
+        pod["node"] = dns_node if "coredns" in pod["name"] else pod["node"]
+    assert len(lab.diagnose().causes) == count
+
+
 def test_file_that_makes_a_wrong_sysctl_permanent_is_named(lab):
     lab.m2["drift"]["sysctls"] = {"net.ipv4.ip_forward": ["1", "0"]}
     for name, text in (("99-off", "net.ipv4.ip_forward = 0\n"), ("old", "#net.ipv4.ip_forward=0")):
