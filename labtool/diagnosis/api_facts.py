@@ -16,7 +16,7 @@ import httpx2
 from labtool import parallel
 from labtool.diagnosis.observation import ApiFacts, Json
 from labtool.diagnosis.parts import TEST_NAMESPACE, namespaces
-from labtool.diagnosis.upstream_errors import CONNECTION_KINDS, classify
+from labtool.diagnosis.upstream_errors import CONNECTION_KINDS, classify, failed_policy
 from labtool.drift import objects
 from labtool.drift.merge import ABSENT
 from labtool.errors import LabtoolError
@@ -215,7 +215,8 @@ def _admission(http: httpx2.Client, timeout: float) -> str:
     query = {"dryRun": "All", "timeout": f"{timeout:.1f}s"}
     pods = "/api/v1/namespaces/default/pods"
     response = http.post(pods, json=_POD, params=query, timeout=2 * timeout)
-    return _error(response) if response.is_server_error else ""
+    error = _error(response) if response.is_error else ""
+    return error if response.is_server_error or failed_policy(error) else ""
 
 
 def _kubelets(http: httpx2.Client, nodes: Sequence[Node]) -> dict[str, str]:

@@ -6,6 +6,7 @@ rather than being merely a change, and above all if an error of the part quotes 
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -143,7 +144,7 @@ class Attribution:
         """Return one explanation for each distinct cause, the best supported first."""
         explanations = [self._explain(finding) for finding in findings]
         kept: list[Explanation] = []
-        for explanation in sorted(explanations, key=lambda e: (not e.is_node_down, -e.fit)):
+        for explanation in sorted(explanations, key=_precedence):
             owners = (e for e in kept if self._absorbs(e, explanation))
             if owner := next(owners, None) or self._repeated(kept, explanation):
                 _merge(owner, explanation)
@@ -344,6 +345,13 @@ class Attribution:
         if component in ELECTED and Part(component) in unavailable:
             return symptom.timed_out and not symptom.observed
         return component in {API, ETCD, PROXY} and symptom.uses_objects and symptom.timed_out
+
+
+def _precedence(explanation: Explanation) -> tuple[bool, int, float]:
+    """Order explanations for merging. If only another part changed, the most affected one leads."""
+    finding, fit = explanation.finding, explanation.fit
+    extent = math.inf if finding.down or fit != Fit.RELATED_CHANGE else len(finding.symptoms)
+    return not explanation.is_node_down, -fit, -extent
 
 
 def _share_a_clue(owner: Explanation, other: Explanation) -> bool:

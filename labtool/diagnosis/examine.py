@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from labtool.diagnosis import collect, symptoms
+from labtool.diagnosis import collect, summary, symptoms
 from labtool.diagnosis.diagnose import diagnose, stopped_nodes
 from labtool.diagnosis.model import API, Confidence, Diagnosis, Part
 from labtool.diagnosis.observation import RUNNING, Observation
@@ -30,11 +30,21 @@ def examine(topology: Topology, provider: Provider) -> tuple[Observation, Diagno
     if not stopped_nodes(states):
         diagnosis = diagnose(topology, quick := observer.observe(detailed=False))
         # Only the details show whether a defect already has an effect, as `verify` would report.
-        if not (diagnosis.causes or any(note.level == "warning" for note in diagnosis.notes)):
+        has_warning = any(note.level == "warning" for note in diagnosis.notes)
+        if not (diagnosis.causes or has_warning or _has_failed_health_check(quick)):
             return quick, redacted(topology, diagnosis)
     # Observing again also keeps one slow response from being reported as a fault.
     detailed = observe_in_detail(topology, observer, quick)
     return detailed, redacted(topology, diagnose(topology, detailed))
+
+
+def _has_failed_health_check(observation: Observation) -> bool:
+    """Return whether a running component is unhealthy. Its log shows if it is only starting."""
+    return any(
+        instance.process and instance.health and instance.health["status"] not in summary.SERVING
+        for facts in observation.nodes.values()
+        for instance in facts.components.values()
+    )
 
 
 def observe_in_detail(

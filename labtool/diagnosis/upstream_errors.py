@@ -42,6 +42,9 @@ _FILLER = re.compile(
 _UNIT_EXIT = re.compile(r"\.service: Main process exited, code=exited, status=([1-9]\d*)")
 # The controller manager logs this last whenever it stops, also after an error of its own.
 _LEADER_STOPPED = re.compile(r"election lost")
+# A kubelet that cannot use kubelet.conf logs why, and then exits for lack of a bootstrap file.
+_FALLBACK = re.compile(r"unable to load bootstrap kubeconfig")
+_BEFORE_FALLBACK = re.compile(r"existing bootstrap client (config|certificate)")
 # Warnings that healthy components log, and systemd's own progress messages.
 _NOISE = re.compile(
     r"(?i)deprecated|^(Start|Stopp)(ed|ing) |\.service: (?!Failed (at|to))"
@@ -146,6 +149,11 @@ def is_forbidden(text: str) -> bool:
     return "forbidden" in text.lower()
 
 
+def has_no_server(text: str) -> bool:
+    """Return whether kubectl used its default server, because the kubeconfig selects none."""
+    return "localhost:8080" in text
+
+
 def is_wrong_name(text: str) -> bool:
     """Return whether a server's certificate lacks the name or address that a client used."""
     return "x509: certificate is valid for" in text
@@ -190,6 +198,8 @@ def crash(instance: Instance, now: float) -> list[str]:
     ):
         return []
     run = [line for logged, line in lines if abs(exited - logged) < _RUN_SECONDS and line != error]
+    if _FALLBACK.search(error):
+        error = next((line for line in reversed(run) if _BEFORE_FALLBACK.search(line)), error)
     requests = _by_kind(run)[:1] if classify(error) in CONNECTION_KINDS else []
     return [readable(line) for line in (error, *requests)]
 
@@ -267,6 +277,12 @@ def _by_kind(lines: list[str]) -> list[str]:
 def failed_webhook(text: str) -> str:
     """Return the name of the admission webhook that the API server failed to call, if any."""
     return "".join(re.findall(r'failed calling webhook "([^"]+)"', text)[:1])
+
+
+def failed_policy(text: str) -> str:
+    """Return the name of the admission policy whose expression failed to evaluate, if any."""
+    pattern = r"(?s)AdmissionPolicy '([^']+)'.*(?:resulted in error|compilation error)"
+    return "".join(re.findall(pattern, text)[:1])
 
 
 def is_server_error(text: str) -> bool:

@@ -1226,3 +1226,76 @@
       if ectl "$M3" endpoint health; then exit 1; fi
   cause: The etcd member of m3 was removed from the cluster, so etcd on m3 exits with its old data, and the API server on m3 has no etcd.
   expect: 'member list lacks m3'
+- id: kubelet-kubeconfig-server-misindented
+  source: https://github.com/kubernetes-sigs/kubespray/issues/13277
+  story: A playbook rewrote the server line of a worker's kubelet.conf with too little indentation.
+  lab: 1-master-1-worker
+  harmless: false
+  steps:
+  - node: w1
+    run: |
+      edit() { local new; new=$(sed "$2" "$1"); [ "$new" != "$(cat "$1")" ] || { echo "edit did not apply to $1: $2" >&2; exit 1; }; printf '%s\n' "$new" >"$1"; }
+      edit /etc/kubernetes/kubelet.conf 's|^    server: |  server: |'
+      # kubeadm deletes this file after a join.
+      rm -f /etc/kubernetes/bootstrap-kubelet.conf
+      systemctl restart kubelet || true
+  confirm:
+    node: m1
+    run: |
+      kc() { kubectl --request-timeout=10s "$@"; }
+      kc get node w1 -o jsonpath='{.status.conditions[?(@.type=="Ready")].status}' | grep -Eq 'False|Unknown'
+  cause: The kubelet on w1 exits because the server line in /etc/kubernetes/kubelet.conf is indented outside the cluster block, which leaves the cluster without a server.
+  expect: 'Cause: /etc/kubernetes/kubelet.conf on w1 has no server'
+- id: forward-policy-drop
+  source: https://github.com/flannel-io/flannel/issues/699
+  story: A node's firewall dropped forwarded packets by default, and its pods could not be reached from other nodes; here, the policy is set with nftables.
+  lab: 1-master-1-worker
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      agnhost() { crictl images | awk '$1 ~ /agnhost/ {print $1 ":" $2; exit}' | grep .; }
+      answers() { timeout 3 bash -c ": </dev/tcp/$1/$2" 2>/dev/null; }
+      image=$(agnhost)
+      kubectl run web --image="$image" --overrides='{"spec":{"nodeName":"w1"}}' --command -- /agnhost netexec
+      kubectl wait --for=condition=Ready pod/web --timeout=90s
+      ip=$(kubectl get pod web -o jsonpath='{.status.podIP}')
+      for i in $(seq 20); do answers "$ip" 8080 && break; sleep 1; done
+      answers "$ip" 8080
+  - node: w1
+    run: |
+      nft add table inet filter
+      nft add chain inet filter forward '{ type filter hook forward priority 0; policy drop; }'
+  confirm:
+    node: m1
+    run: |
+      kc() { kubectl --request-timeout=10s "$@"; }
+      answers() { timeout 3 bash -c ": </dev/tcp/$1/$2" 2>/dev/null; }
+      ip=$(kc get pod web -o jsonpath='{.status.podIP}')
+      [ -n "$ip" ]
+      if answers "$ip" 8080; then exit 1; fi
+  cause: The forward chain of the nftables table inet filter on w1 has the policy drop, so its pods cannot exchange traffic with other nodes.
+  expect: 'hook forward.*policy drop'
+- id: flannel-conflist-installed-as-conf
+  source: https://github.com/flannel-io/flannel/issues/1082
+  story: A new Flannel manifest installed the plugin list under a name ending in .conf, and the nodes did not become ready.
+  lab: 1-node
+  harmless: false
+  steps:
+  - node: m1
+    run: |
+      edit() { local new; new=$(sed "$2" "$1"); [ "$new" != "$(cat "$1")" ] || { echo "edit did not apply to $1: $2" >&2; exit 1; }; printf '%s\n' "$new" >"$1"; }
+      kubectl -n kube-flannel get daemonset kube-flannel-ds -o json >/tmp/flannel.json
+      edit /tmp/flannel.json 's|10-flannel\.conflist|10-flannel.conf|g'
+      kubectl replace -f /tmp/flannel.json
+      rm /tmp/flannel.json
+      for i in $(seq 90); do [ -s /etc/cni/net.d/10-flannel.conf ] && break; sleep 1; done
+      [ -s /etc/cni/net.d/10-flannel.conf ]
+      rm /etc/cni/net.d/10-flannel.conflist
+  confirm:
+    node: m1
+    run: |
+      kc() { kubectl --request-timeout=10s "$@"; }
+      kc get node m1 -o jsonpath='{.status.conditions[?(@.type=="Ready")].message}' | grep -q NetworkPluginNotReady
+  cause: The Flannel DaemonSet writes its plugin list to /etc/cni/net.d/10-flannel.conf instead of .conflist, so containerd cannot load it and m1 is NotReady.
+  expect: 'must end in .conflist'

@@ -72,6 +72,24 @@ def test_stopped_node_explains_dns_timeouts_only_if_it_ran_coredns(lab, dns_node
     assert len(lab.diagnose().causes) == count
 
 
+def test_wrapped_line_of_flags_is_shown_as_a_changed_line():
+    (edit,) = edits('A="--a=1 --b=2"\n', 'A="--a=1\n--b=2"\n')
+    assert (edit.old, edit.new) == ('`A="--a=1 --b=2"`', '`A="--a=1; --b=2"`')
+
+
+def test_edit_at_the_end_of_a_long_value_is_not_cut_off():
+    (edit,) = edits({"a": f"{'x' * 200}old"}, {"a": f"{'x' * 200}new"})
+    assert edit.describe("f") == f"a in f was changed from …{'x' * 40}old to …{'x' * 40}new"
+
+
+def test_admission_policy_that_fails_to_evaluate_is_a_cause(lab):
+    lab.data["api"]["admission"] = (
+        "pods \"a\" is forbidden: ValidatingAdmissionPolicy 'audience' with binding 'b' denied "
+        "request: expression 'object.audience' resulted in error: no such key: audience"
+    )
+    assert "admission policy audience fails to evaluate" in lab.cause().what
+
+
 def test_file_that_makes_a_wrong_sysctl_permanent_is_named(lab):
     lab.m2["drift"]["sysctls"] = {"net.ipv4.ip_forward": ["1", "0"]}
     for name, text in (("99-off", "net.ipv4.ip_forward = 0\n"), ("old", "#net.ipv4.ip_forward=0")):

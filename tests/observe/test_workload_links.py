@@ -238,6 +238,7 @@ def test_volume_that_hides_the_command_is_named(data, mount, cause):
     [
         ("mkdir: '/srv/a': Permission denied", "volume data at /srv deny access to user 1000"),
         ("open /srv/a: read-only file system", "volume data at /srv, which is read-only"),
+        ("mkdir: '/tmp/a': Read-only file system", "readOnlyRootFilesystem and no volume there"),
         ("mkdir: '/srv2/a': Permission denied", "code 3"),
         ("listening on /srv/socket", "code 3"),
     ],
@@ -246,6 +247,7 @@ def test_volume_that_denies_access_is_named(data, line, cause):
     ended = {"terminated": {"exitCode": 3, "reason": "Error"}}
     for pod in copies(data, "pods", "crash"):
         pod["spec"]["securityContext"] = {"runAsUser": 1000}
+        pod["spec"]["containers"][0]["securityContext"] = {"readOnlyRootFilesystem": True}
         pod["spec"]["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "/srv"}]
         pod["status"]["containerStatuses"][0] |= {"state": ended, "lastState": {}}
     data |= {key: [line] for key in data if key.startswith("logs ")}

@@ -18,6 +18,8 @@ from labtool.drift.reports import installed_files
 from labtool.plan.components import RunsAs
 
 _MAX_EDITS = 200
+# kubeadm deletes this file after a join, so its absence is never a cause.
+_BOOTSTRAP_KUBECONFIG = "/etc/kubernetes/bootstrap-kubelet.conf"
 # The fields of the kubelet's configuration that name a file which it must be able to read.
 _KUBELET_FILES = ("clientCAFile", "resolvConf", "tlsCertFile", "tlsPrivateKeyFile")
 
@@ -72,7 +74,7 @@ def _deployed_file(view: NodeView, row: Json) -> Iterator[Clue]:
             view.readers(path) and not path.endswith(("/default/kubelet", ".env"))
         )
         weight = Weight.DEFECT if is_required else Weight.CHANGE
-        if not is_manifest and path not in kubeconfigs(view.node):
+        if not is_manifest and path not in {*kubeconfigs(view.node), _BOOTSTRAP_KUBECONFIG}:
             yield view.clue(weight, f"{where} is missing", affects, f"ls -l {path}", terms=terms)
     elif not row["edited"]:
         what = f"{where} was changed: {row['detail']}"

@@ -49,6 +49,13 @@ def clues(topology: Topology, observation: Observation) -> Iterator[Clue]:
             topology, "get mutatingwebhookconfigurations,validatingwebhookconfigurations"
         )
         yield Clue(Weight.FAULT, what, (Part(ADMISSION),), "", command, terms=(webhook,))
+    if policy := upstream_errors.failed_policy(api.admission or ""):
+        what = (
+            f"ordinary pods cannot be created: an expression of the admission policy {policy} "
+            "fails to evaluate, and its failurePolicy is Fail"
+        )
+        command = _kubectl(topology, f"get validatingadmissionpolicy {policy} -o yaml")
+        yield Clue(Weight.FAULT, what, (Part(ADMISSION),), "", command, terms=(policy,))
     for name, message in (api.unavailable_apis or {}).items():
         what = f"the APIService {name} is not available: {message}"
         details = ("API discovery fails for it, and deleted namespaces stay Terminating.",)

@@ -228,6 +228,8 @@ def _kubeconfig_problem(view: NodeView, path: str) -> str:
         return ""
     if unusual and len(facts["servers"]) == 1 and (kind or not topology.blank):
         return f"has the wrong server, {unusual[0]}, instead of https://{endpoints[0]}"
+    if upstream_errors.has_no_server(error):
+        return "has no server for its current context; check the names and the indentation"
     if (
         kind in upstream_errors.CONNECTION_KINDS
         or not facts["recent"]

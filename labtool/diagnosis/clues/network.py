@@ -32,6 +32,7 @@ _SETTLE_SECONDS = 10
 # A node that is switched off leaves a few reservations behind.
 _MANY_ADDRESSES = 32
 _VTEP = re.compile(r'"VNI": ?(\d+), ?"VtepMAC": ?"([\da-fA-F:]+)"')
+_FORWARD_CHAIN = re.compile(r"hook forward|-[AP] FORWARD")
 _FORWARDING = ("net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding")
 
 
@@ -96,6 +97,8 @@ def _filters(view: NodeView) -> Iterator[Clue]:
         ports = re.findall(r"dports? (\d+)", rule["rule"])
         # A rule that has not matched any packet cannot be a cause.
         affects = [] if packets == 0 else [NETWORK]
+        if affects and _FORWARD_CHAIN.search(rule["rule"]) and view.topology.pod_network:
+            affects.append(view.topology.pod_network)
         terms = tuple(f":{port}" for port in ports)
         yield view.clue(
             Weight.CHANGE, what, affects, rule["command"], terms=terms, active=bool(packets)
@@ -242,6 +245,10 @@ def _cni_configuration(view: NodeView) -> Iterator[Clue]:
             Weight.FAULT, f"the CNI configuration {where} {error}", affects, f"cat -n {first}"
         )
         return
+    is_list = isinstance(configuration, dict) and "plugins" in configuration
+    if is_list and "type" not in configuration and not first.endswith(".conflist"):
+        what = f"{where} contains a list of plugins, so its name must end in .conflist"
+        yield view.clue(Weight.FAULT, what, affects, f"cat {first}")
     for binary in re.findall(r"'type': '([\w.-]+)'", str(configuration)):
         if (
             view.facts.paths

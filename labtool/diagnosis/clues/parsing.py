@@ -5,6 +5,7 @@ from __future__ import annotations
 import difflib
 import itertools
 import json
+import operator
 import re
 import tomllib
 from collections.abc import Iterator
@@ -16,7 +17,7 @@ import yaml
 from labtool.drift.merge import ABSENT
 from labtool.drift.objects import changed_fields
 
-_MAX_VALUE = 110
+_MAX_VALUE, _CONTEXT = 110, 40
 # The length of names such as `version`, which appear in unrelated errors.
 _PLAIN_WORD = 8
 # The errors about these settings do not name them.
@@ -34,7 +35,8 @@ _EFFECTS = {
 _LONG_PREFIX = re.compile(
     r"^spec\.(template\.spec\.)?(containers\.[^.]+\.)?|^plugins\.io\.containerd\.\w+\.v\d\.\w+\."
 )
-_FLAG = re.compile(r"--[\w-]+(?:=[^\s\"']*)?")
+# A value does not include the separator that `_hunk` puts between lines.
+_FLAG = re.compile(r"--[\w-]+(?:=(?:(?!; )[^\s\"'])*)?")
 
 
 class InvalidFileError(ValueError):
@@ -80,9 +82,10 @@ class Edit:
 
     def describe(self, where: str) -> str:
         """Return a sentence about the edit of the file or object `where`."""
-        old, new = (
-            v if len(v) <= _MAX_VALUE else f"{v[:_MAX_VALUE]}…" for v in (self.old, self.new)
-        )
+        common = len(list(itertools.takewhile(bool, map(operator.eq, self.old, self.new))))
+        # Skip a long common beginning, so that the difference is not cut off.
+        start = common - _CONTEXT if common > _MAX_VALUE - _CONTEXT else 0
+        old, new = (_excerpt(value, start) for value in (self.old, self.new))
         if old and new:
             return f"{self.name or 'a line'} in {where} was changed from {old} to {new}"
         setting = f"{self.name}: {old or new}" if self.name else old or new
@@ -108,6 +111,11 @@ class Edit:
             *(word.rpartition("://")[2] for word in (*names, *words)),
             *itertools.chain(*effects),
         )
+
+
+def _excerpt(value: str, start: int) -> str:
+    end = start + _MAX_VALUE
+    return f"{'…' if start else ''}{value[start:end]}{'…' if value[end:] else ''}"
 
 
 def edits(old: Any, new: Any, prefix: str = "") -> Iterator[Edit]:

@@ -108,7 +108,7 @@ def _hidden_command(spec: Json, error: str) -> str:
 
 
 def _denied_volume(pod: Json, spec: Json, log: Sequence[str]) -> str:
-    """Describe the volume that contains a path to which a container's log reports denied access."""
+    """Say why a container cannot access a path that its log reports, judging by its volumes."""
     denied = " ".join(line for line in log if _DENIED.search(line))
     paths = re.findall(r"/[\w./-]+", denied)
     mounts = sorted(spec.get("volumeMounts", ()), key=lambda mount: -len(mount["mountPath"]))
@@ -121,6 +121,9 @@ def _denied_volume(pod: Json, spec: Json, log: Sequence[str]) -> str:
         context = {**pod["spec"].get("securityContext", {}), **spec.get("securityContext", {})}
         user = f"user {context['runAsUser']}" if "runAsUser" in context else "the image's user"
         return f"the owner and mode of the files in {where} deny access to {user}"
+    is_read_only = spec.get("securityContext", {}).get("readOnlyRootFilesystem")
+    if is_read_only and paths and "read-only" in denied.lower():
+        return f"it writes to {paths[-1]}, but has readOnlyRootFilesystem and no volume there"
     return ""
 
 
