@@ -44,17 +44,21 @@ class Recording:
     def load(cls, path: Path) -> Recording:
         return cls(**json.loads(lzma.decompress(path.read_bytes())))
 
+    def results(self) -> list[Result]:
+        """Return the results of the checks that `verify` ran."""
+        return [
+            Result.from_row(row, 0, failure and Failure.from_dict(failure))
+            for row in check_registry.rows(Topology.from_dict(self.topology))
+            if (failure := (self.failures or {}).get(row.id, False)) is not False
+        ]
+
     def diagnoses(self) -> dict[str, Diagnosis]:
         """Return the diagnosis of `status`, and that of `verify` if it was recorded."""
         topology = Topology.from_dict(self.topology)
         observation = Observation.from_dict(self.observation)
         diagnoses = {"status": diagnose(topology, observation)}
         if self.failures is not None and self.facts is not None:
-            results = [
-                Result.from_row(row, 0, failure and Failure.from_dict(failure))
-                for row in check_registry.rows(topology)
-                if (failure := self.failures.get(row.id, False)) is not False
-            ]
+            results = self.results()
             checks = {check.name: check for check in check_registry.checks()}
             mutations = self.facts["changed"], tuple(self.facts["changers"])
             facts = Facts(stopped_nodes(observation), *mutations, self.facts.get("load", 0))

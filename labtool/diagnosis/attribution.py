@@ -283,9 +283,9 @@ class Attribution:
                     symptom.kind not in NO_RESPONSE_KINDS and not finding.down
                 )
                 yield Quote("error", upstream_errors.readable(symptom.error), None, is_reason)
+        is_observed = any(symptom.observed for symptom in finding.direct)
         for part, facts, instance in instances:
             for line in upstream_errors.recent(instance, facts.time) if instance.process else ():
-                is_observed = any(symptom.observed for symptom in finding.direct)
                 is_reason = is_observed and upstream_errors.is_permanent(line)
                 yield Quote(f"{part.component} on {part.node} logs", line, part, is_reason)
 

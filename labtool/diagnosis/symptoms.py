@@ -243,9 +243,9 @@ def _api(topology: Topology, api: ApiFacts) -> Iterator[Symptom]:
     if error := api.admission:
         by_webhook = upstream_errors.failed_webhook(error)
         is_slow = not by_webhook and upstream_errors.classify(error) is Kind.TIMEOUT
-        # Without a webhook to wait for, a slow response shows only that the host is busy.
         if upstream_errors.failed_policy(error):
             yield _symptom("pods cannot be created", Kind.REJECTED, Part(ADMISSION), error=error)
+        # Without a webhook to wait for, a slow response shows only that the host is busy.
         elif by_webhook or (is_slow and api.webhooks):
             yield _symptom("pods cannot be created", Kind.TIMEOUT, Part(ADMISSION), error=error)
         elif not is_slow:

@@ -341,7 +341,7 @@ class DockerProvider:
 
     def _wait_for_guests(self, topology: Topology, nodes: Sequence[Node]) -> None:
         """Wait in this thread, which Ctrl-C interrupts. The guests still boot concurrently."""
-        with _daemon_errors():
+        with daemon_errors():
             for node in nodes:
                 if topology.capabilities(node).virtual_hardware:
                     guests.wait_for_boot(self._api, topology, node)
@@ -409,12 +409,13 @@ class DockerProvider:
 
     def _in_parallel(self, action: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:
         """Apply an action to all items in parallel, and raise the first error once all finish."""
-        with _daemon_errors():
+        with daemon_errors():
             return parallel.each(action, items)
 
 
 @contextmanager
-def _daemon_errors() -> Iterator[None]:
+def daemon_errors() -> Iterator[None]:
+    """Report an error of the Docker API as a `ProviderError`."""
     try:
         yield
     except APIError as error:

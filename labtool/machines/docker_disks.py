@@ -26,7 +26,7 @@ from labtool import parallel
 from labtool.errors import ProviderError
 from labtool.host import container_exec, engine
 from labtool.machines import docker_changes, docker_isolation, guests
-from labtool.machines.docker import DockerProvider
+from labtool.machines.docker import DockerProvider, daemon_errors
 from labtool.machines.docker_changes import HOLD_FILE, Changes
 from labtool.machines.docker_containers import single_file_tar
 from labtool.machines.docker_labels import LABEL_LAB
@@ -301,13 +301,8 @@ class PausedNodes:
 
     @staticmethod
     def _in_parallel(action: Callable[[Node], object], nodes: Iterable[Node]) -> None:
-        try:
+        with daemon_errors():
             parallel.each(action, nodes)
-        except APIError as error:
-            raise ProviderError(
-                f"the Docker daemon returned an error: {error.explanation}",
-                next_step="labtool doctor",
-            ) from error
 
     def _pid(self, node: Node) -> int:
         return int(self._api.inspect_container(node.machine)["State"]["Pid"])

@@ -174,10 +174,10 @@ def _volume_problems(view: NodeView, manifest: _Manifest) -> Iterator[tuple[str,
             yield f"{where} mounts the volume {name}, which it does not define", (name,)
         for flag, path in parse_flags(_arguments(container)).items():
             is_input = manifest.name in view.components and _INPUT_FLAG.fullmatch(flag)
-            if is_input and (problem := _file_problem(path, mounts, volumes, paths)):
-                yield f"--{flag} in {where} names {path}, which {problem}", (path,)
+            problem = _file_problem(path, mounts, volumes, paths) if is_input else ""
             if manifest.name == ETCD and flag in _DATA_FLAGS and not _containing(path, mounts):
                 problem = "is not mounted into the pod, so etcd starts without its data"
+            if problem:
                 yield f"--{flag} in {where} names {path}, which {problem}", (path,)
 
 

@@ -95,11 +95,16 @@ def _cause(patterns: dict[str, str], error: str) -> str:
     return next((cause for pattern, cause in patterns.items() if re.search(pattern, error)), "")
 
 
+def _prefix(mount: Json) -> str:
+    """Return how the paths inside a volume mount begin."""
+    return f"{mount['mountPath'].rstrip('/')}/"
+
+
 def _hidden_command(spec: Json, error: str) -> str:
     """Describe a volume that is mounted over the command that the runtime did not find."""
     missing = re.search(r'exec: "(/[^"]+)": .*no such file', error)
     for mount in spec.get("volumeMounts", ()):
-        if missing and missing[1].startswith(f"{mount['mountPath'].rstrip('/')}/"):
+        if missing and missing[1].startswith(_prefix(mount)):
             return (
                 f"its command is not in volume {mount['name']}, "
                 f"which hides the image's files in {mount['mountPath']}"
@@ -113,7 +118,7 @@ def _denied_volume(pod: Json, spec: Json, log: Sequence[str]) -> str:
     paths = re.findall(r"/[\w./-]+", denied)
     mounts = sorted(spec.get("volumeMounts", ()), key=lambda mount: -len(mount["mountPath"]))
     for mount in mounts:
-        if not any(f"{path}/".startswith(f"{mount['mountPath'].rstrip('/')}/") for path in paths):
+        if not any(f"{path}/".startswith(_prefix(mount)) for path in paths):
             continue
         where = f"volume {mount['name']} at {mount['mountPath']}"
         if "read-only" in denied.lower():
