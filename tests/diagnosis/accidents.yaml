@@ -1275,7 +1275,7 @@
       [ -n "$ip" ]
       if answers "$ip" 8080; then exit 1; fi
   cause: The forward chain of the nftables table inet filter on w1 has the policy drop, so its pods cannot exchange traffic with other nodes.
-  expect: 'hook forward.*policy drop'
+  expect: '(^|Likely cause: )a firewall rule on w1 .*hook forward.*policy drop'
 - id: flannel-conflist-installed-as-conf
   source: https://github.com/flannel-io/flannel/issues/1082
   story: A new Flannel manifest installed the plugin list under a name ending in .conf, and the nodes did not become ready.

@@ -11,9 +11,7 @@ from recordings import DIRECTORY, SUFFIX, Recording
 from labtool.diagnosis.model import HOST
 from labtool.diagnosis.observation import Observation
 from labtool.plan.topology import Topology
-from labtool.verify import check_registry
 from labtool.verify.causes import still_working
-from labtool.verify.results import Failure, Result
 
 ACCIDENTS = yaml.safe_load(Path(__file__).with_name("accidents.yaml").read_bytes())
 
@@ -58,16 +56,19 @@ def test_verify_reports_one_change_as_one_cause(name):
 
 def test_removed_etcd_member_does_not_count_towards_the_failure_tolerance():
     recording = Recording.load(DIRECTORY / f"etcd-member-removed-while-node-stays{SUFFIX}")
-    topology, recorded = Topology.from_dict(recording.topology), recording.failures
+    topology = Topology.from_dict(recording.topology)
     observation = Observation.from_dict(recording.observation)
-    rows = [row for row in check_registry.rows(topology) if row.check.name == "ETCD-HEALTH"]
-    results = [
-        Result.from_row(row, 0, recorded[row.id] and Failure.from_dict(recorded[row.id]))
-        for row in rows
-    ]
+    results = [result for result in recording.results() if result.name == "ETCD-HEALTH"]
     assert still_working(topology, results, observation) == (
         "etcd has 2 of 2 members and cannot tolerate another failure",
     )
+
+
+def test_most_affected_part_leads_if_only_another_part_was_changed():
+    recording = Recording.load(DIRECTORY / f"forward-policy-drop{SUFFIX}")
+    # Outside the forward chain, the rule is not a change to the pod network itself.
+    recording.observation["nodes"]["w1"]["firewall"][0]["rule"] = "nft table filter: drop"
+    assert recording.diagnoses()["verify"].causes[0].component == "flannel"
 
 
 def test_broken_scheduler_explains_all_test_pods_that_stay_pending():

@@ -54,7 +54,7 @@ BATCH = Batch(
         Fault(
             "a node cannot reach the virtual IP",
             (Step("m2", 'drop "output: ip daddr $VIRTUAL reject"', "pass"),),
-            {"LB-ENDPOINT[m2]": "the API at the virtual IP, from m2, did not return 200"},
+            {"LB-ENDPOINT[m2]": "the API at the virtual IP, from m2, did not return 200 for "},
         ),
     ),
     only=("LB",),
