@@ -1,7 +1,14 @@
 """The cloud-controller and dashboard add-ons on a real lab."""
 
+import re
+
 import pytest
 from harness import until
+from playwright.sync_api import expect, sync_playwright
+from test_real_ui import chromium
+
+from labtool.artifacts.container_images import imported_images
+from labtool.plan.addons.dashboard import DASHBOARD
 
 pytestmark = [pytest.mark.e2e, pytest.mark.addons]
 ZONE = "topology.kubernetes.io/zone"
@@ -36,3 +43,41 @@ def test_removing_the_cloud_controller_restores_the_kubelet_flags(cloud_lab):
     assert "cloud-controller-manager" not in objects
     lab.cli.run("addon", "add", lab.name, "cloud-controller")
     lab.verified("CCM")
+
+
+@pytest.mark.skipif(
+    not imported_images.for_add_on(DASHBOARD), reason="Headlamp's image was not imported"
+)
+def test_headlamp_shows_the_pods_after_a_login_with_a_token(labs, log, tmp_path):
+    lab = labs.create("1-node", "headlamp", "--addon", "dashboard")
+    lab.verified("DASHBOARD")
+    lab.kubectl("create", "serviceaccount", "viewer")
+    binding = ("viewer", "--clusterrole=view", "--serviceaccount=default:viewer")
+    lab.kubectl("create", "clusterrolebinding", *binding)
+    forward, output = (
+        ("-n", "kube-system", "port-forward", "service/headlamp", ":80"),
+        tmp_path / "out",
+    )
+    with output.open("wb") as sink, sync_playwright() as playwright:
+        job = lab.cli.start("kubectl", lab.name, "--", *forward, log=log, out=sink)
+        try:
+            address = until(
+                lambda: re.search(r"127\S+", output.read_text()), 60, "kubectl listens"
+            )[0]
+            page = playwright.chromium.launch(executable_path=chromium()).new_page()
+            # Headlamp would fetch icons from the internet.
+            page.route(re.compile(r"^https://"), lambda route: route.abort())
+            page.set_default_timeout(120_000)
+            page.goto(f"http://{address}")
+            page.locator("#token").fill(lab.kubectl("create", "token", "viewer").out.strip())
+            page.get_by_role("button", name="Authenticate").click()
+            page.get_by_text("Workloads").first.wait_for()
+            page.goto(f"http://{address}/c/main/pods")
+            expect(page.get_by_role("link", name="kube-apiserver-m1")).to_be_visible(
+                timeout=120_000
+            )
+            page.screenshot(path=tmp_path / "pods.png")
+        finally:
+            job.terminate()
+            job.wait()
+    lab.delete()
