@@ -16,7 +16,7 @@ nav:
   - How-to guides:
       - Explore: [verify.md, diagnosis.md, observe.md, workloads.md, ui.md]
       - Practice: [scenarios.md, courses.md, kubeadm.md, manual-changes.md, saves.md]
-      - Operate: [nodes.md, vms.md, addons.md, certs.md, upgrade.md, artifacts.md]
+      - Operate: [nodes.md, vms.md, runtimes-and-proxy-modes.md, addons.md, certs.md, upgrade.md, artifacts.md]
       - etcd: [etcd.md, etcd-backup.md, etcd-recovery.md, etcd-drill.md, etcd-audit.md, etcd-judge.md]
       - Networking: [cni.md, network-policies.md, ipv6.md, load-balancers.md, registries.md]
       - Automate: [ssh.md, collection.md, overrides.md, python-api.md]

@@ -20,6 +20,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
+from urllib.parse import urlsplit
 
 import jinja2
 import yaml
@@ -37,6 +38,8 @@ EXTENSION = "labtool_extension"
 _SUFFIX = ".j2"
 # A directory with this name is rendered once for each registry in lab.yaml.
 _EACH_REGISTRY = "{registry}"
+# In such a path, this stands for the registry's host and that of each of its mirrors.
+_EACH_HOST = "{host}"
 # API manifests are private in every role, because some contain secrets.
 _MODES = {"/etc/kubernetes/addons/": 0o600}
 # This role has one directory per add-on. Only the add-ons that the lab uses are rendered.
@@ -274,8 +277,10 @@ def _instances(path: str, context: Mapping[str, Any]) -> Iterator[tuple[str, dic
     if _EACH_REGISTRY not in path:
         yield path, {}
         return
-    for registry in context["lab"]["spec"]["registries"]:
-        yield path.replace(_EACH_REGISTRY, registry), {"registry": registry}
+    for registry, settings in context["lab"]["spec"]["registries"].items():
+        hosts = (registry, *(urlsplit(mirror).netloc for mirror in settings.get("mirrors", ())))
+        targets = (path.replace(_EACH_REGISTRY, registry).replace(_EACH_HOST, h) for h in hosts)
+        yield from ((target, {"registry": registry}) for target in dict.fromkeys(targets))
 
 
 def _render(environment: jinja2.Environment, source: _Source, context: Mapping[str, Any]) -> str:

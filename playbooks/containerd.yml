@@ -1,12 +1,10 @@
 ---
-# Updates only containerd. `labtool addon` runs it to add or remove the local registry.
+# Updates only the container runtime. `labtool addon` runs it to add or remove the local registry.
 
-- name: Update containerd
+- name: Update the container runtime
   hosts: cluster
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Configure containerd
-      ansible.builtin.import_role:
-        name: containerd
-        rolespec_validate: false
+    - name: Configure the container runtime
+      ansible.builtin.import_tasks: tasks/start_runtime.yml

@@ -15,9 +15,7 @@
       when: node.role == 'master'
 
     - name: Start the container runtime
-      ansible.builtin.import_role:
-        name: containerd
-        rolespec_validate: false
+      ansible.builtin.import_tasks: tasks/start_runtime.yml
       when: node.role == 'master'
 
     - name: Install keys and certificates

@@ -1,5 +1,6 @@
 # Helper functions for scenario scripts. labtool sets these variables before it runs a script:
 #   NODE ADDRESS          this node's name and address
+#   RUNTIME               the unit of its container runtime, containerd or crio; RUNTIME_CONFIG is its file
 #   M1 M2 W1 LB1 ...      the address of each node
 #   MASTERS               the addresses of all control-plane nodes
 #   ETCD_PEERS            the value of --initial-cluster for the etcd members

@@ -19,6 +19,7 @@ GROUPS = frozenset(
         "ssh",
         "vm",
         "cni",
+        "runtimes",
         "drill",
         "learn",
         "addons",

@@ -16,11 +16,12 @@ def read(name: str) -> Any:
     return yaml.safe_load((PLAYBOOKS / name).read_text(encoding="utf-8"))
 
 
-def roles(tasks: list[dict[str, Any]]) -> Iterator[tuple[str, str]]:
+def roles(tasks: list[dict[str, Any]], directory: str = "") -> Iterator[tuple[str, str]]:
     """Yield the name and condition of each role that tasks run, following imports."""
     for task in tasks:
         if imported := task.get("ansible.builtin.import_tasks"):
-            yield from roles(read(imported))
+            path = Path(directory, imported)
+            yield from roles(read(str(path)), str(path.parent))
         for action in ("ansible.builtin.import_role", "ansible.builtin.include_role"):
             if action in task:
                 yield task[action]["name"], task.get("when", "true")

@@ -72,6 +72,19 @@ CASES: dict[str, tuple[HostFacts, dict[str, Any]]] = {
         },
     ),
     "1-master-cilium": (HOST, {"topology": "1-master", "name": "lab", "cni": "cilium"}),
+    "1-master-cri-o-ipvs": (
+        HOST,
+        {
+            "topology": "1-master",
+            "name": "lab",
+            "runtime": "cri-o",
+            "proxy_mode": "ipvs",
+            "registries": {
+                "docker.io": {"mirrors": ["http://two.test/", "https://v2/v2/hub"]},
+                "lab.test:5000": {"mirrors": ["https://one.test:5000/v2"], "skip_verify": True},
+            },
+        },
+    ),
     "1-node": (
         CGROUP_V1_HOST_WITHOUT_DNS,
         {
@@ -197,7 +210,9 @@ def trees(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[Rendered]]
 def fallback_directories(node: Node) -> tuple[str, ...]:
     """Return the golden directories to search if a case does not store a file, best first."""
     nearest = f"3-master/{node.name}"
-    return (nearest, "3-master/m1", "3-master-2-worker/w1", "3-master-3-etcd/e1")
+    # The last one has the files that are copied unchanged.
+    others = ("3-master-2-worker/w1", "3-master-3-etcd/e1", "../../templates/cri_o")
+    return (nearest, "3-master/m1", *others)
 
 
 def find_golden(path: str, directories: tuple[str, ...]) -> Path | None:
@@ -265,7 +280,7 @@ def manifests(tree: list[Rendered]) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield the location and content of every YAML document on every node."""
     for rendered in tree:
         for file in rendered.files:
-            if file.path.endswith((".yaml", "/control-plane.json")):
+            if file.path.endswith((".yaml", "/control-plane.json")) and "crictl" not in file.path:
                 parsed = documents(file.content)
                 if parsed and "items" in parsed[0]:
                     parsed = parsed[0]["items"]
@@ -315,7 +330,7 @@ def test_rendered_toml_and_json_parse_and_have_no_template_residue(
 ) -> None:
     for rendered in trees[case]:
         for file in rendered.files:
-            if file.path.endswith(".toml"):
+            if re.search(r"\.toml$|^/etc/(crio|containers)/.*\.conf$", file.path):
                 tomllib.loads(file.content.decode())
             assert b"Undefined" not in file.content
             assert b"{{" not in file.content

@@ -228,6 +228,7 @@ all:
       - https://172.30.0.12:2379
       - https://172.30.0.13:2379
       etcd_generation: labtool-3-master
+      cri_o_nodes: []
       etcd_initial_cluster: m1=https://172.30.0.11:2380,m2=https://172.30.0.12:2380,m3=https://172.30.0.13:2380
       ca_certificate: >-
         {{ lookup('file', lookup('env', 'HOME') ~ '/.local/state/labtool/labs/3-master/pki/ca.crt',

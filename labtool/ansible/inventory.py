@@ -102,6 +102,7 @@ def lab_variable(
         "ca_certificate": base64.b64encode(ca.read_bytes()).decode() if ca.exists() else "",
         "signing_pair": signing_pair(state / "pki"),
         "etcd_generation": etcd_token(topology.name, state),
+        "cri_o_nodes": [node.name for node in topology.cri_o_nodes],
     }
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from labtool.artifacts.binaries import builder, prefetch
 from labtool.artifacts.binaries.build_time import BuildTime
-from labtool.artifacts.binaries.parts import Part, kubernetes_part, parts
+from labtool.artifacts.binaries.parts import Part, cri_o_part, kubernetes_part, parts
 from labtool.artifacts.cache import store
 from labtool.artifacts.cache.store import Entry, format_duration
 from labtool.artifacts.container_images import engine_images as engines
@@ -21,6 +21,7 @@ from labtool.artifacts.node import debian
 from labtool.artifacts.releases import failures
 from labtool.console import Console
 from labtool.errors import ArtifactError
+from labtool.plan.runtimes import CONTAINERD, CRI_O, Runtime
 from labtool.spec.versions import DEFAULT_CNI, Versions
 
 
@@ -30,7 +31,7 @@ def binary_path(versions: Versions, part: str, binary: str) -> Path:
     Raises:
         ArtifactError: there is no such part.
     """
-    for candidate in parts(versions):
+    for candidate in (*parts(versions), cri_o_part(versions)):
         if candidate.name == part:
             return builder.entry(candidate).path / binary
     raise ArtifactError(f"unknown artifact {part}")
@@ -59,14 +60,14 @@ def parts_to_build(versions: Versions) -> dict[Part, str]:
         return {}
 
 
-def build_parts(versions: Versions, console: Console) -> None:
-    """Download or build every part of a release.
+def build_parts(versions: Versions, console: Console, runtime: Runtime = CONTAINERD) -> None:
+    """Download or build every part of a release that nodes with this runtime need.
 
     Raises:
         ArtifactError: a part cannot be downloaded or built. Completed parts stay cached.
     """
     _require_same_downloads(kubernetes_part(versions))
-    obtain_parts(parts(versions), console)
+    obtain_parts((*parts(versions), *([cri_o_part(versions)] if runtime is CRI_O else [])), console)
 
 
 def _require_same_downloads(part: Part) -> None:

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from labtool.artifacts import missing_parts
 from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import Part, parts
+from labtool.artifacts.binaries.parts import Part, cri_o_part, parts
 from labtool.artifacts.cache import store
 from labtool.artifacts.container_images import engine_images as engines
 from labtool.artifacts.container_images.images import images
@@ -115,7 +115,7 @@ def artifacts_in_use(labs: Iterable[Versions]) -> Iterator[str]:
 
 
 def _part(versions: Versions, name: str) -> Part:
-    for part in parts(versions):
+    for part in (*parts(versions), cri_o_part(versions)):
         if part.name == name:
             return part
     raise ArtifactError(f"unknown artifact {name}")

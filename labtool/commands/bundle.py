@@ -16,6 +16,7 @@ from labtool.artifacts.releases import xterm
 from labtool.commands.load import find_save
 from labtool.console import Console
 from labtool.lab_ops import image_load
+from labtool.plan.runtimes import CRI_O
 from labtool.spec import lab_yaml
 from labtool.spec.lab_spec import LabSpec
 from labtool.spec.versions import DEFAULT, pinned, release
@@ -69,6 +70,8 @@ def create(  # noqa: PLR0913 - one per option
     names = {*spec.images, *lab_yaml.build({"images": list(images)}).images}
     names.update(*(topology.spec.get("images", ()) for topology in labs))
     pulled = image_load.pull(sorted(names), console)
+    if spec.uses_cri_o or any(topology.cri_o_nodes for topology in labs):
+        missing_parts.build_parts(versions, console, CRI_O)
     xterm.ensure(console)
     bundle = offline_bundle.create(file, versions, chosen, console, replace=replace, images=pulled)
     console.info(

@@ -98,9 +98,10 @@ Examples:
     help="Create the lab that a course or scenario in Killercoda's format needs.",
 )  # fmt: skip
 @click.option("--no-pull", is_flag=True, help="With --for, preload only images that Docker has.")
-@click.option("--runtime", help="Container runtime: containerd.")
+@click.option("--runtime", help="Container runtime: containerd (default) or cri-o.")
 @click.option(
-    "--proxy-mode", help="kube-proxy mode: nftables (default, if supported), iptables or none."
+    "--proxy-mode",
+    help="kube-proxy mode: nftables (default, if supported), iptables, ipvs or none.",
 )
 @click.option("--source", help="Source of the binaries: auto (default), release or build.")
 @click.option("--set", "settings", multiple=True, metavar="K=V", help="Set a lab.yaml field.")

@@ -23,7 +23,7 @@ _RULES = "/etc/labtool-offline.nft"
 _UNIT = f"""\
 [Unit]
 Description=Block connections that leave the lab
-Before=containerd.service kubelet.service
+Before=containerd.service crio.service kubelet.service
 
 [Service]
 Type=oneshot

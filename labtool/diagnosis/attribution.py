@@ -27,7 +27,6 @@ from labtool.diagnosis.model import (
     NO_RESPONSE_KINDS,
     NODE,
     PROXY,
-    RUNTIME,
     Clue,
     Kind,
     Part,
@@ -36,6 +35,7 @@ from labtool.diagnosis.model import (
 )
 from labtool.diagnosis.observation import Instance, NodeFacts, Observation
 from labtool.diagnosis.parts import NEEDED_BY_PODS, Dependencies
+from labtool.plan import runtimes
 from labtool.plan.components import ELECTED
 from labtool.plan.topology import Topology
 from labtool.spec.networks import host_port
@@ -251,7 +251,10 @@ class Attribution:
         if kinds & NO_RESPONSE_KINDS or (carries_traffic and kinds != {Kind.NOT_STARTED}):
             related.append(Part(NETWORK))
         # The runtime uses none of the cluster's credentials.
-        if kinds - {Kind.WRONG_VALUE, Kind.NOT_STARTED} and finding.part.component != RUNTIME:
+        if (
+            kinds - {Kind.WRONG_VALUE, Kind.NOT_STARTED}
+            and finding.part.component not in runtimes.UNITS
+        ):
             related.append(EVERYTHING)
         if Kind.REJECTED in kinds:
             related.append(Part(KUBEADM))  # these include RBAC objects
@@ -375,7 +378,9 @@ def _exit_errors(part: Part, facts: NodeFacts, instance: Instance) -> Iterator[Q
     for container in (instance.containers or ())[:1]:
         if container["reason"] == "StartError":
             yield Quote(
-                "containerd", upstream_errors.readable(container["message"]), is_decisive=True
+                "the container runtime",
+                upstream_errors.readable(container["message"]),
+                is_decisive=True,
             )
     crash = upstream_errors.crash(instance, facts.time)
     for number, line in enumerate(crash):

@@ -18,7 +18,6 @@ from labtool.diagnosis.model import (
     KUBELET,
     NO_RESPONSE_KINDS,
     NODE,
-    RUNTIME,
     Cause,
     Clue,
     Confidence,
@@ -32,13 +31,14 @@ from labtool.diagnosis.model import (
 )
 from labtool.diagnosis.parts import layer
 from labtool.machines import join_names, start_hint
+from labtool.plan import runtimes
 from labtool.plan.components import CONTROL_PLANE
 from labtool.plan.topology import Topology
 
 # The messages of these parts describe the problem but do not always name the node.
 _PARTS_WITHOUT_PREFIX = {NODE, KERNEL, CERTIFICATES}
 _STATE_LABELS = {"exited": "off", "created": "off", "dead": "off"}
-_SLOWED_BY_LOAD = {*CONTROL_PLANE, ETCD, KUBELET, RUNTIME}
+_SLOWED_BY_LOAD = {*CONTROL_PLANE, ETCD, KUBELET, *runtimes.UNITS}
 # The load average per CPU above which health checks of a working lab can time out.
 _BUSY_LOAD = 8
 _MAX_CLUES, _MAX_EFFECTS = 3, 3

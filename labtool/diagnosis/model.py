@@ -16,7 +16,7 @@ KERNEL = "kernel settings"
 CERTIFICATES = "certificates"
 ADMISSION = "admission"
 KUBEADM = "kubeadm's objects"
-API, ETCD, KUBELET, RUNTIME = "kube-apiserver", "etcd", "kubelet", "containerd"
+API, ETCD, KUBELET = "kube-apiserver", "etcd", "kubelet"
 BALANCER, PROXY, DNS = "haproxy", "kube-proxy", "coredns"
 SCHEDULER, CONTROLLER_MANAGER = "kube-scheduler", "kube-controller-manager"
 # A node's connections to other nodes, and an administrator's kubeconfig on a node.

@@ -22,10 +22,10 @@ from labtool.diagnosis.model import (
     KUBELET,
     NODE,
     PROXY,
-    RUNTIME,
     SCHEDULER,
     Part,
 )
+from labtool.plan import runtimes
 from labtool.plan.cni import NETWORKS
 from labtool.plan.components import CLUSTER, Component, Role, RunsAs
 from labtool.plan.node import Node
@@ -34,13 +34,13 @@ from labtool.spec.quorum import quorum_size
 
 # Lowest layer first. If two parts are broken, the lower one is analysed first.
 LAYERS = (
-    *(NODE, CERTIFICATES, KERNEL, RUNTIME, KUBELET, ETCD, API, BALANCER),
+    *(NODE, CERTIFICATES, KERNEL, *runtimes.UNITS, KUBELET, ETCD, API, BALANCER),
     # the CNI plugins
     *(network.component for network in NETWORKS.values()),
     *(PROXY, DNS),
 )
 # If one of these is broken, no pod works on that node.
-NEEDED_BY_PODS = {NODE, RUNTIME, KUBELET}
+NEEDED_BY_PODS = {NODE, *runtimes.UNITS, KUBELET}
 # `labtool verify` creates its test objects in namespaces that start with this name.
 TEST_NAMESPACE = "labtool-verify"
 _IN_PODS = {RunsAs.STATIC_POD, RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT}
@@ -129,7 +129,8 @@ class Dependencies:
             return [Part(NODE, part.node)] if part.node and part.component != NODE else []
         required = [Part(NODE, part.node)]
         if component.runs_as in _IN_PODS:
-            required += [Part(KUBELET, part.node), Part(RUNTIME, part.node)]
+            runtime = self._topology.runtime(part.node).unit
+            required += [Part(KUBELET, part.node), Part(runtime, part.node)]
         return required + [self._callee(component, name, part.node) for name in component.calls]
 
     def _callee(self, caller: Component, name: str, node: str) -> Part:

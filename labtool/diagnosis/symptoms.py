@@ -20,7 +20,6 @@ from labtool.diagnosis.model import (
     KUBELET,
     NODE,
     PROXY,
-    RUNTIME,
     SCHEDULER,
     Clue,
     Kind,
@@ -30,6 +29,7 @@ from labtool.diagnosis.model import (
 )
 from labtool.diagnosis.observation import RUNNING, ApiFacts, Instance, Json, NodeFacts, Observation
 from labtool.diagnosis.parts import kubeconfigs, pod_pattern
+from labtool.plan import runtimes
 from labtool.plan.components import ELECTED, Component, RunsAs
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -107,7 +107,7 @@ def _state(component: Component, instance: Instance, facts: NodeFacts) -> tuple[
     """Return what is wrong with a unit or static pod ("" if nothing), the kind and the evidence."""
     health, unit = instance.health, instance.unit
     if health["status"] in summary.SERVING if health else instance.process:
-        if component.name == RUNTIME and instance.containers is None and _is_cri_failure(facts):
+        if instance.containers is None and _is_cri_failure(component, facts):
             return "is running, but its CRI service does not respond", Kind.REFUSED, ""
         return "", Kind.ABSENT, ""
     if exit_status := exited(instance, facts.time):
@@ -136,12 +136,13 @@ def _health_error(health: Json) -> str:
     return f"{health['url']}: {upstream_errors.failed_checks(health['text'])}"
 
 
-def _is_cri_failure(facts: NodeFacts) -> bool:
+def _is_cri_failure(component: Component, facts: NodeFacts) -> bool:
     """Return whether a failure of crictl shows a fault, not a busy node or its own settings.
 
     If the runtime hangs, the kubelet reports that in the Node's conditions.
     """
-    is_configured = "/containerd/containerd.sock" in facts.text("/etc/crictl.yaml")
+    socket = component.health.removeprefix("unix://")
+    is_configured = component.name in runtimes.UNITS and socket in facts.text("/etc/crictl.yaml")
     return is_configured and not facts.cri_timed_out
 
 
@@ -327,7 +328,8 @@ def _nodes(topology: Topology, api: ApiFacts) -> Iterator[Symptom]:
                 what = f"node {node.name} is NotReady"
                 if no_network and not has_plugin:
                     what += "; the lab was created without a CNI plugin"
-                yield _symptom(what, kind, suspect, Part(RUNTIME, node.name), error=message)
+                runtime = Part(topology.runtime(node.name).unit, node.name)
+                yield _symptom(what, kind, suspect, runtime, error=message)
             elif condition.endswith("Pressure") and status == "True":
                 what = f"node {node.name} has the condition {condition}, so the kubelet evicts pods"
                 yield _symptom(what, Kind.ABSENT, kubelet, error=message)
@@ -339,7 +341,8 @@ def _nodes(topology: Topology, api: ApiFacts) -> Iterator[Symptom]:
 
 def _sandboxes(topology: Topology, api: ApiFacts) -> Iterator[Symptom]:
     for node, error in (api.sandbox_errors or {}).items():
-        plugin, runtime = Part(topology.pod_network or RUNTIME, node), Part(RUNTIME, node)
+        runtime = Part(topology.runtime(node).unit, node)
+        plugin = Part(topology.pod_network or runtime.component, node)
         suspects = (
             (plugin, runtime) if upstream_errors.CNI_ERROR.search(error) else (runtime, plugin)
         )

@@ -81,7 +81,9 @@ _STATUSES = {401: Kind.REJECTED, 403: Kind.REJECTED, 503: Kind.TIMEOUT, 504: Kin
 # The exit codes of timeout(1), and of a shell that cannot find a command.
 _EXIT_CODES = {124: Kind.TIMEOUT, 127: Kind.ABSENT}
 # The kubelet's events for a pod that the container runtime fails to start.
-NOT_STARTED = re.compile(r"(?i)failed to create (pod sandbox|containerd (task|container))")
+NOT_STARTED = re.compile(
+    r"(?i)failed to create (pod sandbox|containerd (task|container))|container create failed"
+)
 # A rejection by a webhook, a policy or another admission plugin. The API server's own validation
 # errors can contain similar words, such as `spec.ipFamilyPolicy`, and must not match.
 _ADMISSION = re.compile(
@@ -90,7 +92,9 @@ _ADMISSION = re.compile(
 # What the kubelet and the container runtime report if a node has no CNI configuration.
 NO_NETWORK = re.compile(r"(?i)NetworkReady|NetworkPluginNotReady|cni (plugin|config) (not|un)")
 # A CNI plugin ran and reported an error, as opposed to the runtime not finding or starting it.
-CNI_ERROR = re.compile(r"failed to setup network(?!.*(failed to find plugin|fork/exec))")
+CNI_ERROR = re.compile(
+    r"failed to (setup network|create pod network)(?!.*(failed to find plugin|fork/exec))"
+)
 # How etcd reports that its write-ahead log or its database is missing or damaged.
 DAMAGED_DATA = re.compile(
     r"tocommit\(|already been bootstrapped|crc mismatch|invalid database|freepages|checksum error"

@@ -172,7 +172,7 @@ def main() -> None:
     roles, rows, units = read_records()
     images = (
         json.loads(command_output("crictl", "--timeout=20s", "images", "-o", "json") or "{}")
-        if command_output("pidof", "containerd")
+        if command_output("pidof", "containerd", "crio")
         else {}
     )
     tags = [tag for image in images["images"] for tag in image["repoTags"]] if images else None

@@ -178,7 +178,8 @@ class Repair:
     def _install(self, node: Node, file: Difference, source: Path) -> None:
         if file.change == "missing":
             if not source.exists():
-                missing_parts.build_parts(self.topology.versions, self._console)
+                runtime = self.topology.runtime(node.name)
+                missing_parts.build_parts(self.topology.versions, self._console, runtime)
                 source = installed_files(self.topology, node)[file.name]
             # Packaged binaries are symlinks to /usr/bin.
             target = self._run(node, ["readlink", "-m", file.name]).strip()
@@ -196,7 +197,7 @@ class Repair:
             self.changed += 1
         if not images - add_on_images:
             return
-        if bundle := node_archive.ensure(topology.versions, node.role, console, topology.cni.name):
+        if bundle := node_archive.for_node(topology, node, console):
             with console.step(f"Import images on {node.name}"):
                 archive = NodeBinaries(self._provider, topology, node, bundle)
                 archive.send()

@@ -16,7 +16,7 @@ from labtool.drift import node_probe
 from labtool.errors import ProviderError
 from labtool.machines import Provider
 from labtool.node_scripts.loader import script_source
-from labtool.plan.components import CLUSTER, Role
+from labtool.plan.components import Role
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 
@@ -57,8 +57,9 @@ def installed_files(topology: Topology, node: Node) -> dict[str, Path]:
     versions = topology.versions
     if node.role is Role.LOAD_BALANCER or not older_releases.is_offered(versions):
         return {}
-    binaries = node_archive.binaries_for(versions, node.role)
-    config_files = node_archive.CONFIG_FILES if node.role in CLUSTER else ()
+    runtime = topology.runtime(node.name)
+    binaries = node_archive.binaries_for(versions, node.role, runtime)
+    config_files = node_archive.config_files(node.role, runtime)
     files = {
         f"/{binary.path}": older_releases.tool_path(versions, binary.part, binary.binary)
         for binary in binaries

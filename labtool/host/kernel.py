@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtool import process
+from labtool.spec import ipvs
 from labtool.spec.networks import IPV4, IPV6
 
 # The kernel modules that nodes need, each with its kernel config option and its purpose.
@@ -42,8 +43,15 @@ NFTABLES_PROXY = {
     )
     for family in (IPV4, IPV6)
 }
+# The modules of ipvs mode, besides that of the scheduler. kube-ipvs0 is a dummy interface.
+IPVS_PROXY = ("ip_vs", "ip_set", "dummy")
+_PROXY_MODULES = (
+    *(module for modules in NFTABLES_PROXY.values() for module in modules),
+    *IPVS_PROXY,
+    *(f"ip_vs_{scheduler}" for scheduler in ipvs.SCHEDULERS),
+)
 _OPTIONS = {feature: option for feature, (option, _) in FEATURES.items()} | {
-    module: module.upper() for modules in NFTABLES_PROXY.values() for module in modules
+    module: module.upper() for module in _PROXY_MODULES
 }
 _IPV6_OFF = Path("sys/net/ipv6/conf/all/disable_ipv6")
 _LINK_TYPES = frozenset({"bridge", "veth", "vxlan"})
@@ -66,6 +74,7 @@ class KernelFacts:
     br_netfilter_loaded: bool
     swap_bytes: int
     ipv6: str = "on"
+    ip_vs_loaded: bool = False
 
     @property
     def version(self) -> tuple[int, int]:
@@ -95,11 +104,12 @@ def gather(proc: Path = Path("/proc"), boot: Path = Path("/boot")) -> KernelFact
         br_netfilter_loaded=(proc / "sys/net/bridge").exists(),
         swap_bytes=_swap_bytes(proc / "swaps"),
         ipv6=_ipv6(proc / _IPV6_OFF),
+        ip_vs_loaded=(proc / "net/ip_vs").exists(),
     )
 
 
-def nftables_facts(release: str, config: str, listed: str, loaded: str) -> KernelFacts:
-    """Return the release and the `NFTABLES_PROXY` features of another host's kernel.
+def proxy_facts(release: str, config: str, listed: str, loaded: str) -> KernelFacts:
+    """Return the release and the features that kube-proxy needs of another host's kernel.
 
     Args:
         release: the output of `uname -r`.
@@ -107,9 +117,10 @@ def nftables_facts(release: str, config: str, listed: str, loaded: str) -> Kerne
         listed: lines of its modules.dep and modules.builtin.
         loaded: its /proc/modules.
     """
-    features = _OPTIONS.keys() - FEATURES.keys()
-    found = _classify(features, _parse_config(config), _listed_modules(listed), _column(loaded, 0))
-    return KernelFacts(release, *found, br_netfilter_loaded=False, swap_bytes=0)
+    evidence = _parse_config(config), _listed_modules(listed), _column(loaded, 0)
+    return KernelFacts(
+        release, *_classify(_PROXY_MODULES, *evidence), br_netfilter_loaded=False, swap_bytes=0
+    )
 
 
 def _classify(

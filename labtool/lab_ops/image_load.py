@@ -28,11 +28,6 @@ from labtool.plan.topology import Topology
 from labtool.spec.image_names import full_name, with_tag
 
 _CRICTL = ["crictl", "images", "-o", "json"]
-# Import only the host's exact platform, because an archive may list platforms that it lacks.
-_IMPORT = [
-    *("ctr", "--namespace=k8s.io", "images", "import", "--local"),
-    *(f"--platform=linux/{archives.architecture()}", "-"),
-]
 
 
 @contextlib.contextmanager
@@ -154,7 +149,7 @@ def _docker_names(source: str) -> list[str]:
 def load(
     topology: Topology, provider: Provider, file: Path, on_node: Callable[[str], None]
 ) -> list[str]:
-    """Import an archive into containerd on each node that lacks any of its images.
+    """Import an archive on each node that lacks any of its images.
 
     Args:
         topology: the lab.
@@ -174,7 +169,10 @@ def load(
         if _has_images(topology, provider, node, wanted):
             return False
         on_node(node.name)
-        result = run_with_input(provider, topology, node, _IMPORT, file)
+        # Import only the host's exact platform, because an archive may list some that it lacks.
+        platform = f"--platform=linux/{archives.architecture()}"
+        argv = [*topology.runtime(node.name).import_argv, platform, "-"]
+        result = run_with_input(provider, topology, node, argv, file)
         if result.code:
             raise LabtoolError(
                 f"failed to import the images on {node.name}",
@@ -188,10 +186,11 @@ def load(
 
 
 def _images(topology: Topology, provider: Provider, node: Node) -> dict[str, set[str]]:
-    """Return the names of a node's images by ID, or nothing if containerd does not respond."""
+    """Return the names of a node's images by ID, or nothing if its runtime does not respond."""
     listed = provider.execute(topology, node, _CRICTL)
     images = [] if listed.code else json.loads(listed.output)["images"]
-    return {image["id"]: set(image["repoTags"]) for image in images}
+    # CRI-O omits the algorithm from IDs.
+    return {f"sha256:{i['id'].removeprefix('sha256:')}": set(i["repoTags"]) for i in images}
 
 
 def _has_images(

@@ -1,4 +1,4 @@
-"""Connects the registry add-on to the user's localhost and to the nodes' containerd.
+"""Connects the registry add-on to the user's localhost and to the nodes' runtimes.
 
 The registry runs in the cluster. A forwarder container publishes it on a host port, so that an
 image pushed to `localhost:PORT` can be pulled by pods under the same name.
@@ -72,12 +72,12 @@ def _forward(topology: Topology) -> bool:
 
 
 def configure_nodes(topology: Topology, step: Step) -> None:
-    """Write or remove the registry's hosts.toml, which needs no restart of containerd."""
+    """Write or remove the registry's mirror configuration, which needs no restart of a runtime."""
     Playbook("containerd", lab.state(topology)).start().follow(step.update)
 
 
 def remove(topology: Topology, provider: Provider, step: Step) -> None:
-    """Remove the registry's port, images and hosts.toml from a lab that no longer has it."""
+    """Remove the registry's port, images and mirror settings from a lab that no longer has it."""
     unpublish(topology)
     configure_nodes(topology, step)
     provider.execute(topology, topology.masters[0], ["rm", "-rf", DIRECTORY])

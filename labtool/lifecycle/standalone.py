@@ -167,7 +167,7 @@ def _missing_archives(
     archives = {}
     for inspected in inspected_hosts:
         host, installed_digest = inspected.host, inspected.facts.bundle
-        archive = node_archive.ensure(topology.versions, host.role, console, topology.cni.name)
+        archive = node_archive.for_node(topology, topology.node(host.machine), console)
         if archive and archive.digest != installed_digest:
             archives[host.machine] = {"path": str(archive.path), "digest": archive.digest}
     return archives

@@ -237,7 +237,9 @@ def _node_counts(topology: Topology) -> str:
 
 def configure_nodes(run: Run, *, overwrite_edits: bool) -> None:
     """Prepare the nodes and run the roles. With containers, Ansible starts up in parallel."""
-    overlaps = run.provider.overlaps_with_roles and not run.topology.vm_nodes
+    overlaps = run.provider.overlaps_with_roles and not (
+        run.topology.vm_nodes or run.topology.cri_o_nodes
+    )
     if not overlaps:
         prepare_nodes(run)
     playbook = Playbook(

@@ -30,7 +30,7 @@ from labtool.plan.planning import keep_node_names, plan, with_spec, with_version
 from labtool.plan.topology import Topology
 from labtool.preflight import image_access, inspection, proxy_mode
 from labtool.saves import catalog
-from labtool.spec import networks, settings
+from labtool.spec import networks, runtime_names, settings
 from labtool.spec.lab_spec import LabSpec, Ssh
 from labtool.spec.topology_name import parse_topology
 from labtool.spec.versions import is_later, satisfies
@@ -175,6 +175,7 @@ def apply_changes(
     current = settings.flatten(stored)
     for fields in (requested, current):
         fields.setdefault("vm", None)  # stored only if the lab has VMs
+        fields.setdefault("runtime", runtime_names.DEFAULT)
     # `create` adds and removes add-ons later, once the cluster is ready.
     requested["addons"] = current["addons"]
     # The default version changes between labtool releases, so it is not a requested change.
@@ -202,11 +203,27 @@ def apply_changes(
             cause="\n".join(differing[key] for key in immutable),
             next_step=f"{advice}{', '.join(settings.CHANGEABLE)} can be changed",
         )
+    updated = with_spec(existing, spec)
+    _require_same_runtimes(existing, updated)
     lab.require_keys(existing)
     if differing:
         console.info(f"Updating lab {existing.name}:\n" + "\n".join(differing.values()))
-    updated = with_spec(existing, spec)
     return replace(updated, spec=updated.spec | unchanged)
+
+
+def _require_same_runtimes(existing: Topology, updated: Topology) -> None:
+    changes = [
+        f"nodes.{node.name}.runtime: {old.name} -> {new.name}"
+        for node in existing.cluster_nodes
+        if (old := existing.runtime(node.name)) != (new := updated.runtime(node.name))
+    ]
+    if changes:
+        raise UsageError(
+            f"lab {existing.name} already exists, and its nodes cannot change their runtime",
+            cause="\n".join(changes),
+            next_step="set the runtime for a node that does not exist yet, such as "
+            "--set nodes.w2.runtime=cri-o, and then run labtool node add",
+        )
 
 
 def _satisfied_fields(spec: LabSpec, existing: Topology, stored: dict[str, Any]) -> list[str]:

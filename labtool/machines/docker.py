@@ -21,7 +21,7 @@ from labtool.console import Console, Step
 from labtool.errors import ProviderError
 from labtool.host import container_exec, engine, owners
 from labtool.host.owners import Owner
-from labtool.machines import docker_containers, docker_isolation, docker_networks, guests
+from labtool.machines import cri_o, docker_containers, docker_isolation, docker_networks, guests
 from labtool.machines.docker_access import HostAccess
 from labtool.machines.docker_labels import (
     LABEL_ACCESS,
@@ -140,6 +140,7 @@ class DockerProvider:
         """Ensure that the network exists, and also the node image if a container is missing."""
         self.connect(topology)
         states = self.states(topology)
+        cri_o.prepare(topology, [n for n in topology.nodes if states[n.name] == "missing"], console)
         if "missing" in states.values():
             existing_images = [self.image(n) for n in topology.nodes if states[n.name] != "missing"]
             cni = topology.spec["cni"]
@@ -178,6 +179,9 @@ class DockerProvider:
         # A guest that is already running may be booting, and may lack the names of new nodes.
         running = [n for n in topology.nodes if states[n.name] == "running"]
         self._wait_for_guests(topology, [*not_running, *running])
+        if topology.cri_o_nodes:
+            step.update("installing CRI-O")
+            cri_o.install(self, topology, selected)
         return started
 
     def create_containers(self, topology: Topology, images: Mapping[str, str]) -> None:

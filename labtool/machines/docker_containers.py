@@ -22,14 +22,15 @@ from labtool.machines.docker_access import HostAccess
 from labtool.machines.docker_labels import LABEL_ACCESS, LABEL_ISOLATION, LABEL_LAB, LABEL_NODE
 from labtool.plan.components import Role
 from labtool.plan.node import API_PORT, Node
+from labtool.plan.runtimes import RUNTIMES
 from labtool.plan.topology import Topology
 from labtool.spec import networks
 
-# The data that each component keeps across restarts. containerd's must be on a real file system,
+# The data that each component keeps across restarts. The runtime's must be on a real file system,
 # because overlayfs cannot be the upper layer of another overlayfs.
 _VOLUMES = {
     "kubelet": "/var/lib/kubelet",
-    "containerd": "/var/lib/containerd",
+    **{runtime.unit: runtime.data for runtime in RUNTIMES.values()},
     "etcd": "/var/lib/etcd",
 }
 _IPV6_SYSCTLS = {"net.ipv6.conf.all.disable_ipv6": "0"}

@@ -141,7 +141,7 @@ class SshProvider:
     # -- operations -------------------------------------------------------------------
 
     def prepare(self, topology: Topology, console: Console) -> None:
-        """Build the archive of binaries for each role.
+        """Build the archive of binaries for each node.
 
         Raises:
             ProviderError: a host needs binaries of a release that can no longer be built.
@@ -157,11 +157,9 @@ class SshProvider:
                     next_step=f"labtool delete {topology.name}, then create it again",
                 )
             return  # the hosts keep their installed binaries
-        for role in dict.fromkeys(n.role for n in topology.nodes):
-            if archive := node_archive.ensure(
-                topology.versions, role, console, topology.spec["cni"]
-            ):
-                self._bundles[role] = archive
+        for node in topology.nodes:
+            if archive := node_archive.for_node(topology, node, console):
+                self._bundles[node.name] = archive
 
     def ensure(
         self, topology: Topology, step: Step, nodes: Sequence[Node] | None = None
@@ -171,7 +169,7 @@ class SshProvider:
 
         def install(node: Node) -> str:
             connection = self._connection(topology, node)
-            archive = self._bundles.get(node.role)
+            archive = self._bundles.get(node.name)
             claim = connection.run(["sh", "-c", _CLAIM, "sh", topology.name])
             if claim.code:
                 raise ProviderError(

@@ -30,6 +30,7 @@ _ALIASES = {
     "kcm": "kube-controller-manager",
     "ccm": "cloud-controller-manager",
     "dns": "coredns",
+    "cri-o": "crio",
 }
 
 

@@ -157,14 +157,37 @@ containerd:
     ru: >-
       Запущенные контейнеры продолжают работать, так как их shim-процессы независимы. Запустить или
       остановить контейнер нельзя, crictl не работает, узел становится NotReady.
+crio:
+  purpose:
+    en: >-
+      CRI-O, a container runtime that implements only the CRI and shares its minor version with
+      Kubernetes. The kubelet makes the same calls as to containerd. Each container has a conmon
+      process instead of a shim for each pod, and most pods have no pause process. There is no ctr:
+      use crictl. Registries are configured in /etc/containers.
+    ru: >-
+      CRI-O — среда выполнения контейнеров, которая реализует только CRI и имеет ту же минорную
+      версию, что и Kubernetes. Kubelet делает те же вызовы, что и к containerd. Вместо одного
+      shim-процесса на под у каждого контейнера свой процесс conmon, а процесса pause у большинства
+      подов нет. Вместо ctr используйте crictl. Реестры настраиваются в /etc/containers.
+  without_it:
+    en: >-
+      Running containers survive, because their conmon processes are independent. No container can
+      be started or stopped, crictl fails, and the node becomes NotReady.
+    ru: >-
+      Запущенные контейнеры продолжают работать, так как их процессы conmon независимы. Запустить
+      или остановить контейнер нельзя, crictl не работает, узел становится NotReady.
 kube-proxy:
   purpose:
     en: >-
       Watches Services and EndpointSlices, and writes the kernel rules that translate a Service
-      address to a pod address. The traffic itself does not pass through the process.
+      address to a pod address. The traffic itself does not pass through the process. In nftables
+      mode the kernel looks the Service up in a map, in iptables mode it tries one rule after
+      another, and in the deprecated ipvs mode each Service port is a virtual server.
     ru: >-
       Следит за Service и EndpointSlice и создаёт в ядре правила, которые заменяют адрес сервиса
-      адресом пода. Сам трафик через этот процесс не проходит.
+      адресом пода. Сам трафик через этот процесс не проходит. В режиме nftables ядро ищет сервис в
+      словаре, в режиме iptables перебирает правила по очереди, а в устаревшем режиме ipvs каждому
+      порту сервиса соответствует виртуальный сервер.
   without_it:
     en: >-
       The node's rules go stale. New Services are unreachable from it, and traffic still goes to

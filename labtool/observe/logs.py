@@ -25,7 +25,7 @@ def reader(topology: Topology, node: Node, name: str, lines: int, *, follow: boo
     has_audit_log = any(c.name == "kube-apiserver" for c in components)
     if name == _AUDIT and has_audit_log:
         return ["tail", "-n", str(lines), *follow_option, AUDIT_LOG]
-    component = next((c for c in components if c.name == name), None)
+    component = next((c for c in components if c.name == name.replace("cri-o", "crio")), None)
     if component is None:
         available = ", ".join([*(c.name for c in components), *([_AUDIT] if has_audit_log else [])])
         raise UsageError(f"{name!r} does not run on {node.name}; available components: {available}")

@@ -290,6 +290,12 @@ class NodeAgent:
             chain = line if line.startswith("chain ") else chain
             if service in chain + line and target.search(line):
                 return {"rule": line, "metrics": self._get(10249, "/metrics")}
+        # In ipvs mode, the pod is a real server. Virtual servers do not have the Service's name.
+        real_server = rf"(?m)^-a .* -r \[?{re.escape(address)}\]?:.*"
+        if Path("/sys/class/net/kube-ipvs0").exists() and (
+            match := re.search(real_server, _run("ipvsadm", "--save", "--numeric"))
+        ):
+            return {"rule": match[0], "metrics": self._get(10249, "/metrics")}
         return None
 
     def _connect_etcd(self) -> http.client.HTTPConnection:

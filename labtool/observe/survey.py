@@ -24,6 +24,7 @@ from labtool.observe.snapshot import (
     NodeState,
     Snapshot,
 )
+from labtool.plan import runtimes
 from labtool.plan.components import ELECTED, Bind, Component, Port, RunsAs
 from labtool.plan.node import PEER_PORT, Node
 from labtool.plan.topology import Topology
@@ -38,7 +39,7 @@ CERTIFICATE_FLAGS = {
 }
 # These clients keep their connection open, as do etcd peers and API clients. For any other client,
 # having no socket is normal.
-_PERMANENT_CONNECTIONS = {(API_SERVER, ETCD), ("kubelet", "containerd")}
+_PERMANENT_CONNECTIONS = {(API_SERVER, ETCD), *(("kubelet", unit) for unit in runtimes.UNITS)}
 _OCCASIONAL_CLIENTS = {"keepalived", "headlamp"}
 # A connection counts as stalled after this many TCP retransmissions, which take about 1.5 s.
 _STALLED_RETRANSMITS = 3
@@ -136,11 +137,13 @@ class _Instances:
         self._samples, self._leases = samples, leases
         self._etcd_roles = _etcd_roles(topology, samples)
         self.components: dict[str, Component] = {}
+        self.calls: dict[tuple[str, str], tuple[str, ...]] = {}
         self.by_key: dict[tuple[str, str], Instance] = {}
         self.by_pid: dict[tuple[str, str], Instance] = {}
         for node in topology.nodes:
             for component in observable(topology, node):
                 self.components[component.name] = component
+                self.calls[component.name, node.name] = component.calls
                 self._add(node, component)
         for name in sorted(self.components.keys() - {name for name, _ in self.by_key}):
             self.by_key[name, ""] = Instance(name, "", "not running")
@@ -336,7 +339,8 @@ class _Connections:
         in the result means that any instance of the target would do.
         """
         name, components = source.component, self._instances.components
-        calls, reached_components = components[name].calls, {target for target, _ in reached}
+        calls = self._instances.calls.get((name, source.node), components[name].calls)
+        reached_components = {target for target, _ in reached}
         for target in (call for call in calls if call in components):
             nodes = [instance.node for instance in self._instances.of_component(target)]
             local_node = source.node if source.node in nodes else ""

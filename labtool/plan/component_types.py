@@ -110,3 +110,8 @@ class Component:
         """Return the component with only the ports that are open for these IP families."""
         ports = tuple(port for port in self.ports if port.family in {"", *families})
         return self if ports == self.ports else replace(self, ports=ports)
+
+    def without_calls(self, names: Collection[str]) -> Component:
+        """Return the component without its connections to these components."""
+        calls = tuple(name for name in self.calls if name not in names)
+        return self if calls == self.calls else replace(self, calls=calls)

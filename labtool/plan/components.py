@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from labtool.plan import runtimes
 from labtool.plan.addons import ADD_ONS
 from labtool.plan.cni import NETWORKS
 from labtool.plan.component_types import (
@@ -179,19 +180,10 @@ COMPONENTS: tuple[Component, ...] = (
             ),
             Port(10248, "health", Bind.LOOPBACK, tls=False),
         ),
-        calls=("kube-apiserver", "haproxy", "containerd"),
+        calls=("kube-apiserver", "haproxy", *runtimes.UNITS),
         health="http://{loopback}:10248/healthz",
     ),
-    Component(
-        name="containerd",
-        check="RUNTIME",
-        roles=CLUSTER,
-        runs_as=RunsAs.SYSTEMD_UNIT,
-        process="containerd",
-        where="/etc/containerd/config.toml",
-        ports=(Port(10010, "exec and attach streams, for the kubelet", Bind.LOOPBACK, tls=False),),
-        health="unix:///run/containerd/containerd.sock",
-    ),
+    *(runtime.component for runtime in runtimes.RUNTIMES.values()),
     Component(
         name="kube-proxy",
         check="PROXY",
@@ -216,7 +208,7 @@ COMPONENTS: tuple[Component, ...] = (
         process="netpol",
         where="kube-system/daemonset/kube-network-policies",
         ports=(Port(9080, "metrics", Bind.LOOPBACK, tls=False),),
-        calls=("kube-apiserver", "haproxy", "containerd"),
+        calls=("kube-apiserver", "haproxy", *runtimes.UNITS),
     ),
     Component(
         name="coredns",

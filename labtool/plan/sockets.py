@@ -1,6 +1,6 @@
 """Describes the two systemd socket-activated services on nodes, and the nodes' registries.
 
-One service is the SSH server. The other is the image resolver, which answers containerd's tag
+One service is the SSH server. The other is the image resolver, which answers the runtime's tag
 lookups for preloaded images, so that pods can use them offline. The cluster depends on neither.
 """
 

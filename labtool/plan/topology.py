@@ -26,7 +26,8 @@ from labtool.plan.node import (
     client_url,
     initial_cluster,
 )
-from labtool.spec import networks, node_names, settings
+from labtool.plan.runtimes import CRI_O, RUNTIMES, Runtime
+from labtool.spec import ipvs, networks, node_names, runtime_names, settings
 from labtool.spec.component_config import effective_flags
 from labtool.spec.node_settings import CONTROL_PLANE_TAINT
 from labtool.spec.versions import Versions
@@ -167,6 +168,16 @@ class Topology:
         is_vm = "vm" in self.spec and self.vm.includes(node.role)
         return capabilities.VIRTUAL_MACHINE if is_vm else capabilities.CONTAINER
 
+    def runtime(self, node: str) -> Runtime:
+        """Return the container runtime of the node with this name."""
+        own = self.spec.get("nodes", {}).get(node, {}).get("runtime")
+        return RUNTIMES[own or self.spec.get("runtime", runtime_names.DEFAULT)]
+
+    @property
+    def cri_o_nodes(self) -> tuple[Node, ...]:
+        """The nodes that run CRI-O."""
+        return tuple(n for n in self.cluster_nodes if self.runtime(n.name) is CRI_O)
+
     @property
     def blank(self) -> bool:
         """Whether labtool only prepares the nodes, and the user runs kubeadm."""
@@ -243,6 +254,12 @@ class Topology:
     def host_names(self) -> tuple[str, ...]:
         """The DNS names that resolve to `host_address` on nodes and in pods."""
         return _HOST_NAMES if self.host_address else ()
+
+    @property
+    def ipvs_scheduler(self) -> str:
+        """The IPVS scheduler, or "" unless kube-proxy runs in ipvs mode."""
+        config = self.spec.get("kube_proxy_config", {})
+        return ipvs.scheduler(config) if self.spec.get("proxy_mode") == "ipvs" else ""
 
     @property
     def localhost_node_ports(self) -> bool:
@@ -363,7 +380,13 @@ class Topology:
             absent.add("haproxy")
         if node not in self.etcd_members:
             absent.add("etcd")
-        present = (c for c in COMPONENTS if node.role in c.roles and c.name not in absent)
+        other_runtimes = {r.unit for r in RUNTIMES.values()} - {self.runtime(node.name).unit}
+        absent |= other_runtimes
+        present = (
+            c.without_calls(other_runtimes)
+            for c in COMPONENTS
+            if node.role in c.roles and c.name not in absent
+        )
         extra_args = effective_flags(self.spec)
         return tuple(configured(c.for_families(self.families), extra_args) for c in present)
 

@@ -1,4 +1,4 @@
-"""Decides whether the nodes' kernels can run kube-proxy's nftables mode."""
+"""Decides whether the nodes' kernels can run kube-proxy's nftables and ipvs modes."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from labtool.host import kernel
 from labtool.host.kernel import KernelFacts
 from labtool.machines.remote.facts import InspectedHost
 from labtool.plan.components import CLUSTER
-from labtool.spec import networks
+from labtool.spec import ipvs, networks
 from labtool.spec.lab_spec import LabSpec
 
 # https://kubernetes.io/docs/reference/networking/virtual-ips/
@@ -23,10 +23,24 @@ def nftables_problem(facts: KernelFacts, families: Iterable[str]) -> str:
     needed = {module for family in families for module in kernel.NFTABLES_PROXY[family]}
     if facts.version < _NFTABLES_KERNEL:
         return f"kube-proxy's nftables mode requires Linux 5.13 or later (found {facts.release})"
-    if missing := sorted(needed & facts.absent):
-        options = ", ".join(f"CONFIG_{module.upper()}" for module in missing)
-        return f"kube-proxy's nftables mode requires {options}, which Linux {facts.release} lacks"
-    return ""
+    return _missing_modules(facts, "nftables", needed)
+
+
+def ipvs_problem(facts: KernelFacts, scheduler: str) -> str:
+    """Return why ipvs mode cannot work with this scheduler, or "" if it can."""
+    return _missing_modules(facts, "ipvs", {*kernel.IPVS_PROXY, f"ip_vs_{scheduler}"})
+
+
+def _missing_modules(facts: KernelFacts, mode: str, needed: set[str]) -> str:
+    options = ", ".join(f"CONFIG_{module.upper()}" for module in sorted(needed & facts.absent))
+    problem = f"kube-proxy's {mode} mode requires {options}, which Linux {facts.release} lacks"
+    return problem if options else ""
+
+
+def _problem(spec: LabSpec, facts: KernelFacts) -> str:
+    if spec.proxy_mode == "ipvs":
+        return ipvs_problem(facts, ipvs.scheduler(spec.kube_proxy_config))
+    return nftables_problem(facts, networks.families(spec.network.pods))
 
 
 def choose(spec: LabSpec, console: Console) -> LabSpec:
@@ -36,31 +50,36 @@ def choose(spec: LabSpec, console: Console) -> LabSpec:
     """
     if spec.stock and "proxy_mode" not in spec.model_fields_set:
         return spec.model_copy(update={"proxy_mode": "iptables"})  # kubeadm's default
-    problem = nftables_problem(kernel.gather(), networks.families(spec.network.pods))
-    return _fall_back(spec, problem, console)
+    _warn_if_deprecated(spec, console)
+    return _fall_back(spec, _problem(spec, kernel.gather()), console)
 
 
 def choose_for_hosts(spec: LabSpec, hosts: Iterable[InspectedHost], console: Console) -> LabSpec:
     """Like `choose`, for SSH hosts. All nodes use the same mode.
 
     Raises:
-        PreflightError: the user chose nftables mode, and a node cannot run it.
+        PreflightError: a node cannot run the mode that the user chose.
     """
-    families = networks.families(spec.network.pods)
+    _warn_if_deprecated(spec, console)
     affected: dict[str, list[str]] = {}
     for inspected in hosts:
         facts = inspected.facts.kernel
-        if facts and inspected.host.role in CLUSTER and (why := nftables_problem(facts, families)):
+        if facts and inspected.host.role in CLUSTER and (why := _problem(spec, facts)):
             affected.setdefault(why, []).append(inspected.host.machine)
     problems = "\n".join(f"{', '.join(names)}: {why}" for why, names in affected.items())
     spec = _fall_back(spec, problems, console)
-    if problems and spec.proxy_mode == "nftables":
+    if problems and spec.proxy_mode in {"nftables", "ipvs"}:
         raise PreflightError(
             "the hosts do not support the requested proxy mode; nothing was created",
             cause=problems,
             next_step=FIX,
         )
     return spec
+
+
+def _warn_if_deprecated(spec: LabSpec, console: Console) -> None:
+    if spec.proxy_mode == "ipvs" and (warning := ipvs.deprecation_warning(spec.kubernetes)):
+        console.warn(warning)
 
 
 def _fall_back(spec: LabSpec, problem: str, console: Console) -> LabSpec:

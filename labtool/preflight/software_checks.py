@@ -121,6 +121,7 @@ def check_kernel(topology: Topology, kernel: KernelFacts) -> list[Finding]:
         problem := proxy_mode.nftables_problem(kernel, topology.families)
     ):
         findings.append(Finding(Level.FAIL, "kernel", problem, proxy_mode.FIX))
+    findings += _ipvs_findings(topology, kernel)
     if not findings:
         undetected = ", ".join(sorted(needed & kernel.unknown))
         tail = f" (could not detect: {undetected})" if undetected else ""
@@ -137,6 +138,20 @@ def _bridge_findings(kernel: KernelFacts) -> list[Finding]:
     fix = ("sh", "-c", f"modprobe br_netfilter && sysctl -w {keys}")
     what = "br_netfilter is not loaded, so pods cannot reach Service endpoints on their own node"
     return [Finding(Level.FAIL, "bridge-nf-call", what, packages.as_root(shlex.join(fix)), fix)]
+
+
+def _ipvs_findings(topology: Topology, kernel: KernelFacts) -> list[Finding]:
+    """Check IPVS for container nodes, which cannot load it themselves."""
+    if not topology.ipvs_scheduler or set(topology.cluster_nodes) <= set(topology.vm_nodes):
+        return []
+    if problem := proxy_mode.ipvs_problem(kernel, topology.ipvs_scheduler):
+        advice = "add --vm control-plane,worker, so that the nodes have their own kernel"
+        return [Finding(Level.FAIL, "kernel", problem, advice)]
+    if kernel.ip_vs_loaded:
+        return []
+    fix = ("modprobe", "ip_vs")
+    what = "ip_vs is not loaded, so kube-proxy cannot start in ipvs mode"
+    return [Finding(Level.FAIL, "ipvs", what, packages.as_root(shlex.join(fix)), fix)]
 
 
 def _ipv6_findings(kernel: KernelFacts) -> list[Finding]:

@@ -26,7 +26,7 @@ from isal import igzip, igzip_threaded, isal_zlib
 from labtool import __version__, artifacts, paths
 from labtool.artifacts.addons import addon_images
 from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import parts
+from labtool.artifacts.binaries.parts import cri_o_part, parts
 from labtool.artifacts.cache import store
 from labtool.artifacts.cni import cni_crds
 from labtool.artifacts.container_images import engine_images as engines
@@ -166,12 +166,13 @@ def _scratch() -> Iterator[Path]:
 
 def _files(versions: Versions, scratch: Path) -> dict[str, Path]:
     """Map each entry name to its source: parts in the cache, and everything else in `scratch`."""
+    optional = (xterm.ENTRY, *cni_crds.entries(), builder.entry(cri_o_part(versions)))
     directories = [
         *(builder.entry(part).path for part in parts(versions)),
         rootfs_entry().path,
         *(image.path for image in imported_images.list_all()),
         *addon_images.cached_directories(),
-        *(entry.path for entry in (xterm.ENTRY, *cni_crds.entries()) if entry.present),
+        *(entry.path for entry in optional if entry.present),
     ]
     files = {f"parts/{f.name}/{p.name}": p for f in directories for p in sorted(f.iterdir())}
     for kind in ("images", "saves"):

@@ -25,6 +25,8 @@ from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.host import engine
 from labtool.lab_ops import power
+from labtool.machines import cri_o
+from labtool.machines.docker import DockerProvider
 from labtool.plan.planning import with_versions
 from labtool.plan.topology import Topology
 from labtool.preflight import image_access
@@ -127,6 +129,9 @@ def update_configuration(topology: Topology, console: Console) -> Topology:
     state = lab.state(updated)
     inventory.write(updated, state)
     try:
+        # Unlike containerd, CRI-O gets neither its binaries nor its images from the node image.
+        cri_o.prepare(updated, updated.nodes, console)
+        cri_o.install(DockerProvider(), updated, updated.nodes, replace=True)
         with console.step(f"Run roles for {updated.versions.kubernetes}") as step:
             # `keep_changed` skips the files that the user edited on the nodes.
             result = Playbook("create", state).start(keep_changed=True).follow(step.update)

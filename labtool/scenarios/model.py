@@ -34,7 +34,9 @@ PAGE = "docs/scenarios.md"
 # The namespace of a scenario. A number is appended if the learner already uses this name.
 NAMESPACE = "shop"
 # Lab requirements other than size. labtool.scenarios.stage tests them.
-Trait = Literal["3 masters", "etcd on masters", "flannel", "network policies"]
+Trait = Literal[
+    "3 masters", "etcd on masters", "flannel", "network policies", "containerd", "cri-o"
+]
 Line: TypeAlias = Annotated[str, StringConstraints(strip_whitespace=True, min_length=1)]
 
 
@@ -179,6 +181,8 @@ class Scenario(Strict):
         arguments += [f"--addon {name}" for name in self.addons]
         if self.blank:
             arguments.append("--blank")
+        if "cri-o" in self.only:
+            arguments.append("--runtime cri-o")
         return " ".join(arguments)
 
     @property

@@ -24,7 +24,7 @@ _SHORTHANDS = (
 # Matches the variables that labtool sets for scripts, such as $M1 (the address of node m1).
 _LAB_VARIABLE = re.compile(
     r"\$\{?((?:M|W|LB)\d+|NODE|ADDRESS|MASTERS|ETCD_PEERS|API_ENDPOINT|"
-    r"POD_CIDR|SERVICE_CIDR|VERSION|DOMAIN|AGNHOST)\b"
+    r"POD_CIDR|SERVICE_CIDR|VERSION|DOMAIN|AGNHOST|RUNTIME|RUNTIME_CONFIG)\b"
 )
 
 

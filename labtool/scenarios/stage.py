@@ -41,6 +41,8 @@ _TRAITS: dict[Trait, tuple[Callable[[Topology], bool], str]] = {
     "3 masters": (lambda lab: len(lab.masters) <= _MAX_MASTERS, "more than 3 control-plane nodes"),
     "etcd on masters": (lambda lab: not lab.etcd_external, "external etcd"),
     "flannel": (lambda lab: lab.cni.name == "flannel", "a CNI plugin other than Flannel"),
+    "containerd": (lambda lab: lab.masters[0] not in lab.cri_o_nodes, "CRI-O on m1"),
+    "cri-o": (lambda lab: lab.masters[0] in lab.cri_o_nodes, "containerd on m1"),
     "network policies": (
         lambda lab: bool(lab.policy_enforcer),
         "no NetworkPolicy enforcement",
@@ -241,6 +243,8 @@ class Stage:
         variables = {topology.default_name(n).upper(): n.address for n in topology.nodes} | {
             "NODE": node.name,
             "ADDRESS": node.address,
+            "RUNTIME": topology.runtime(node.name).unit,
+            "RUNTIME_CONFIG": topology.runtime(node.name).config,
             "MASTERS": " ".join(other.address for other in topology.masters),
             "ETCD_PEERS": ",".join(
                 f"{other.name}=https://{other.address}:2380" for other in topology.etcd_members

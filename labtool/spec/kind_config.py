@@ -21,7 +21,7 @@ from labtool.spec.topology_name import NODES_MAX
 from labtool.spec.validation_errors import Positions, format_error
 
 _IMAGE = re.compile(r"(?:.+/)?kindest/node:(v[\d.]+)(?:@sha256:\w+)?")
-_PROXY_MODES = ("iptables", "nftables", "none")
+_PROXY_MODES = ("iptables", "ipvs", "nftables", "none")
 
 
 def translate(values: dict[str, Any], positions: Positions, given: Collection[str]) -> Translation:

@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Literal, TypeAlias
+from urllib.parse import urlsplit
 
 from pydantic import (
     Field,
@@ -16,7 +17,17 @@ from pydantic import (
     model_validator,
 )
 
-from labtool.spec import addon_names, cni_names, host_access, names, networks, node_names, versions
+from labtool.spec import (
+    addon_names,
+    cni_names,
+    host_access,
+    ipvs,
+    names,
+    networks,
+    node_names,
+    runtime_names,
+    versions,
+)
 from labtool.spec.component_config import KubeletConfig, KubeProxyConfig
 from labtool.spec.downloads import Downloads
 from labtool.spec.extra_volumes import ExtraVolumes
@@ -24,6 +35,7 @@ from labtool.spec.fields import Strict
 from labtool.spec.group_roles import GroupRoles
 from labtool.spec.image_names import ImageName
 from labtool.spec.node_settings import Nodes, with_actual_names
+from labtool.spec.runtime_names import RuntimeName
 from labtool.spec.settings import ExtraArgs, FeatureGates, Overrides, Proxy, Registries
 from labtool.spec.topology_name import Counts, parse_topology
 from labtool.spec.validation_errors import at_fields
@@ -120,15 +132,6 @@ _UNSUPPORTED_CNIS = {
     "weave": "Weave Net was archived upstream in 2024 and no longer receives fixes; "
     "use flannel, or calico for built-in NetworkPolicy support",
 }
-# Error messages for well-known container runtimes that are not supported.
-_DOCKER = (
-    "Kubernetes 1.24 removed dockershim; omit runtime to use containerd, which runs the same images"
-)
-_CRIO = (
-    "CRI-O is not supported because nodes share a containerd image store; omit runtime to use "
-    "containerd, which also implements the CRI and works with crictl"
-)
-_UNSUPPORTED_RUNTIMES = {"docker": _DOCKER, "dockershim": _DOCKER, "crio": _CRIO, "cri-o": _CRIO}
 # The settings that apply only if labtool, not kubeadm, configures the components.
 _MANAGED_FIELDS = (
     "extra_args", "feature_gates", "pki", "extra_volumes", "kubelet_config", "kube_proxy_config",
@@ -168,11 +171,10 @@ class LabSpec(Strict):
     kubernetes: str = Field(versions.DEFAULT, description="version, such as v1.37 or v1.37.3")
     cni: NetworkName = Field(versions.DEFAULT_CNI, description="CNI plugin (docs/cni.md)")
     calico: Calico = Calico()
-    # Not stored with the lab, because only one runtime is supported.
-    runtime: Literal["containerd"] = Field(
-        "containerd", exclude=True, description="container runtime"
+    runtime: RuntimeName = Field(
+        "containerd", description="container runtime (docs/runtimes-and-proxy-modes.md)"
     )
-    proxy_mode: Literal["nftables", "iptables", "none"] = Field(
+    proxy_mode: Literal["nftables", "iptables", "ipvs", "none"] = Field(
         "nftables", description="if unset, iptables on a kernel that lacks nftables features"
     )
     addons: tuple[AddOnName, ...] = Field((), description="add-ons to install (docs/addons.md)")
@@ -237,13 +239,6 @@ class LabSpec(Strict):
     @classmethod
     def _reject_unsupported_cni(cls, value: Any) -> Any:
         if error := _UNSUPPORTED_CNIS.get(str(value).lower()):
-            raise ValueError(error)
-        return value
-
-    @field_validator("runtime", mode="before")
-    @classmethod
-    def _reject_unsupported_runtime(cls, value: Any) -> Any:
-        if error := _UNSUPPORTED_RUNTIMES.get(str(value).lower()):
             raise ValueError(error)
         return value
 
@@ -314,8 +309,12 @@ class LabSpec(Strict):
 
     @model_serializer(mode="wrap")
     def _omit_unused_fields(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Omit empty `node_names` and `vm`, so that earlier releases can read the stored spec."""
-        unused = {"node_names": not self.node_names, "vm": not self.vm.roles}
+        """Omit the newer fields at their defaults, so that earlier releases can read the spec."""
+        unused = {
+            "node_names": not self.node_names,
+            "vm": not self.vm.roles,
+            "runtime": self.runtime == runtime_names.DEFAULT,
+        }
         return {key: value for key, value in serialize(self).items() if not unused.get(key)}
 
     @model_validator(mode="after")
@@ -370,6 +369,23 @@ class LabSpec(Strict):
             raise ValueError(
                 f"{self.cni.title()} enforces NetworkPolicies natively: omit network_policies"
             )
+        return self
+
+    @model_validator(mode="after")
+    def _check_ipvs(self) -> LabSpec:
+        if self.proxy_mode == "ipvs":
+            ipvs.validate(self.kubernetes, self.kube_proxy_config, self.feature_gates)
+        return self
+
+    @model_validator(mode="after")
+    def _check_cri_o_mirrors(self) -> LabSpec:
+        mirrors = (m for r in self.registries.values() for m in r.mirrors if self.uses_cri_o)
+        for mirror in mirrors:
+            if not f"{urlsplit(mirror).path.rstrip('/') or '/v2'}/".startswith("/v2/"):
+                raise ValueError(
+                    f"registries: CRI-O cannot use the mirror {mirror}, because its API is not at "
+                    "/v2; use https://HOST or https://HOST/v2/NAMESPACE"
+                )
         return self
 
     @model_validator(mode="after")
@@ -467,6 +483,11 @@ class LabSpec(Strict):
     def lab_name(self) -> str:
         """The lab's name, which defaults to its topology."""
         return self.name or self.topology
+
+    @property
+    def uses_cri_o(self) -> bool:
+        """Whether CRI-O is the runtime of the lab, or of one of its nodes."""
+        return "cri-o" in {self.runtime, *(node.runtime for node in self.nodes.values())}
 
     @property
     def release(self) -> str:

@@ -1,4 +1,4 @@
-"""The `nodes` of lab.yaml: labels, taints and kubelet flags of individual nodes."""
+"""The `nodes` of lab.yaml: the labels, taints, kubelet flags and runtime of individual nodes."""
 
 from __future__ import annotations
 
@@ -6,11 +6,18 @@ import re
 from collections.abc import Mapping
 from typing import Annotated, Any, TypeAlias
 
-from pydantic import AfterValidator, BeforeValidator, Field
+from pydantic import (
+    AfterValidator,
+    BeforeValidator,
+    Field,
+    SerializerFunctionWrapHandler,
+    model_serializer,
+)
 
 from labtool.spec import names, node_names
 from labtool.spec.component_config import KUBELET_FLAGS
 from labtool.spec.fields import Strict
+from labtool.spec.runtime_names import RuntimeName
 from labtool.spec.settings import Flags, stringify
 
 CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
@@ -122,11 +129,17 @@ class NodeSettings(Strict):
     labels: Annotated[_Labels, BeforeValidator(pairs)] = Field({})
     taints: _Taints | None = None
     kubelet_args: Annotated[Flags, AfterValidator(_node_flags)] = Field({})
+    runtime: RuntimeName | None = None
+
+    @model_serializer(mode="wrap")
+    def _omit_unset_runtime(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        """Omit an unset `runtime`, so that the settings still equal those of older labs."""
+        return {k: v for k, v in serialize(self).items() if k != "runtime" or self.runtime}
 
 
 Nodes: TypeAlias = Annotated[
     dict[str, NodeSettings],
-    Field(description="labels, taints and kubelet_args by node name"),
+    Field(description="labels, taints, kubelet_args and runtime by node name"),
 ]
 
 

@@ -74,6 +74,15 @@ _UPSTREAM_PINS = (
 # (https://etcd.io/docs/v3.7/upgrades/upgrade_3_7/).
 _ETCD = {"3.6": "v3.6.17", "3.7": "v3.7.4"}
 
+# CRI-O has the same minor versions as Kubernetes.
+_CRI_O = {"v1.34": "v1.34.11", "v1.35": "v1.35.6", "v1.36": "v1.36.3", "v1.37": "v1.37.0"}
+
+
+def cri_o(kubernetes: str) -> str:
+    """Return the CRI-O release for a Kubernetes version."""
+    minor = kubernetes.rpartition(".")[0]
+    return _CRI_O.get(minor, f"{minor}.0")
+
 
 def _release(pins: _UpstreamPins) -> Versions:
     """Combine a release's pinned versions with those that all releases share."""

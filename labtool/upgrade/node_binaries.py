@@ -24,10 +24,7 @@ from labtool.process import ExecResult
 
 _ARCHIVE = f"{RECORDS}/upgrade.tar.gz"
 # Stream the images out of the archive to avoid a copy on disk. pipefail requires bash.
-_IMPORT = (
-    f"set -o pipefail; tar -xzOf {_ARCHIVE} {IMAGES} | "
-    "ctr --namespace=k8s.io images import --local -"
-)
+_IMPORT = f'set -o pipefail; tar -xzOf {_ARCHIVE} {IMAGES} | "$@" -'
 # The digest is written last to mark a complete installation, as in labtool.machines.ssh.
 INSTALL_SCRIPT = f"""
 set -eu
@@ -48,7 +45,7 @@ printf %s "$1" > {RECORDS}/bundle
 # which units need a restart.
 _RESTART = """
 set -eu
-for unit in etcd containerd kubelet; do
+for unit in etcd containerd crio kubelet; do
   pid=$(systemctl show -p MainPID --value $unit.service)
   if [ "$pid" -gt 0 ] && ! cmp -s /proc/$pid/exe /usr/local/bin/$unit; then
     systemctl restart $unit.service
@@ -68,7 +65,7 @@ class NodeBinaries:
     bundle: Bundle
 
     def send(self) -> None:
-        """Copy the archive to the node and import its images into containerd.
+        """Copy the archive to the node and import its images.
 
         Raises:
             LabtoolError: the disk is full, or the import failed.
@@ -77,7 +74,8 @@ class NodeBinaries:
             result = put_file(self.provider, self.topology, self.node, self.bundle.path, _ARCHIVE)
             self._require(result, "failed to store the archive")
             if self.node.role in CLUSTER:
-                self._run(["bash", "-c", _IMPORT], "failed to import the images")
+                importer = self.topology.runtime(self.node.name).import_argv
+                self._run(["bash", "-c", _IMPORT, "bash", *importer], "failed to import the images")
         except LabtoolError:
             # Free the space, since a full disk would break the node. A retry sends the archive
             # again.

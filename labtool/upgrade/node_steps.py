@@ -50,7 +50,7 @@ class UpgradeContext:
     Attributes:
         before: the topology before the upgrade.
         after: the topology after the upgrade.
-        bundles: the archive of the new release for each node role.
+        bundles: the archive of the new release for each node, by name.
         draining: the options for draining nodes.
         cordoned: nodes that were cordoned before the upgrade, and must stay cordoned.
     """
@@ -59,13 +59,13 @@ class UpgradeContext:
     after: Topology
     provider: Provider
     store: Store
-    bundles: Mapping[Role, Bundle]
+    bundles: Mapping[str, Bundle]
     draining: drain.DrainOptions
     cordoned: Sequence[str] = ()
 
     def installer(self, node: Node) -> NodeBinaries:
         """Return the installer of the new release for a node."""
-        return NodeBinaries(self.provider, self.after, node, self.bundles[node.role])
+        return NodeBinaries(self.provider, self.after, node, self.bundles[node.name])
 
     def play(
         self, tag: str, nodes: Sequence[Node], progress: ProgressCallback, **image: str

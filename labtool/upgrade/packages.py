@@ -1,7 +1,7 @@
 """Makes a Kubernetes version available to apt and kubeadm on every node, without a network.
 
 This lets users practise a manual upgrade with `apt-get install` and `kubeadm upgrade`. The packages
-go into an apt repository on the node itself, and the images into containerd.
+go into an apt repository on the node itself, and the images into its runtime.
 """
 
 from __future__ import annotations
@@ -18,12 +18,13 @@ from labtool.plan.topology import Topology
 from labtool.spec.versions import Versions
 
 _TOOL = "/usr/local/sbin/labtool-packages"
-# Reads an archive of binaries and images from stdin, imports the images and packages the binaries.
+# Reads an archive of binaries and images from stdin, and packages the binaries. The arguments are
+# the command that imports the images.
 _ADD = f"""
 work=$(mktemp -d -p /var/tmp)
 trap 'rm -rf "$work"' EXIT
 tar -xzf - -C "$work" {node_archive.IMAGES} {" ".join(f"usr/local/bin/{n}" for n in PACKAGED)}
-ctr --namespace=k8s.io images import --local "$work/{node_archive.IMAGES}"
+"$@" "$work/{node_archive.IMAGES}"
 {_TOOL} "$work/usr/local/bin"
 """
 # Refreshes only the node's local repository, because the others need a network.
@@ -73,7 +74,8 @@ def add(topology: Topology, provider: Provider, console: Console, versions: Vers
         """Send the archive if the node lacks this version, then refresh apt's package lists."""
         result = None
         if archive := archives.get(node):
-            result = run_with_input(provider, topology, node, ["sh", "-ec", _ADD], archive.path)
+            argv = ["sh", "-ec", _ADD, "sh", *topology.runtime(node.name).import_argv]
+            result = run_with_input(provider, topology, node, argv, archive.path)
         if not result or result.code == 0:
             result = provider.execute(topology, node, _UPDATE)
         if result.code:

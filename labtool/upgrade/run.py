@@ -27,7 +27,7 @@ from labtool.kube import readiness
 from labtool.kube.drain import DrainOptions
 from labtool.machines import Provider, require_running
 from labtool.paths import private_dir
-from labtool.plan.components import CLUSTER, Role
+from labtool.plan.components import CLUSTER
 from labtool.plan.node import Node
 from labtool.plan.planning import with_versions
 from labtool.plan.topology import Topology
@@ -123,11 +123,12 @@ def _prepare(
         _wait_for_api_servers(topology)
     alarms.require_writes(topology, "an upgrade")
     _require_disk_space(topology, request.versions)
-    bundles: dict[Role, node_archive.Bundle] = {}
-    for role in dict.fromkeys(n.role for n in topology.nodes):
-        if bundle := node_archive.ensure(request.versions, role, console, topology.spec["cni"]):
-            bundles[role] = bundle
     new_topology = with_versions(topology, request.versions)
+    bundles = {
+        node.name: bundle
+        for node in topology.nodes
+        if (bundle := node_archive.for_node(new_topology, node, console))
+    }
     return UpgradeContext(topology, new_topology, provider, store, bundles, request.draining)
 
 

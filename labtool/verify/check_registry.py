@@ -44,6 +44,7 @@ _AREA_ORDER = (
     "skew",
     "kubeadm",
     "proxy",
+    "ipvs",
     "outside",
     "network",
     # Each CNI plugin (NETWORKS) and each add-on names its own area in `checks`.
@@ -138,7 +139,10 @@ def rows(topology: Topology) -> tuple[Row, ...]:
     """Return every row that applies to a lab."""
     disabled = configuration.inapplicable(topology)
     return tuple(
-        Row(c, label) for c in checks() if c.name not in disabled for label in c.where(topology)
+        Row.of(topology, c, label)
+        for c in checks()
+        if c.name not in disabled
+        for label in c.where(topology)
     )
 
 

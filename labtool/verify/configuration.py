@@ -14,6 +14,7 @@ from labtool.plan.cni.pod_network import Tunnel
 from labtool.plan.components import Bind, Port
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
+from labtool.spec import ipvs
 from labtool.spec.component_config import effective_flags
 from labtool.spec.networks import IPV4, LOOPBACK, in_url
 
@@ -142,6 +143,9 @@ def inapplicable(topology: Topology) -> set[str]:
         # HAProxy cannot request /readyz without credentials, so the user chose another check.
         ("LB-CHECK",): not allows_anonymous(topology, "/readyz"),
         _KUBE_PROXY: topology.spec.get("proxy_mode") == "none",
+        # Other schedulers may send all of a client's connections to one pod.
+        ("PROXY-BALANCE", "PROXY-AFFINITY"): topology.ipvs_scheduler
+        not in {"", *ipvs.SPREADING_SCHEDULERS},
         # kubeadm's kubelets sign their own serving certificates.
         ("KUBELET-SERVING-CERT",): topology.by_kubeadm
         or not flag(topology, "apiserver", "kubelet-certificate-authority", "set by labtool"),

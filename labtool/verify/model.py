@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from labtool.diagnosis.model import Kind, Part
 from labtool.errors import LabtoolError
@@ -27,6 +27,8 @@ MAX_FULL_MESH_NODES = 7
 # Placeholders for a check's component, which are resolved to the lab's implementation.
 POD_NETWORK = "the pod network"
 POLICY_ENFORCER = "the enforcer of NetworkPolicies"
+# `Row.of` resolves this one for each node.
+RUNTIME = "the container runtime"
 
 
 def fix_suffix(fix: str) -> str:
@@ -254,6 +256,13 @@ class Row:
 
     check: Check
     label: str
+
+    @classmethod
+    def of(cls, topology: Topology, check: Check, label: str) -> Row:
+        """Return a check's row, whose component is the node's own if it is `RUNTIME`."""
+        if check.component == RUNTIME:
+            check = replace(check, component=topology.runtime(label).unit)
+        return cls(check, label)
 
     @property
     def id(self) -> str:

@@ -21,15 +21,15 @@ from labtool.diagnosis.model import (
     KUBELET,
     NO_RESPONSE_KINDS,
     NODE,
-    RUNTIME,
     Facts,
     Kind,
     Part,
     Symptom,
 )
+from labtool.plan import runtimes
 from labtool.plan.components import RunsAs
 from labtool.plan.topology import Topology
-from labtool.verify.model import POD_NETWORK, POLICY_ENFORCER, Check, Row
+from labtool.verify.model import POD_NETWORK, POLICY_ENFORCER, RUNTIME, Check, Row
 from labtool.verify.results import Failure, Result
 
 # The other parts on the same nodes that the requests of a component's checks pass through.
@@ -38,7 +38,7 @@ _REQUEST_PATH = {
     "kube-proxy": (POD_NETWORK, KERNEL),
     POD_NETWORK: (KERNEL,),
     POLICY_ENFORCER: (POD_NETWORK,),
-    KUBELET: (RUNTIME,),
+    KUBELET: runtimes.UNITS,
     API: (POD_NETWORK,),
 }
 # The parts that every node has, and that are never cluster-wide.
@@ -134,7 +134,10 @@ class SymptomReader:
     def _named_suspects(self, subject: Part, kind: Kind) -> list[Part]:
         """Return the suspects of a failure that identifies the component at fault."""
         # Without a pod network, the runtime is what fails to set up a pod's network.
-        suspects = [Part(self._resolve(subject.component) or RUNTIME, subject.node)]
+        component = self._resolve(subject.component) or RUNTIME
+        if component == RUNTIME:
+            component = self._topology.runtime(subject.node).unit
+        suspects = [Part(component, subject.node)]
         if subject == Part(API) and kind is not Kind.REJECTED and self._topology.balancers:
             suspects.append(Part(BALANCER))
         if kind is Kind.TLS and subject.node:
@@ -191,4 +194,4 @@ class SymptomReader:
         return {POD_NETWORK: pods, POLICY_ENFORCER: policies}.get(component, component)
 
     def _row(self, result: Result) -> Row:
-        return Row(self._checks[result.name], result.label)
+        return Row.of(self._topology, self._checks[result.name], result.label)

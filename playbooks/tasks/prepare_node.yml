@@ -7,9 +7,7 @@
     rolespec_validate: false
 
 - name: Start the container runtime
-  ansible.builtin.import_role:
-    name: containerd
-    rolespec_validate: false
+  ansible.builtin.import_tasks: start_runtime.yml
 
 - name: Enforce NetworkPolicies before pods connect
   ansible.builtin.import_role:

@@ -1,6 +1,6 @@
 title:
-  en: 'Node m1 is NotReady: "cni plugin not initialized"'
-  ru: "Узел m1 в состоянии NotReady: «cni plugin not initialized»"
+  en: 'Node m1 is NotReady: "NetworkPluginNotReady"'
+  ru: "Узел m1 в состоянии NotReady: «NetworkPluginNotReady»"
 story:
   en: >
     After a cleanup, m1 is NotReady and reports that its network is not ready. Existing pods still run, but new pods
@@ -36,13 +36,16 @@ keeps: [deployment/web]
 faults:
   - where: m1
     files: [/etc/cni/net.d/10-flannel.conflist]
-    do: rm /etc/cni/net.d/10-flannel.conflist
+    do: |
+      rm /etc/cni/net.d/10-flannel.conflist
+      # CRI-O reports a missing configuration only if it starts without one.
+      [ "$RUNTIME" = containerd ] || systemctl restart crio
   - where: m1
     do: kc -n "$NS" scale deployment web --replicas=2
 symptom:
   where: m1
   shows: |
-    kc get node m1 -o 'jsonpath={.status.conditions[?(@.type=="Ready")].message}' | grep -q 'cni plugin not initialized'
+    kc get node m1 -o 'jsonpath={.status.conditions[?(@.type=="Ready")].message}' | grep -q 'NetworkPluginNotReady'
 checks:
   - points: 3
     where: m1
@@ -73,8 +76,8 @@ checks:
       en: the node conditions
       ru: состояния (conditions) узла
 hints:
-  - en: containerd loads the CNI configuration from a directory.
-    ru: containerd загружает конфигурацию CNI из каталога.
+  - en: The container runtime loads the CNI configuration from a directory.
+    ru: Среда выполнения загружает конфигурацию CNI из каталога.
   - en: /etc/cni/net.d is empty.
     ru: Каталог /etc/cni/net.d пуст.
   - en: The Flannel pod writes the file when it starts on a node.

@@ -3,10 +3,10 @@ title:
   ru: "Новые поды на m1 остаются в ContainerCreating: «Failed to create pod sandbox»"
 story:
   en: >
-    Since containerd on m1 was reconfigured, new pods fail to start. They wait for an image that is not in their
-    spec, from a registry that no longer exists. Get both pods of Deployment web in namespace $NS running on m1.
+    Since the container runtime on m1 was reconfigured, new pods fail to start. They wait for an image that is not in
+    their spec, from a registry that no longer exists. Get both pods of Deployment web in namespace $NS running on m1.
   ru: >
-    С тех пор как containerd на m1 настроили заново, прежние поды работают, а новые не запускаются: они ждут образ,
+    С тех пор как среду выполнения на m1 настроили заново, прежние поды работают, а новые не запускаются: они ждут образ,
     не указанный в манифесте, из реестра, которого больше нет. У Deployment web из пространства имён $NS на m1
     должно быть два пода.
 topology: 1-node
@@ -35,16 +35,17 @@ prepare:
 keeps: [deployment/web]
 faults:
   - where: m1
-    files: [/etc/containerd/config.toml]
+    files: [/etc/containerd/config.toml, /etc/crio/crio.conf.d/10-crio.conf]
     do: |
-      edit /etc/containerd/config.toml 's|sandbox = .*|sandbox = "registry.old.example/pause:3.1"|'
-      systemctl restart containerd
+      edit "$RUNTIME_CONFIG" 's|= ".*/pause:.*|= "registry.old.example/pause:3.1"|'
+      systemctl restart "$RUNTIME"
       soon 60 crictl version
       kc -n "$NS" scale deployment web --replicas=2
     undo: |
-      restart_unit containerd
+      rm -f /etc/crio/crio.conf.d/20-pause.conf
+      restart_unit "$RUNTIME"
       soon 60 crictl version
-      ctr -n k8s.io images remove registry.old.example/pause:3.1
+      [ "$RUNTIME" = crio ] || ctr -n k8s.io images remove registry.old.example/pause:3.1
 symptom:
   where: m1
   shows: |
@@ -67,8 +68,8 @@ hints:
     ru: "`kubectl -n $NS describe pod` покажет образ. Какому компоненту он нужен?"
   - en: "`crictl images` lists a pause image with a different registry and tag."
     ru: "`crictl images` показывает образ pause из другого реестра и другой версии."
-  - en: Check the sandbox setting in /etc/containerd/config.toml.
-    ru: Настройка называется sandbox, она в /etc/containerd/config.toml.
+  - en: Check sandbox in /etc/containerd/config.toml, or pause_image in /etc/crio/crio.conf.d for CRI-O.
+    ru: Настройка называется sandbox, она в /etc/containerd/config.toml. У CRI-O это pause_image в /etc/crio/crio.conf.d.
 solutions:
   - name:
       en: configure the image that is on the node
@@ -77,16 +78,21 @@ solutions:
       - where: m1
         do: |
           there=$(crictl images -o json | jq -r '.images[].repoTags[]?' | grep /pause: | grep -v ':3.1$' | head -1)
-          edit /etc/containerd/config.toml "s|sandbox = .*|sandbox = \"$there\"|"
-          systemctl restart containerd
+          edit "$RUNTIME_CONFIG" "s|registry.old.example/pause:3.1|$there|"
+          systemctl restart "$RUNTIME"
   - name:
-      en: work around it by tagging the existing image with the configured name
-      ru: "на первое время: дать имеющемуся образу имя, которое запрашивают"
+      en: leave the file alone, and tag the existing image (containerd) or add a drop-in (CRI-O)
+      ru: "не менять файл: дать имеющемуся образу нужное имя (containerd) или добавить drop-in (CRI-O)"
     steps:
       - where: m1
         do: |
           there=$(crictl images -o json | jq -r '.images[].repoTags[]?' | grep /pause: | head -1)
-          ctr -n k8s.io images tag "$there" registry.old.example/pause:3.1
+          if [ "$RUNTIME" = containerd ]; then
+            ctr -n k8s.io images tag "$there" registry.old.example/pause:3.1
+          else
+            printf '[crio.image]\npause_image = "%s"\n' "$there" >/etc/crio/crio.conf.d/20-pause.conf
+            systemctl restart crio
+          fi
 explanation:
   en: >
     Every pod has a pause container that holds its shared network namespace. The container runtime starts it, so the

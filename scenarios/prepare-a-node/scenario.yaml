@@ -3,11 +3,11 @@ title:
   ru: Подготовьте узел к запуску kubeadm
 story:
   en: >
-    The Kubernetes packages are installed on m1, but the host is not configured. Enable IPv4 forwarding, start
-    containerd with CRI enabled, and enable the kubelet service. All settings must survive a reboot. Do not create a
-    cluster.
+    The Kubernetes packages are installed on m1, but the host is not configured. Enable IPv4 forwarding, start the
+    container runtime with CRI enabled, and enable the kubelet service. All settings must survive a reboot. Do not
+    create a cluster.
   ru: >
-    На m1 установлены пакеты Kubernetes, но узел не настроен. Включите пересылку IPv4, запустите containerd с
+    На m1 установлены пакеты Kubernetes, но узел не настроен. Включите пересылку IPv4, запустите среду выполнения с
     поддержкой CRI и включите автозапуск kubelet. Все настройки должны сохраняться после перезагрузки. Кластер
     создавать не нужно.
 topology: 1-node
@@ -20,10 +20,11 @@ prepare:
   - where: m1
     do: |
       touch /etc/sysctl.conf
-      tar -cPf "/srv/$NS/.before.tar" /etc/sysctl.conf /etc/sysctl.d /etc/containerd/config.toml
+      tar -cPf "/srv/$NS/.before.tar" /etc/sysctl.conf /etc/sysctl.d "$RUNTIME_CONFIG"
       sed -i --follow-symlinks '/^net.ipv4.ip_forward/d' /etc/sysctl.conf /etc/sysctl.d/*.conf
       sysctl -w net.ipv4.ip_forward=0
-      systemctl disable --now kubelet containerd
+      systemctl disable --now kubelet "$RUNTIME"
+      [ "$RUNTIME" = containerd ] || exit 0
       sed -i '/^disabled_plugins/{:a;/]/!{N;ba};d}' /etc/containerd/config.toml
       sed -i '1i disabled_plugins = ["io.containerd.grpc.v1.cri"]' /etc/containerd/config.toml
 cleanup:
@@ -33,8 +34,8 @@ cleanup:
       rm -rf /etc/sysctl.d
       tar -xPf "/srv/$NS/.before.tar"
       sysctl -w net.ipv4.ip_forward=1
-      systemctl enable kubelet containerd
-      restart_unit containerd
+      systemctl enable kubelet "$RUNTIME"
+      restart_unit "$RUNTIME"
 checks:
   - points: 2
     where: m1
@@ -54,16 +55,16 @@ checks:
       en: The runtime serves CRI, and both services start at boot
       ru: Среда выполнения отвечает по CRI, и обе службы запускаются при загрузке
     look: |
-      for unit in containerd kubelet; do systemctl is-enabled -q $unit || found "$unit is not enabled"; done
+      for unit in "$RUNTIME" kubelet; do systemctl is-enabled -q "$unit" || found "$unit is not enabled"; done
       crictl version >/dev/null 2>&1 || found "the CRI endpoint is not responding"
     advice:
-      en: the systemd units and the containerd configuration
-      ru: юниты systemd и конфигурацию containerd
+      en: the systemd units and the runtime's configuration
+      ru: юниты systemd и конфигурацию среды выполнения
 hints:
   - en: Put net.ipv4.ip_forward in a file in /etc/sysctl.d and load it with `sysctl -p FILE`.
     ru: "Запишите net.ipv4.ip_forward в файл в /etc/sysctl.d и примените его: `sysctl -p ФАЙЛ`."
-  - en: Check disabled_plugins in /etc/containerd/config.toml, and test with `crictl version`.
-    ru: Проверьте disabled_plugins в /etc/containerd/config.toml, а результат — командой `crictl version`.
+  - en: Test with `crictl version`. For containerd, check disabled_plugins in /etc/containerd/config.toml.
+    ru: Результат покажет `crictl version`. У containerd проверьте disabled_plugins в /etc/containerd/config.toml.
 solutions:
   - name:
       en: add a sysctl file
@@ -73,8 +74,8 @@ solutions:
         do: |
           echo 'net.ipv4.ip_forward = 1' >/etc/sysctl.d/k8s.conf
           sysctl -p /etc/sysctl.d/k8s.conf
-          sed -i '/^disabled_plugins/d' /etc/containerd/config.toml
-          systemctl enable --now containerd kubelet
+          sed -i '/^disabled_plugins/d' "$RUNTIME_CONFIG"
+          systemctl enable --now "$RUNTIME" kubelet
   - name:
       en: set the value and record it in sysctl.conf
       ru: задать значение и записать его в sysctl.conf
@@ -82,9 +83,9 @@ solutions:
       - where: m1
         do: |
           sysctl -w net.ipv4.ip_forward=1 >>/etc/sysctl.conf
-          sed -i 's/^disabled_plugins.*/disabled_plugins = []/' /etc/containerd/config.toml
-          systemctl enable containerd kubelet
-          systemctl start containerd
+          sed -i 's/^disabled_plugins.*/disabled_plugins = []/' "$RUNTIME_CONFIG"
+          systemctl enable "$RUNTIME" kubelet
+          systemctl start "$RUNTIME"
 mistakes:
   - name:
       en: set forwarding only at runtime
@@ -94,8 +95,8 @@ mistakes:
       - where: m1
         do: |
           sysctl -w net.ipv4.ip_forward=1
-          sed -i '/^disabled_plugins/d' /etc/containerd/config.toml
-          systemctl enable --now containerd kubelet
+          sed -i '/^disabled_plugins/d' "$RUNTIME_CONFIG"
+          systemctl enable --now "$RUNTIME" kubelet
 explanation:
   en: >
     kubeadm's preflight checks test only the current state, so a missing sysctl file goes unnoticed until a reboot.

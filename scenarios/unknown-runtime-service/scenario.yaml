@@ -10,6 +10,7 @@ story:
     второй под Deployment web из пространства имён $NS так и не запускается. Сделайте так, чтобы оба пода работали
     на m1.
 topology: 1-node
+only: [containerd]
 domain: troubleshooting
 competencies: [extension-interfaces, infrastructure]
 minutes: 7

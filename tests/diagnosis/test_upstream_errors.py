@@ -6,9 +6,9 @@ import ssl
 import pytest
 
 from labtool.diagnosis import upstream_errors
-from labtool.diagnosis.model import RUNTIME, Kind, Part
+from labtool.diagnosis.model import Kind, Part
 from labtool.verify.cluster.fixtures import pod_problem
-from labtool.verify.model import POD_NETWORK
+from labtool.verify.model import POD_NETWORK, RUNTIME
 from labtool.verify.probing import probe
 
 

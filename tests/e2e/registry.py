@@ -21,6 +21,8 @@ from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
+from harness import execute
+
 _TYPE = "application/vnd.oci.image"
 MANIFEST = f"{_TYPE}.manifest.v1+json"
 
@@ -152,3 +154,14 @@ def serving(
         server.shutdown()
         server.server_close()
         thread.join()
+
+
+def certificate(directory: Path, address: str) -> Path:
+    """Write a self-signed certificate for an address and its key to one file."""
+    key, crt = directory / "key.pem", directory / "ca.crt"
+    names = ("-subj", "/CN=registry", "-addext", f"subjectAltName=IP:{address}")
+    kind = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "1")
+    execute("openssl", "req", "-x509", *kind, *names, "-keyout", str(key), "-out", str(crt))
+    bundle = directory / "server.pem"
+    bundle.write_bytes(key.read_bytes() + crt.read_bytes())
+    return bundle

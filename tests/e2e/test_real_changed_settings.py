@@ -10,8 +10,8 @@ from typing import Any
 import pace
 import pytest
 import yaml
-from harness import ROOT, CommandResult, Lab, docker_cli, execute, until
-from registry import Image, serving
+from harness import ROOT, CommandResult, Lab, docker_cli, until
+from registry import Image, certificate, serving
 
 pytestmark = [pytest.mark.e2e, pytest.mark.upgrade]
 
@@ -113,17 +113,6 @@ def run_on(lab: Lab, node: str, name: str, image: str) -> None:
     spec = json.dumps({"spec": {"nodeName": node}})
     lab.kubectl("run", name, f"--image={image}", "--restart=Never", f"--overrides={spec}")
     lab.await_condition("Ready", f"pod/{name}")
-
-
-def certificate(directory: Path, address: str) -> Path:
-    """Write a self-signed certificate for an address and its key to one file."""
-    key, crt = directory / "key.pem", directory / "ca.crt"
-    names = ("-subj", "/CN=registry", "-addext", f"subjectAltName=IP:{address}")
-    kind = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "1")
-    execute("openssl", "req", "-x509", *kind, *names, "-keyout", str(key), "-out", str(crt))
-    bundle = directory / "server.pem"
-    bundle.write_bytes(key.read_bytes() + crt.read_bytes())
-    return bundle
 
 
 def assert_gates_and_flags(lab: Lab, node: str, gates: dict[str, bool]) -> None:

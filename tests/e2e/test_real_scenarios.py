@@ -22,7 +22,11 @@ from labtool.scenarios import library
 
 pytestmark = [pytest.mark.e2e, pytest.mark.learn]
 
-ALL = [scenario for scenario in library.all_scenarios() if not scenario.blank]
+ALL = [
+    scenario
+    for scenario in library.all_scenarios()
+    if not scenario.blank and "cri-o" not in scenario.only
+]
 
 
 def run_scenario(lab: Lab, verb: str, *args: str, **options: Any) -> CommandResult:

@@ -1,8 +1,11 @@
-"""Kubernetes on a VM node. The tests share the lab and run in order."""
+"""Kubernetes on a VM node, whose kernel also has IPVS. The tests share the lab and run in order."""
 
 from __future__ import annotations
 
+import re
+
 import pytest
+from breaks import IPVS, injection
 from harness import assert_no_trace
 
 pytestmark = [pytest.mark.e2e, pytest.mark.vm]
@@ -11,7 +14,7 @@ SLOW = {"timeout": 3600}
 
 @pytest.fixture(scope="module")
 def lab(labs):
-    return labs.create("1-node", "vm-all", "--vm", "all", **SLOW)
+    return labs.create("1-node", "vm-all", "--vm", "all", "--proxy-mode", "ipvs", **SLOW)
 
 
 def test_cluster_on_a_vm_passes_verify(lab):
@@ -20,6 +23,17 @@ def test_cluster_on_a_vm_passes_verify(lab):
     assert result.code == 0
     (node,) = lab.kubectl("get", "nodes", "-o", "json").data["items"]
     assert "-cloud-" in node["status"]["nodeInfo"]["kernelVersion"]
+
+
+def test_verify_detects_ipvs_faults(lab):
+    try:
+        injection.inject(lab, IPVS)
+        report = lab.run("verify", *IPVS.only, "--json", code=1, **SLOW).data
+    finally:
+        injection.revert(lab, IPVS)
+    failures = injection.failure_messages(report)
+    assert failures.keys() == IPVS.expects.keys()
+    assert all(re.search(pattern, failures[row]) for row, (pattern,) in IPVS.expects.items())
 
 
 def test_status_and_logs_read_the_guest(lab):

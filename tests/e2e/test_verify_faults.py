@@ -22,6 +22,7 @@ from breaks import (
     DUAL_STACK,
     EXTERNAL_ETCD,
     HA_BATCHES,
+    IPVS,
     NO_CNI,
     ONLY_IPV6,
     TWO_BALANCERS,
@@ -52,6 +53,7 @@ ALL_BATCHES = (
     BGP,
     *CILIUM,
     NO_CNI,
+    IPVS,
     *ADD_ONS,
     *CLOUD,
 )
@@ -67,6 +69,7 @@ _LABS: dict[str, dict[str, Any]] = {
     CALICO.name: {"topology": "1-master-1-worker", "cni": "calico"},
     BGP.name: {"topology": "1-master-1-worker", "cni": "calico", "calico": {"routing": "bgp"}},
     **{batch.name: {"topology": "1-master-1-worker", "cni": "cilium"} for batch in CILIUM},
+    IPVS.name: {"topology": "1-node", "proxy_mode": "ipvs"},
     NO_CNI.name: {"topology": "1-node", "cni": "none"},
     **{
         batch.name: {"topology": "1-master-1-worker", "addons": batch.name.split()[:1]}

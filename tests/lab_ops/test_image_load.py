@@ -61,6 +61,7 @@ def lab() -> Topology:
     [
         ({f"sha256:{ID}": ["docker.io/my/app:1"]}, 0, []),
         ({f"sha256:{ID}": ["docker.io/my/app:0"]}, 0, ["m1", "w1"]),
+        ({ID: ["docker.io/my/app:1"]}, 0, []),  # as CRI-O lists it
         ({}, 0, ["m1", "w1"]),
         ({f"sha256:{ID}": ["docker.io/my/app:1"]}, 1, ["m1", "w1"]),
     ],
@@ -75,7 +76,6 @@ def test_image_is_loaded_only_into_nodes_that_lack_it(
     """Digest and name must both match. A node whose images cannot be listed gets it again."""
     manifest = [{"Config": f"{ID}.json", "RepoTags": ["my/app:1"]}]
     file = tar_of(tmp_path / "a.tar", {"manifest.json": manifest})
-    monkeypatch.setattr(image_load, "_IMPORT", [])
     monkeypatch.setenv("PATH", str(tmp_path))
     (tmp_path / "docker").write_text("#!/bin/sh\nexit 0\n")
     (tmp_path / "docker").chmod(0o755)

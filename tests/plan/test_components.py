@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import itertools
+
 import pytest
 
 from labtool.plan import components
 from labtool.plan.cni import NETWORKS
 from labtool.plan.components import COMPONENTS, Role, RunsAs
+from labtool.plan.runtimes import RUNTIMES
 
 
 def test_component_names_are_unique_per_role_and_call_targets_exist() -> None:
@@ -17,12 +20,12 @@ def test_component_names_are_unique_per_role_and_call_targets_exist() -> None:
 
 @pytest.mark.parametrize("role", list(Role))
 def test_components_on_a_node_have_no_port_conflicts(role: Role) -> None:
-    """Port 0 means any free port, and a lab runs only one CNI plugin."""
-    for network in NETWORKS.values():
+    """Port 0 means any free port, and a node runs one CNI plugin and one runtime."""
+    for network, unused in itertools.product(NETWORKS.values(), RUNTIMES.values()):
         others = {
             c for other in NETWORKS.values() if other is not network for c in other.components
         }
-        present = [c for c in components.for_role(role) if c not in others]
+        present = [c for c in components.for_role(role) if c not in {*others, unused.component}]
         ports = [(p.number, p.protocol) for c in present for p in c.ports if p.number]
         assert len(set(ports)) == len(ports)
 

@@ -11,7 +11,7 @@ from labtool.console import Console
 from labtool.host import kernel
 from labtool.preflight import proxy_mode, software_checks
 from labtool.preflight.findings import Level
-from labtool.spec import lab_yaml
+from labtool.spec import ipvs, lab_yaml
 
 NFTABLES = ("CT", "MASQ", "NAT", "NUMGEN", "FIB_IPV4", "REJECT_IPV4")
 NFTABLES_IPV6 = ("FIB_IPV6", "REJECT_IPV6")
@@ -22,8 +22,8 @@ def boot(tmp_path, monkeypatch):
     """Boot a kernel with everything built in, except the given NFT_ options."""
     gather = kernel.gather
 
-    def without(*missing, release="6.10.14-test"):
-        options = [option for option, _ in kernel.FEATURES.values()]
+    def without(*missing, release="6.10.14-test", more=()):
+        options = [*more, *(option for option, _ in kernel.FEATURES.values())]
         options += [f"NFT_{name}" for name in (*NFTABLES, *NFTABLES_IPV6) if name not in missing]
         lines = [f"CONFIG_{option}=y" for option in options]
         lines += [f"# CONFIG_NFT_{name} is not set" for name in missing]
@@ -86,3 +86,38 @@ def test_doctor_checks_the_proxy_mode_that_create_would_choose(boot, monkeypatch
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none")
     monkeypatch.setenv("LABTOOL_SOURCE", "build")
     assert [f.level for f in doctor.examine("1-node") if f.name == "kernel"] == [Level.OK]
+
+
+def test_ipvs_mode_on_a_kernel_without_it_suggests_virtual_machines(boot):
+    boot(more=["IP_SET", "IP_VS", "IP_VS_RR", "DUMMY"])
+    fields = {"proxy_mode": "ipvs", "kube_proxy_config": {"ipvs": {"scheduler": "lc"}}}
+    (finding,) = software_checks.check_kernel(plan(**fields), kernel.gather())
+    assert (finding.level, "CONFIG_IP_VS_LC," in finding.what) == (Level.FAIL, True)
+    assert "--vm control-plane,worker" in finding.cure
+    (finding,) = software_checks.check_kernel(plan(**fields, vm="all"), kernel.gather())
+    assert finding.level is Level.OK
+
+
+def test_ipvs_mode_loads_the_module_on_the_host(boot, tmp_path):
+    boot(more=["IP_SET", "IP_VS", "IP_VS_RR", "DUMMY"])
+    (finding,) = software_checks.check_kernel(plan(proxy_mode="ipvs"), kernel.gather())
+    assert finding.fix == ("modprobe", "ip_vs")
+    (tmp_path / "net").mkdir()
+    (tmp_path / "net/ip_vs").touch()
+    (finding,) = software_checks.check_kernel(plan(proxy_mode="ipvs"), kernel.gather())
+    assert finding.level is Level.OK
+
+
+@pytest.mark.parametrize(("version", "warns"), [("1.34", False), ("1.35", True), ("1.37", True)])
+def test_ipvs_mode_warns_in_the_versions_that_deprecate_it(boot, capsys, version, warns):
+    boot()
+    assert chosen(proxy_mode="ipvs", kubernetes=version) == "ipvs"
+    assert ("deprecated" in capsys.readouterr().err) == warns
+
+
+def test_ipvs_mode_is_rejected_once_upstream_disables_or_removes_it():
+    ipvs.validate("v1.40.0", {}, {"KubeProxyIPVS": True})
+    with pytest.raises(ValueError, match="requires feature_gates"):
+        ipvs.validate("v1.40.0", {}, {})
+    with pytest.raises(ValueError, match="removed ipvs"):
+        ipvs.validate("v1.43.0", {}, {"KubeProxyIPVS": True})

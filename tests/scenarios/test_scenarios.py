@@ -66,7 +66,8 @@ def all_scripts(scenario: Scenario) -> list[tuple[str, str]]:
 
 @pytest.mark.parametrize("scenario", ALL, ids=lambda scenario: scenario.id)
 def test_lab_suggested_by_a_scenario_meets_its_requirements(scenario: Scenario) -> None:
-    lab = plan(scenario.topology, lb=scenario.balancers, blank=scenario.blank)
+    runtime = "cri-o" if "--runtime cri-o" in scenario.lab else "containerd"
+    lab = plan(scenario.topology, lb=scenario.balancers, blank=scenario.blank, runtime=runtime)
     lab = planning.with_addons(lab, scenario.addons)
     stage = Stage(lab, DockerProvider.__new__(DockerProvider), "shop")
     assert not stage.unmet_requirements(scenario)
@@ -534,8 +535,8 @@ def test_sandbox_scenario_takes_its_missing_image_from_an_unreachable_registry()
     text = (paths.asset("scenarios") / "pod-sandbox-creation-fails" / FILE).read_text(
         encoding="utf-8"
     )
-    registries = re.findall(r"(\S+)/pause:3\.1\b", text)
-    assert {registry.rpartition('"')[2] for registry in registries} == {"registry.old.example"}
+    registries = re.findall(r"([\w.]+)/pause:3\.1\b", text)
+    assert set(registries) == {"registry.old.example"}
 
 
 def test_scenario_check_is_inconclusive_while_another_verify_runs(

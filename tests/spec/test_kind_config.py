@@ -86,7 +86,7 @@ def registration(kind, **fields):
 def test_all_unsupported_kind_settings_are_reported_together_with_their_positions(tmp_path):
     text = """\
 containerdConfigPatches: [x]
-networking: {kubeProxyMode: ipvs}
+networking: {kubeProxyMode: userspace}
 nodes:
 - labels: {a: b c}
   image: example/node:1

@@ -80,7 +80,19 @@ def test_invalid_topology_is_rejected_with_a_reason(shape: str, message: str) ->
             "Cilium enforces NetworkPolicies natively",
         ),
         ({"runtime": "Docker"}, "runtime: Kubernetes 1.24 removed dockershim"),
-        ({"runtime": "cri-o"}, "runtime: CRI-O is not supported because"),
+        ({"nodes": {"w1": {"runtime": "docker"}}}, "Kubernetes 1.24 removed dockershim"),
+        (
+            {"runtime": "cri-o", "registries": {"docker.io": {"mirrors": ["https://a.test/hub"]}}},
+            "CRI-O cannot use the mirror https://a.test/hub",
+        ),
+        (
+            {"proxy_mode": "ipvs", "kube_proxy_config": {"ipvs": {"scheduler": "fastest"}}},
+            "unknown scheduler 'fastest'",
+        ),
+        (
+            {"proxy_mode": "ipvs", "feature_gates": {"KubeProxyIPVS": False}},
+            "ipvs requires feature_gates.KubeProxyIPVS: true",
+        ),
         ({"cni": "none", "calico": {"routing": "bgp"}}, "calico requires cni: calico"),
         ({"addons": "ingress-nginx"}, "addons: ingress-nginx was archived upstream"),
         (

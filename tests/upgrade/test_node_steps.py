@@ -17,7 +17,6 @@ from labtool.kube import api_client, drain
 from labtool.kube.drain import DrainOptions
 from labtool.machines import Provider
 from labtool.pki import Store
-from labtool.plan.components import Role
 from labtool.plan.planning import with_versions
 from labtool.plan.topology import Topology
 from labtool.restart import after_kubelet, leader, pods_and_units
@@ -91,7 +90,7 @@ def upgrade_context(shape: str, tmp_path: Path, cordoned: tuple[str, ...] = ()) 
     before = plan(shape, kubernetes=OLD, name="lab")
     archive = Bundle(tmp_path / "archive", "digest")
     archive.path.write_bytes(b"x")
-    bundles = dict.fromkeys((Role.MASTER, Role.WORKER, Role.ETCD), archive)
+    bundles = {node.name: archive for node in before.nodes}
     after = with_versions(before, RELEASES[DEFAULT])
     store = Store(lab.save(before) / "pki")
     return UpgradeContext(

@@ -12,7 +12,7 @@ from labtool.errors import UsageError
 from labtool.plan.components import COMPONENTS
 from labtool.plan.topology import Topology
 from labtool.verify import check_registry
-from labtool.verify.model import POD_NETWORK, POLICY_ENFORCER, once
+from labtool.verify.model import POD_NETWORK, POLICY_ENFORCER, RUNTIME, once
 from labtool.verify.resources import manifests
 from labtool.verify.running import logs
 
@@ -55,7 +55,7 @@ def test_verify_checks_every_component_and_port(three_masters: Topology) -> None
 
 
 def test_every_verify_check_has_valid_name_description_component_and_objects() -> None:
-    components = {c.name for c in COMPONENTS} | {POD_NETWORK, POLICY_ENFORCER}
+    components = {c.name for c in COMPONENTS} | {POD_NETWORK, POLICY_ENFORCER, RUNTIME}
     for check in check_registry.checks():
         assert re.fullmatch(r"[A-Z0-9]+(-[A-Z0-9]+)+", check.name), check.name
         assert 20 < len(check.claim) < 100, check.name

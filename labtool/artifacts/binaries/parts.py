@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from labtool.spec.versions import RELEASES, Versions, pinned
+from labtool.spec.versions import RELEASES, Versions, cri_o, pinned
 
 # The default linker flags, which strip symbols and debug information.
 STRIP_LDFLAGS = "-s -w"
@@ -44,7 +44,8 @@ class Part:
 
     Args:
         folder: the directory in `artifacts/` that pins the Go modules.
-        module: the module in that directory's go.mod that `version` refers to.
+        module: the module in that directory's go.mod that `version` refers to. Empty if the part
+            has no Go module, and can only be downloaded.
         seconds: the build time on two cores with an empty Go cache, shown as an estimate.
         compiler: `go`, `cc` for C, `copy` for YAML manifests in a module, or `pack` to archive a
             directory of C sources.
@@ -67,8 +68,8 @@ class Part:
 
     @property
     def buildable(self) -> bool:
-        """Whether `folder` pins this version. Other Kubernetes patches can only be downloaded."""
-        return self.name != "kubernetes" or self.version in RELEASES
+        """Whether `folder` pins this version. Any other can only be downloaded."""
+        return bool(self.module) and (self.name != "kubernetes" or self.version in RELEASES)
 
 
 def _kubernetes_ldflags(version: str) -> str:
@@ -254,6 +255,12 @@ def parts(versions: Versions) -> tuple[Part, ...]:
     return (*_kubernetes(versions), *_services(versions), *_runtime(versions))
 
 
+def cri_o_part(versions: Versions) -> Part:
+    """Return CRI-O, which only the labs that use it download. It uses the runc of `parts`."""
+    binaries = tuple(Binary(name, "") for name in ("conmon", "pinns", "crio"))
+    return Part("cri-o", cri_o(versions.kubernetes), "cri-o", "", binaries, seconds=0)
+
+
 @dataclass(frozen=True, slots=True)
 class NodeFile:
     """A binary and its path in the node image."""
@@ -287,3 +294,9 @@ def node_files(versions: Versions) -> tuple[NodeFile, ...]:
         for binary in part.binaries
     ]
     return tuple(files)
+
+
+def cri_o_files(versions: Versions) -> tuple[NodeFile, ...]:
+    """Return the binaries that replace containerd's on a CRI-O node."""
+    part = cri_o_part(versions)
+    return tuple(NodeFile(f"usr/local/bin/{b.name}", part.name, b.name) for b in part.binaries)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from labtool.artifacts.addons.addon_parts import all_parts
 from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import parts
+from labtool.artifacts.binaries.parts import cri_o_part, parts
 from labtool.artifacts.cache import store
 from labtool.artifacts.cni import cni_crds, cni_parts
 from labtool.artifacts.container_images import engine_images as engines
@@ -63,7 +63,7 @@ def removable(
 def _known_directories() -> set[Path]:
     """Return the cache directories of everything that this labtool version can build."""
     known_parts = [part for versions in RELEASES.values() for part in parts(versions)]
-    known_parts += [*all_parts(), *cni_parts.all_parts()]
+    known_parts += [*map(cri_o_part, RELEASES.values()), *all_parts(), *cni_parts.all_parts()]
     entries = (rootfs_entry(), xterm.ENTRY, *cni_crds.entries(), *map(builder.entry, known_parts))
     return {entry.path for entry in entries}
 

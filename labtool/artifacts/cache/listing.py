@@ -10,7 +10,7 @@ from pathlib import Path
 
 from labtool.artifacts.addons.addon_parts import all_parts
 from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import Part, parts
+from labtool.artifacts.binaries.parts import Part, cri_o_part, parts
 from labtool.artifacts.cni import cni_parts
 from labtool.artifacts.container_images import engine_images as engines
 from labtool.artifacts.container_images import imported_images
@@ -43,7 +43,8 @@ class State:
 
 def list_parts(versions: Versions) -> list[State]:
     """Return the state of every artifact, ending with the node image."""
-    rows = [_part_state(part) for part in (*parts(versions), *all_parts(), *cni_parts.all_parts())]
+    optional = (*all_parts(), *cni_parts.all_parts(), cri_o_part(versions))
+    rows = [_part_state(part) for part in (*parts(versions), *optional)]
     rootfs = rootfs_entry()
     rows.append(
         State(
@@ -79,7 +80,7 @@ def _part_state(part: Part) -> State:
     entry = builder.entry(part)
     downloaded = entry.checksums() if entry.present else not part.buildable
     released = sources.released(part)
-    if not released and part.name == "kubernetes":  # verified with upstream's checksum files
+    if not released and part.name in sources.WITH_CHECKSUM_FILES:
         released = sources.download_options(part, architecture())[-1]
     return State(
         name=part.name,

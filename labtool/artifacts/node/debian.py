@@ -33,6 +33,7 @@ PACKAGES = (
     "nftables",
     "conntrack",
     "ipset",
+    "ipvsadm",
     "ethtool",
     "socat",
     "iproute2",

@@ -1,6 +1,6 @@
-"""Packs the content of the node image into an archive for SSH hosts.
+"""Packs the content of the node image into an archive for SSH hosts, upgrades and CRI-O nodes.
 
-There is one cached archive per role, with binaries, a few files and the container images.
+Each role and runtime has one cached archive, with binaries, a few files and the container images.
 Everything else comes from the host's own distribution (roles/machine).
 
 A part is a group of binaries that are built from one pinned source.
@@ -20,7 +20,7 @@ from typing import IO, cast
 from isal import igzip
 
 from labtool import paths
-from labtool.artifacts.binaries.parts import NodeFile, node_files
+from labtool.artifacts.binaries.parts import NodeFile, cri_o_files, cri_o_part, node_files
 from labtool.artifacts.cache import store
 from labtool.artifacts.cache.store import Entry
 from labtool.artifacts.container_images import imported_images, tar_streams
@@ -33,6 +33,9 @@ from labtool.artifacts.node.debian import Rootfs
 from labtool.artifacts.node.node_layer import templates
 from labtool.console import Console, Step
 from labtool.plan.components import CLUSTER, Role
+from labtool.plan.node import Node
+from labtool.plan.runtimes import CONTAINERD, CRI_O, Runtime
+from labtool.plan.topology import Topology
 from labtool.spec.versions import Versions
 
 ARCHIVE = "bundle.tar.gz"
@@ -41,7 +44,7 @@ IMAGES = "var/lib/labtool/images.tar"
 _RECIPE = 3
 # Images that only control-plane nodes run.
 _CONTROL_PLANE = ("kube-apiserver:", "kube-controller-manager:", "kube-scheduler:", "etcd:")
-CONFIG_FILES = ("etc/systemd/system/containerd.service", "etc/crictl.yaml")
+_CONTAINERD_FILES = ("etc/systemd/system/containerd.service", "etc/crictl.yaml")
 _ETCD = ("etcd", "etcdctl", "etcdutl")
 _WITH_ETCD = (Role.MASTER, Role.ETCD)
 
@@ -54,8 +57,10 @@ class Bundle:
     digest: str
 
 
-def ensure(versions: Versions, role: Role, console: Console, cni: str) -> Bundle | None:
-    """Return the archive for hosts with this role, building it if it is not cached.
+def ensure(
+    versions: Versions, role: Role, console: Console, cni: str, runtime: Runtime = CONTAINERD
+) -> Bundle | None:
+    """Return the archive for nodes with this role and runtime, building it if it is not cached.
 
     Returns:
         None for a load balancer, which needs nothing but packages.
@@ -66,22 +71,29 @@ def ensure(versions: Versions, role: Role, console: Console, cni: str) -> Bundle
     if role is Role.LOAD_BALANCER:
         return None
     values = {"recipe": _RECIPE, "role": role.value, "node": node_digest(versions, cni)}
+    runtime = runtime if role in CLUSTER else CONTAINERD
+    if runtime is CRI_O:
+        values["cri-o"] = cri_o_part(versions).version
     entry = Entry(f"bundle-{role.value}", versions.kubernetes, digest(values))
     if not entry.present:
-        build_parts(versions, console)
+        build_parts(versions, console, runtime)
         with (
             store.build_lock(console),
             console.step(f"Build the archive for {role.value} nodes") as step,
         ):
             if not entry.present:  # another process may have built it while we waited
                 entry.create(
-                    lambda directory: _write(directory / ARCHIVE, versions, role, step, cni)
+                    lambda directory: _write(
+                        directory / ARCHIVE, versions, role, step, cni, runtime
+                    )
                 )
             step.update(f"{entry.size() / 1e6:.0f} MB")
     return Bundle(entry.path / ARCHIVE, entry.digest)
 
 
-def _write(target: Path, versions: Versions, role: Role, step: Step, cni: str) -> dict[str, object]:
+def _write(  # noqa: PLR0913, PLR0917 - the inputs of an archive
+    target: Path, versions: Versions, role: Role, step: Step, cni: str, runtime: Runtime
+) -> dict[str, object]:
     # Level 1 is fast. Without a name or timestamp in the header, the output is reproducible except
     # for the etcd seed snapshot.
     with (
@@ -89,7 +101,7 @@ def _write(target: Path, versions: Versions, role: Role, step: Step, cni: str) -
         igzip.IGzipFile("", "wb", compresslevel=1, fileobj=file, mtime=0) as compressed,  # type: ignore[no-untyped-call]
         tar_streams.writer(cast("IO[bytes]", compressed)) as tar,
     ):
-        for node_file in binaries_for(versions, role):
+        for node_file in binaries_for(versions, role, runtime):
             step.update(node_file.path)
             source = binary_path(versions, node_file.part, node_file.binary)
             with source.open("rb") as content:
@@ -99,17 +111,31 @@ def _write(target: Path, versions: Versions, role: Role, step: Step, cni: str) -
             _add(tar, empty_snapshot.PATH, 0o644, len(seed), io.BytesIO(seed))
         if role in CLUSTER:
             rendered = templates(versions)
-            files = {path: rendered[path] for path in CONFIG_FILES} | imported_images.cni_tools(cni)
+            files = {path: rendered[path] for path in config_files(role, runtime)}
+            files |= imported_images.cni_tools(cni)
             for path, (data, mode) in files.items():
                 _add(tar, path, mode, len(data), io.BytesIO(data))
             _add_images(tar, versions, images_for(images(versions), role), step, cni)
     return {"role": role.value, "template": TEMPLATE}
 
 
-def binaries_for(versions: Versions, role: Role) -> list[NodeFile]:
-    """Return the binaries that a host with this role needs."""
+def binaries_for(versions: Versions, role: Role, runtime: Runtime = CONTAINERD) -> list[NodeFile]:
+    """Return the binaries that a node with this role and runtime needs."""
     files = node_files(versions)
+    if runtime is CRI_O:
+        files = (*(f for f in files if f.part != CONTAINERD.name), *cri_o_files(versions))
     return [f for f in files if role in CLUSTER or f.binary in _ETCD]
+
+
+def config_files(role: Role, runtime: Runtime) -> tuple[str, ...]:
+    """Return the node image's templates that a node needs. CRI-O's role writes its own."""
+    return _CONTAINERD_FILES if role in CLUSTER and runtime is CONTAINERD else ()
+
+
+def for_node(topology: Topology, node: Node, console: Console) -> Bundle | None:
+    """Like `ensure`, for a node of a lab."""
+    runtime = topology.runtime(node.name)
+    return ensure(topology.versions, node.role, console, topology.cni.name, runtime)
 
 
 def images_for(all_images: Iterable[Image], role: Role) -> list[Image]:

@@ -17,7 +17,7 @@ import httpx2
 
 from labtool import parallel
 from labtool.artifacts.addons.addon_parts import all_parts
-from labtool.artifacts.binaries.parts import parts
+from labtool.artifacts.binaries.parts import cri_o_part, parts
 from labtool.artifacts.releases import checksums, http_client, reachability, registry, sources
 from labtool.artifacts.releases.sources import ARCHITECTURES, Source
 from labtool.errors import ArtifactError
@@ -55,7 +55,7 @@ def addresses(releases: Iterable[Versions]) -> list[Source]:
     by_address = {
         source.address: source
         for versions in releases
-        for part in (*parts(versions), *all_parts())
+        for part in (*parts(versions), cri_o_part(versions), *all_parts())
         for arch in ARCHITECTURES
         for alternative in sources.download_options(part, arch)
         for source in alternative

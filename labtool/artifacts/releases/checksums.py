@@ -1,6 +1,6 @@
 """Reads the checksum files that upstream publishes beside its binaries.
 
-They verify the downloads of Kubernetes releases for which labtool ships no digests.
+They verify the downloads of Kubernetes and CRI-O releases for which labtool ships no digests.
 
 A part is a group of binaries that are built from one pinned source.
 """
@@ -31,14 +31,14 @@ _MAX_BYTES = 1 << 20
 def verified_sources(part: Part) -> tuple[Source, ...]:
     """Return a part's sources with their digests, or nothing if it cannot be downloaded.
 
-    A recorded digest takes precedence. Only Kubernetes falls back to upstream's checksum files,
-    because all other parts are pinned.
+    A recorded digest takes precedence. Only the parts whose version follows the lab's Kubernetes
+    version fall back to upstream's checksum files.
 
     Raises:
         ArtifactError: the checksum files could not be downloaded.
     """
     recorded = sources.released(part)
-    if recorded or part.name != "kubernetes":
+    if recorded or part.name not in sources.WITH_CHECKSUM_FILES:
         return recorded
     # The last option has only plain files; the other includes images, which have no checksum file.
     files = sources.download_options(part, architecture())[-1]

@@ -62,11 +62,11 @@ def plan(parts: Sequence[Part]) -> Plan:
         ArtifactError: a part cannot be downloaded, and it must not or cannot be built.
     """
     source = downloads.effective().source
-    if source == "build" or not parts:
-        _require_buildable(dict.fromkeys(parts, "the source is set to build"))
-        return Plan({}, dict.fromkeys(parts, ""))
-    fetched, built = {}, {}
-    for part in parts:
+    # A part without a Go module is downloaded whatever the setting.
+    built = {part: "" for part in parts if source == "build" and part.module}
+    _require_buildable(dict.fromkeys(built, "the source is set to build"))
+    fetched = {}
+    for part in (part for part in parts if part not in built):
         try:
             if part_sources := checksums.verified_sources(part):
                 fetched[part] = part_sources
@@ -91,12 +91,20 @@ def plan(parts: Sequence[Part]) -> Plan:
 
 
 def _require_buildable(to_build: Mapping[Part, str]) -> None:
-    """Reject a Kubernetes patch without pinned sources, given why each part was not downloaded.
+    """Reject a part without pinned sources, given why each part was not downloaded.
 
     Raises:
         ArtifactError: there is such a part.
     """
     for part, reason in to_build.items():
+        if not part.module:
+            host = sources.download_options(part, architecture())[0][0].host
+            raise ArtifactError(
+                f"{part.name} {part.version} was not downloaded, and labtool cannot build it",
+                cause=reason.removesuffix(f"\n{RETRY}"),
+                next_step=f"run the command again with access to {host} or a mirror "
+                "(docs/artifacts.md), or load a bundle that contains it",
+            )
         if not part.buildable:
             raise ArtifactError(
                 f"Kubernetes {part.version} was not downloaded, and only pinned patch releases can "

@@ -19,6 +19,8 @@ from labtool.artifacts.container_images.archives import architecture
 
 TABLE = Path(__file__).with_name("digests.tsv")
 ARCHITECTURES = ("amd64", "arm64")
+# Without a recorded digest, upstream's checksum files verify these parts.
+WITH_CHECKSUM_FILES = ("kubernetes", "cri-o")
 _IN_IMAGES = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy")
 
 
@@ -86,6 +88,12 @@ _FILES = {
         "containerd/containerd",
         "containerd-static-{number}-linux-{arch}.tar.gz",
         "bin/",
+        ".sha256sum",
+    ),
+    "cri-o": (
+        "storage.googleapis.com/cri-o/artifacts",
+        "cri-o.{arch}.{version}.tar.gz",
+        "cri-o/bin/",
         ".sha256sum",
     ),
     "runc": ("opencontainers/runc", "runc.{arch}", None, "runc.sha256sum"),

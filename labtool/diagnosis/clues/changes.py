@@ -10,14 +10,16 @@ from labtool.diagnosis.clues.credentials import client_name
 from labtool.diagnosis.clues.node_view import KUBELET_CONFIG, NodeView
 from labtool.diagnosis.clues.parsing import Edit, InvalidFileError, edits, parse
 from labtool.diagnosis.clues.static_pods import DEFAULT_DIRECTORY
-from labtool.diagnosis.model import CERTIFICATES, DNS, KUBELET, RUNTIME, Clue, Part, Weight
+from labtool.diagnosis.model import CERTIFICATES, DNS, KUBELET, Clue, Part, Weight
 from labtool.diagnosis.observation import Json, Observation
 from labtool.diagnosis.parts import kubeconfigs
 from labtool.diagnosis.upstream_errors import readable
 from labtool.drift.reports import installed_files
 from labtool.plan.components import RunsAs
+from labtool.plan.runtimes import CRI_O
 
 _MAX_EDITS = 200
+_RUNTIME_DROP_INS = ("/etc/containerd/conf.d/", "/etc/crio/crio.conf.d/")
 # kubeadm deletes this file after a join, so its absence is never a cause.
 _BOOTSTRAP_KUBECONFIG = "/etc/kubernetes/bootstrap-kubelet.conf"
 # The fields of the kubelet's configuration that name a file which it must be able to read.
@@ -36,8 +38,9 @@ def clues(view: NodeView, observation: Observation) -> Iterator[Clue]:
         yield from _deployed_file(view, row)
     added = {
         *drift["added"],
-        *(p for p in view.facts.files or () if p.startswith("/etc/containerd/conf.d/")),
+        *(p for p in view.facts.files or () if p.startswith(_RUNTIME_DROP_INS)),
     }
+    added.discard(CRI_O.config)
     for path in sorted(added) if not view.topology.by_kubeadm else ():
         affects, text = _affected(view, path, ""), view.facts.text(path)
         if affects and text and not path.startswith(DEFAULT_DIRECTORY):
@@ -57,6 +60,8 @@ def _affected(view: NodeView, path: str, role: str) -> list[str | Part]:
         if n in directories and c.runs_as is RunsAs.SYSTEMD_UNIT
     ]
     affected: list[str | Part] = [*named, *view.readers(path)]
+    if role == "cri_o" and not named and path != "/etc/crictl.yaml":
+        return [CRI_O.unit]
     if role == "pki":
         return [CERTIFICATES, *affected]
     # The kubelet passes this file to CoreDNS.
@@ -143,7 +148,7 @@ def _kubelet_files(view: NodeView) -> Iterator[Clue]:
         ):
             what = f"{field} in {KUBELET_CONFIG} on {view.name} names {path}, which does not exist"
             # Without resolvConf, the kubelet runs but the runtime gets no pod sandbox to create.
-            affects = [KUBELET, RUNTIME] if field == "resolvConf" else [KUBELET]
+            affects = [KUBELET, view.runtime] if field == "resolvConf" else [KUBELET]
             yield view.clue(Weight.DEFECT, what, affects, f"ls -l {path}", terms=(path,))
 
 
@@ -155,8 +160,8 @@ def _binaries(view: NodeView, installed: dict[str, list[int]]) -> Iterator[Clue]
         if size and is_executable:
             continue
         affects = [name] if name in view.components else []
-        if "runc" in name or path.startswith("/opt/cni/"):
-            affects = [RUNTIME, *filter(None, [view.topology.pod_network])]
+        if "runc" in name or name in {"conmon", "pinns"} or path.startswith("/opt/cni/"):
+            affects = [view.runtime, *filter(None, [view.topology.pod_network])]
         what = f"{path} on {view.name} is {'not executable' if size else 'missing'}"
         # Whether a CNI plugin is needed depends on the CNI configuration, which network.py reads.
         weight = Weight.DEFECT if affects and not path.startswith("/opt/cni/") else Weight.CHANGE

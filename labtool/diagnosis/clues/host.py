@@ -7,13 +7,14 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from labtool.diagnosis.clues.node_view import NodeView
-from labtool.diagnosis.model import API, ETCD, KUBELET, NODE, RUNTIME, Clue, Weight
+from labtool.diagnosis.model import API, ETCD, KUBELET, NODE, Clue, Weight
 from labtool.diagnosis.observation import Observation
 from labtool.plan.components import Bind
+from labtool.plan.runtimes import RUNTIMES
 
 _MIN_FREE_BYTES = 1 << 20
 # The components that write to each directory.
-_WRITERS = {"/var/lib/etcd": ETCD, "/var/lib/kubelet": KUBELET, "/var/lib/containerd": RUNTIME}
+_WRITERS = {"/var/lib/etcd": ETCD, "/var/lib/kubelet": KUBELET}
 
 
 def clues(view: NodeView, observation: Observation) -> Iterator[Clue]:
@@ -76,14 +77,17 @@ def _host_name(view: NodeView) -> Iterator[Clue]:
 
 
 def _disks(view: NodeView) -> Iterator[Clue]:
-    for path, disk in view.facts.disks.items():
+    runtime = view.topology.runtime(view.name)
+    writers = _WRITERS | {runtime.data: runtime.unit}
+    unused = {other.data for other in RUNTIMES.values()} - {runtime.data}
+    for path, disk in (item for item in view.facts.disks.items() if item[0] not in unused):
         problems = (
             ("is read-only", disk["read_only"]),
             ("is full", disk["free_bytes"] < _MIN_FREE_BYTES),
             ("has no free inodes", disk["free_inodes"] == 0),
         )
         if problem := next((text for text, applies in problems if applies), ""):
-            affects = [_WRITERS[path]] if path in _WRITERS else list(view.components)
+            affects = [writers[path]] if path in writers else list(view.components)
             what = f"the file system of {path} on {view.name} {problem}"
             terms = ("no space left", "read-only file system", "DiskPressure")
             yield view.clue(

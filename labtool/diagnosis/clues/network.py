@@ -15,7 +15,6 @@ from labtool.diagnosis.model import (
     NETWORK,
     NODE,
     PROXY,
-    RUNTIME,
     Clue,
     Part,
     Weight,
@@ -205,7 +204,7 @@ def _stale_addresses(view: NodeView) -> Iterator[Clue]:
             yield view.clue(
                 Weight.CHANGE,
                 f"{directory} on {view.name} reserves {count} addresses for pods that do not exist",
-                filter(None, [view.topology.pod_network, RUNTIME]),
+                filter(None, [view.topology.pod_network, view.runtime]),
                 f"grep -r . {directory}",
                 terms=("no IP addresses available",),
                 fix=f"delete the files in {directory} whose ID is not listed by `crictl pods -q`",
@@ -223,7 +222,7 @@ def _cni_configuration(view: NodeView) -> Iterator[Clue]:
         if posixpath.dirname(p) == _CNI_DIRECTORY and p.endswith((".conf", ".conflist", ".json"))
     )
     instance = view.facts.components.get(plugin)
-    affects, command = [plugin, RUNTIME], f"ls -l {_CNI_DIRECTORY}"
+    affects, command = [plugin, view.runtime], f"ls -l {_CNI_DIRECTORY}"
     if not paths:
         # The plugin's pod writes the file, so it is only a cause if that pod runs.
         if instance and instance.process:

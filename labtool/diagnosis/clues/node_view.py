@@ -8,14 +8,13 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Any
 
-from labtool.diagnosis.model import KUBELET, RUNTIME, Clue, Part, Weight
+from labtool.diagnosis.model import KUBELET, Clue, Part, Weight
 from labtool.diagnosis.observation import Json, NodeFacts
 from labtool.plan.components import Component, RunsAs
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 
 KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
-RUNTIME_CONFIG = "/etc/containerd/config.toml"
 
 
 @dataclass(frozen=True)
@@ -30,6 +29,11 @@ class NodeView:
     def name(self) -> str:
         """The node's name."""
         return self.node.name
+
+    @property
+    def runtime(self) -> str:
+        """The name of the node's container runtime, as a component."""
+        return self.topology.runtime(self.name).unit
 
     @functools.cached_property
     def components(self) -> dict[str, Component]:
@@ -50,7 +54,7 @@ class NodeView:
     def readers(self, path: str) -> list[str]:
         """Return the components whose manifest, configuration or flags refer to a file."""
         mention = re.compile(rf"{re.escape(path)}(?![\w./-])")
-        main_files = {KUBELET: KUBELET_CONFIG, RUNTIME: RUNTIME_CONFIG}
+        main_files = {KUBELET: KUBELET_CONFIG}
         return [
             name
             for name, component in self.components.items()

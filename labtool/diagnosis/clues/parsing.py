@@ -35,6 +35,7 @@ _EFFECTS = {
 _LONG_PREFIX = re.compile(
     r"^spec\.(template\.spec\.)?(containers\.[^.]+\.)?|^plugins\.io\.containerd\.\w+\.v\d\.\w+\."
 )
+_CRI_O_TOML = re.compile(r"/etc/(crio|containers)/.*\.conf")
 # A value does not include the separator that `_hunk` puts between lines.
 _FLAG = re.compile(r"--[\w-]+(?:=(?:(?!; )[^\s\"'])*)?")
 
@@ -46,7 +47,7 @@ class InvalidFileError(ValueError):
 def parse(path: str, text: str) -> Any:
     """Parse a YAML, JSON or TOML file by its extension. Return any other file's text."""
     try:
-        if path.endswith(".toml"):
+        if path.endswith(".toml") or _CRI_O_TOML.fullmatch(path):
             return tomllib.loads(text)
         if path.endswith((".json", ".conflist")):
             return json.loads(text)

@@ -39,12 +39,22 @@ _CONFIG_DIRECTORIES = (
     "/etc/cni/net.d",
     "/etc/sysctl.d",
     "/etc/containerd/conf.d",
+    "/etc/crio/crio.conf.d",
     "/etc/systemd/system/kubelet.service.d",
     "/etc/systemd/system/containerd.service.d",
+    "/etc/systemd/system/crio.service.d",
 )
 # All control-plane nodes must have the same.
 _SHARED_KEYS = ("/etc/kubernetes/pki/sa.pub", "/etc/kubernetes/pki/encryption-config.yaml")
-_DISKS = ("/var/lib/kubelet", "/var/lib/containerd", "/var/lib/etcd", "/var/log", "/run", "/")
+_DISKS = (
+    "/var/lib/kubelet",
+    "/var/lib/containerd",
+    "/var/lib/containers",
+    "/var/lib/etcd",
+    "/var/log",
+    "/run",
+    "/",
+)
 _MAX_BYTES, _MAX_FILES = 1 << 16, 40
 _PATH = re.compile(r"(?<![\w/.:-])/[\w./@+-]+")
 

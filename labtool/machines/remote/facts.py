@@ -18,7 +18,7 @@ from functools import cache
 from typing import Any
 
 from labtool.errors import PreflightError, ProviderError
-from labtool.host.kernel import KernelFacts, nftables_facts
+from labtool.host.kernel import KernelFacts, proxy_facts
 from labtool.machines.remote import conflicts, probe
 from labtool.machines.remote.connection import Connection
 from labtool.machines.remote.hosts import RemoteHost
@@ -61,7 +61,7 @@ class Facts:
         now: the Unix time on the host when it was probed.
         clock: the clock skew in seconds; positive if the host's clock is ahead of the local one.
         sudo_delay: the seconds that sudo adds to a command.
-        kernel: the kernel's release and nftables features.
+        kernel: the kernel's release, and the features that kube-proxy needs.
     """
 
     hostname: str
@@ -102,7 +102,7 @@ class Facts:
         }
         values["addresses"] = tuple((name, address) for name, address in data["addresses"])
         if "kernel" in data:
-            values["kernel"] = nftables_facts(**data["kernel"])
+            values["kernel"] = proxy_facts(**data["kernel"])
         return cls(**values, uid=uid, sudo=sudo, clock=clock)
 
 

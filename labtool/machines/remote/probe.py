@@ -14,6 +14,7 @@ import gzip
 import hashlib
 import json
 import platform
+import re
 import shutil
 import socket
 import struct
@@ -40,6 +41,8 @@ CLUSTER_FILES = (
     "usr/local/bin/kubelet",
     "usr/bin/kubelet",
     "usr/local/bin/containerd",
+    "usr/local/bin/crio",
+    "usr/bin/crio",
 )
 # The cluster CA on a Kubernetes node and on a load balancer.
 CA_FILES = ("/etc/kubernetes/pki/ca.crt", "/etc/haproxy/ca.crt")
@@ -157,8 +160,8 @@ def kernel(root: str = "") -> dict[str, str]:
     listed = f"{read_text(f'{modules}.dep')}\n{read_text(f'{modules}.builtin')}"
     return {
         "release": version,
-        "config": "\n".join(line for line in config.splitlines() if line.startswith("CONFIG_N")),
-        "listed": "\n".join(line for line in listed.splitlines() if "/netfilter/" in line),
+        "config": "\n".join(re.findall(r"(?m)^CONFIG_(?:N|IP_|DUMMY=).*", config)),
+        "listed": "\n".join(re.findall(r"(?m)^.*/(?:netfilter/|dummy\.ko).*", listed)),
         "loaded": read_text(f"{root}/proc/modules"),
     }
 

@@ -1,6 +1,6 @@
 """Records what the cluster does while `labtool trace` follows the creation of a pod.
 
-It collects audit events, etcd writes, scheduler metrics, and kubelet and containerd logs from the
+It collects audit events, etcd writes, scheduler metrics, and kubelet and runtime logs from the
 nodes. A source that cannot be read is left empty instead of failing the command.
 """
 
@@ -129,7 +129,8 @@ class Recorder:
             return [{**x, "node": node, "time": x["time"] - offsets.get(node, 0)} for x in response]
 
         since = self._started + self._offsets.get(pod_node, 0)
-        logs = {u: entries(pod_node, "journal", u, since) for u in ("kubelet", "containerd")}
+        units = ("kubelet", topology.runtime(pod_node).unit)
+        logs = {unit: entries(pod_node, "journal", unit, since) for unit in units}
         count, seconds = (
             a - b for a, b in zip(self._attempts(), self._attempts_before, strict=True)
         )

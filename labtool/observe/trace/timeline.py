@@ -15,9 +15,11 @@ from http import HTTPStatus
 
 from labtool.etcd_client.metrics import Metrics
 from labtool.observe.api import Json
+from labtool.observe.trace import cri_calls
 from labtool.observe.trace.follow import Obstacle, Progress
 from labtool.observe.trace.recorder import ATTEMPT_METRIC, Evidence, etcd_key, timestamp
 from labtool.observe.workloads.link import Crash
+from labtool.plan.runtimes import CONTAINERD, CRI_O
 
 _KCM = "kube-controller-manager"
 _STEPS = {
@@ -28,7 +30,7 @@ _STEPS = {
     "scheduler": ("Scheduler sees the pod", "kube-scheduler"),
     "binding": ("Binding", "kube-scheduler"),
     "kubelet": ("Kubelet sees the pod", "kubelet"),
-    "runtime": ("CRI starts the sandbox and container", "containerd"),
+    "runtime": ("CRI starts the sandbox and container", ""),
     "status": ("Status returns", "kubelet"),
     "endpoints": ("EndpointSlice lists the pod", _KCM),
     "proxy": ("kube-proxy updates its rules", "kube-proxy"),
@@ -36,11 +38,6 @@ _STEPS = {
 }
 _POD_CONTROLLER = ("Controller creates the pod", _KCM)
 _SYNC_METRIC = "kubeproxy_sync_proxy_rules_last_timestamp_seconds"
-# Captures the time, message and method name of a CRI call in containerd's log.
-_CRI_CALL = re.compile(
-    r'time="([^"]+)" level=\w+ msg="((RunPodSandbox|PullImage|CreateContainer|StartContainer) .*)'
-)
-_RETURNED_ID = re.compile(r"returns \w+ id \W*([0-9a-f]{64})")
 
 
 class StepState(StrEnum):
@@ -102,7 +99,12 @@ class Timeline:
             elif obstacle and obstacle.step == name:
                 step, stopped = _stuck(step, obstacle), True
             title, component = _STEPS.get(name, _POD_CONTROLLER)
-            yield replace(step, id=name, title=title, component=component)
+            yield replace(step, id=name, title=title, component=component or self._runtime_unit)
+
+    @property
+    def _runtime_unit(self) -> str:
+        """The container runtime whose log was recorded."""
+        return CRI_O.unit if CRI_O.unit in self._evidence.logs else CONTAINERD.unit
 
     def _observations(self, manifest: Json) -> Iterator[tuple[str, Step | None]]:
         progress, kind = self._progress, manifest["kind"]
@@ -301,24 +303,13 @@ class Timeline:
         return self._api_call(event, self._node) or watched
 
     def _runtime(self) -> Step | None:
-        """Find the CRI calls, linked by the pod's UID, the sandbox ID and the container ID."""
-        spec = self._pod["spec"]
-        images = [item["image"] for item in spec["containers"] + spec.get("initContainers", [])]
-        identifiers, started = {self._pod["metadata"]["uid"]}, {}
+        """Find the CRI calls that started the pod."""
+        journal = (entry["line"] for entry in self._evidence.logs[self._runtime_unit])
         spans, lines = [], []
-        # The kubelet adds the default tag. A bare name, such as nginx, also occurs in other pods.
-        identifiers |= {f'PullImage \\"{i}{tag}\\"' for i in images for tag in ("", ":latest")}
-        for entry in self._evidence.logs["containerd"]:
-            match = _CRI_CALL.search(entry["line"])
-            if not match or not any(identifier in match[2] for identifier in identifiers):
-                continue
-            at, message, call = self._ms(timestamp(match[1]), self._node), match[2], match[3]
-            identifiers.update(_RETURNED_ID.findall(message))
-            if not re.search(r" (returns|failed)\b", message):
-                started[call] = at
-            elif call in started:
-                spans.append(Span(call, started.pop(call), at))
-                lines.append(_shortened(message))
+        for call in cri_calls.of_pod(self._runtime_unit, journal, self._pod):
+            start, end = (self._ms(timestamp(time), self._node) for time in (call.start, call.end))
+            spans.append(Span(call.method, start, end))
+            lines.append(_shortened(call.message))
         if not spans:
             return None
         return Step(
@@ -369,5 +360,5 @@ def _stuck(step: Step, obstacle: Obstacle) -> Step:
 
 
 def _shortened(message: str) -> str:
-    """Remove a containerd message's quotes, and shorten its IDs as crictl does."""
+    """Remove a runtime message's quotes, and shorten its IDs as crictl does."""
     return "log: " + re.sub(r'\\?"', "", re.sub(r"([0-9a-f]{13})[0-9a-f]{51}", r"\1", message))

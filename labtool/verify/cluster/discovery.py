@@ -54,6 +54,7 @@ def apply_settings(topology: Topology, cluster: Json, proxy: Json, *, policies: 
         # resolve only on the nodes.
         "control_plane_endpoint": endpoint,
         "proxy_mode": proxy.get("mode") or "iptables",
+        "kube_proxy_config": {key: proxy.get(key) for key in ("ipvs", "nodePortAddresses")},
         "network_policies": topology.spec["network_policies"] if policies else "none",
         "extra_args": {
             **topology.spec["extra_args"],

@@ -15,7 +15,7 @@ import urllib.parse
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
-from labtool.diagnosis.model import RUNTIME, Kind, Part
+from labtool.diagnosis.model import Kind, Part
 from labtool.diagnosis.upstream_errors import CNI_ERROR, NO_NETWORK, NOT_STARTED, error_kind
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -24,7 +24,7 @@ from labtool.verify.cluster import pod_state, reachability_jobs
 from labtool.verify.cluster.api import Api, ApiRejected, Json
 from labtool.verify.cluster.object_manager import START_SECONDS, ObjectManager
 from labtool.verify.cluster.pod_watch import PodWatch
-from labtool.verify.model import POD_NETWORK, CheckFailed
+from labtool.verify.model import POD_NETWORK, RUNTIME, CheckFailed
 from labtool.verify.node.node_view import ProbeRun
 from labtool.verify.resources import manifests
 from labtool.verify.resources.objects import CORE, HTTP, NAMESPACE, pod_on

@@ -62,7 +62,8 @@ class SuiteModule(pytest.Module):
             check = getattr(function, "labtool_check", None)
             if check is None or check.module != module.__name__:
                 continue
-            for row in (Row(check, label) for label in check.where(verify_session.topology)):
+            topology = verify_session.topology
+            for row in (Row.of(topology, check, label) for label in check.where(topology)):
                 if row.id in verify_session.selected_ids:
                     verify_session.functions[row.id] = function
                     yield RowItem.from_parent(self, name=row.id, row=row)

@@ -1,4 +1,4 @@
-"""Checks the container runtime: containerd, through its CRI socket, and runc.
+"""Checks the container runtime: containerd or CRI-O, through its CRI socket, and runc.
 
 `labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
 lists the test objects to create first. Lookups by key on `node` return the results of commands and
@@ -13,9 +13,10 @@ import re
 from typing import TYPE_CHECKING
 
 from labtool.diagnosis.model import Kind, Part
-from labtool.plan.skew import is_at_least
+from labtool.plan.runtimes import CRI_O
+from labtool.plan.skew import is_at_least, is_patch
 from labtool.verify.check_registry import check
-from labtool.verify.model import POD_NETWORK, cluster, expect, has_pod_network, with_pods
+from labtool.verify.model import POD_NETWORK, RUNTIME, cluster, expect, has_pod_network, with_pods
 from labtool.verify.node.inspection import (
     kubelet_config,
 )
@@ -26,7 +27,6 @@ from labtool.verify.resources.objects import CORE, pause, pod_on
 if TYPE_CHECKING:
     from labtool.verify.cluster.fixtures import Cluster
 
-CRI_SOCKET = "unix:///run/containerd/containerd.sock"
 _SANDBOX = re.compile(r"""^\s*sandbox(?:_image)?\s*=\s*["']([^"']+)""", re.MULTILINE)
 _POD_CGROUPS = "find /sys/fs/cgroup -maxdepth 3 -type d -name 'kubepods*' | head -3"
 
@@ -34,14 +34,15 @@ _POD_CGROUPS = "find /sys/fs/cgroup -maxdepth 3 -type d -name 'kubepods*' | head
 @check(
     "RUNTIME-CRI",
     "the CRI reports RuntimeReady and NetworkReady",
-    component="containerd",
+    component=RUNTIME,
     on=cluster,
     health=True,
 )
 def test_cri(node: NodeView) -> None:
+    runtime = node.topology.runtime(node.name)
     expect(
-        node["cri_info"]["code"] == 0 or node.host.socket(CRI_SOCKET).is_listening,
-        f"containerd on {node.name} is not listening on {CRI_SOCKET}",
+        node["cri_info"]["code"] == 0 or node.host.socket(runtime.endpoint).is_listening,
+        f"{runtime.unit} on {node.name} is not listening on {runtime.endpoint}",
         tried="ss --listening --unix",
         kind=Kind.ABSENT,
     )
@@ -52,7 +53,7 @@ def test_cri(node: NodeView) -> None:
         state = states.get(name, {})
         expect(
             state.get("status") is True,
-            f"containerd on {node.name} reports {name}=false",
+            f"{runtime.unit} on {node.name} reports {name}=false",
             tried="crictl info",
             got=state.get("message") or state,
             subject=Part(POD_NETWORK, node.name) if name == "NetworkReady" else None,
@@ -61,17 +62,23 @@ def test_cri(node: NodeView) -> None:
 
 @check(
     "RUNTIME-VERSION",
-    "containerd has the expected version",
-    component="containerd",
+    "the runtime has the expected version",
+    component=RUNTIME,
     on=cluster,
 )
 def test_version(node: NodeView) -> None:
     text = node.output("cri_version")
     actual = next((x.split()[-1] for x in text.splitlines() if "RuntimeVersion" in x), "?")
-    expected = node.topology.versions.containerd
+    runtime, versions = node.topology.runtime(node.name), node.topology.versions
+    if runtime is CRI_O:
+        expected = versions.kubernetes.rpartition(".")[0]
+        matches = is_patch(f"v{actual}", f"{expected}.0")
+    else:
+        expected = versions.containerd
+        matches = is_at_least(actual, expected)
     expect(
-        is_at_least(actual, expected),
-        f"containerd on {node.name} is {actual}, not {expected}",
+        matches,
+        f"{runtime.unit} on {node.name} is {actual}, not {expected}",
         tried="crictl version",
         got=text,
     )
@@ -79,22 +86,25 @@ def test_version(node: NodeView) -> None:
 
 @check(
     "RUNTIME-CGROUP-DRIVER",
-    "containerd, the kubelet and the pod cgroups use the same cgroup driver",
-    component="containerd",
+    "the runtime, the kubelet and the pod cgroups use the same cgroup driver",
+    component=RUNTIME,
     on=cluster,
 )
 def test_cgroup_driver(node: NodeView) -> None:
     kubelet_driver = kubelet_config(node).get("cgroupDriver")
-    config = node.json("cri_info")["config"]["containerd"]
-    options = config["runtimes"][config["defaultRuntimeName"]].get("options") or {}
-    systemd = bool(options.get("SystemdCgroup"))
-    runtime_driver = "systemd" if systemd else "cgroupfs"
+    runtime, config = node.topology.runtime(node.name), node.json("cri_info")["config"]
+    if runtime is CRI_O:
+        runtime_driver = config["crio"]["CgroupManagerName"]
+    else:
+        handler = config["containerd"]["runtimes"][config["containerd"]["defaultRuntimeName"]]
+        is_systemd = (handler.get("options") or {}).get("SystemdCgroup")
+        runtime_driver = "systemd" if is_systemd else "cgroupfs"
     cgroups = node.host.check_output(_POD_CGROUPS).split()
     expect(cgroups, f"there are no pod cgroups on {node.name}", tried="find /sys/fs/cgroup")
     pod_driver = "systemd" if cgroups[0].endswith(".slice") else "cgroupfs"
     expect(
         kubelet_driver == runtime_driver == pod_driver,
-        f"cgroup driver mismatch: kubelet uses {kubelet_driver}, containerd {runtime_driver}, "
+        f"cgroup driver mismatch: kubelet uses {kubelet_driver}, {runtime.unit} {runtime_driver}, "
         f"pod cgroups {pod_driver}",
         tried="cgroupDriver, crictl info, find /sys/fs/cgroup -name 'kubepods*'",
         got="\n".join(cgroups),
@@ -104,7 +114,7 @@ def test_cgroup_driver(node: NodeView) -> None:
 @check(
     "RUNTIME-RUNC",
     "runc has the expected version and supports seccomp",
-    component="containerd",
+    component=RUNTIME,
     on=cluster,
     probe_jobs={"runc": command("runc", "--version")},
 )
@@ -122,19 +132,23 @@ def test_runc(node: NodeView) -> None:
 
 @check(
     "RUNTIME-SANDBOX",
-    "containerd's sandbox image is present",
-    component="containerd",
+    "the runtime's sandbox image is present",
+    component=RUNTIME,
     on=cluster,
     probe_jobs={"cri_images": command("crictl", "images", "-o", "json")},
 )
 def test_sandbox(node: NodeView) -> None:
-    setting = _SANDBOX.search(node.text("/etc/containerd/config.toml"))
-    expected = setting[1] if setting else pause(node.topology)
+    runtime = node.topology.runtime(node.name)
+    if runtime is CRI_O:
+        expected = node.json("cri_info")["config"]["sandboxImage"]
+    else:
+        setting = _SANDBOX.search(node.text(runtime.config))
+        expected = setting[1] if setting else pause(node.topology)
     tags = [t for image in node.json("cri_images")["images"] for t in image.get("repoTags") or []]
     expect(
-        # containerd adds the default registry to a short name.
+        # The runtime adds the default registry to a short name.
         any(f"/{tag}".endswith(f"/{expected}") for tag in tags),
-        f"containerd on {node.name} lacks its sandbox image {expected}",
+        f"{runtime.unit} on {node.name} lacks its sandbox image {expected}",
         tried="crictl images",
         got=tags,
         kind=Kind.ABSENT,
@@ -143,17 +157,17 @@ def test_sandbox(node: NodeView) -> None:
 
 @check(
     "RUNTIME-CONTAINER",
-    "containerd starts a new container with a seccomp filter",
-    component="containerd",
+    "the runtime starts a new container with a seccomp filter",
+    component=RUNTIME,
     on=with_pods(cluster),
     uses=["probes"],
 )
 def test_container(node: NodeView, cluster: Cluster) -> None:
-    name = pod_on("probe", node.name)
+    name, runtime = pod_on("probe", node.name), node.topology.runtime(node.name)
     status = cluster.ready_pod(name)["status"]["containerStatuses"][0]
     expect(
-        status["containerID"].startswith("containerd://"),
-        f"pod {name} was not started by containerd",
+        status["containerID"].startswith(f"{runtime.name}://"),
+        f"pod {name} was not started by {runtime.unit}",
         tried=f"GET {CORE}/pods/{name}",
         got=status["containerID"],
     )

@@ -25,6 +25,7 @@ argument_specs:
           ca_certificate: {type: str, description: "Cluster CA bundle, as base64-encoded PEM"}
           cgroup_driver: {type: str, description: "cgroupfs or systemd"}
           cgroup_version: {type: int, description: "1 or 2"}
+          cri_o_nodes: {type: list, description: "Names of the nodes that run CRI-O"}
           dns_address: {type: str, description: "ClusterIP of `kube-dns`"}
           domain: {type: str, description: "Cluster DNS domain"}
           endpoint: {type: str, description: "Control-plane endpoint (`address:port`)"}

@@ -5,7 +5,8 @@
     packages: >-
       {{ {'etcd': machine_etcd_packages, 'load_balancer': machine_balancer_packages}
          .get(node.role, machine_node_packages)
-         | union(machine_balancer_packages if lab.node_proxy | default(false) and _machine_runs_pods else []) | sort }}
+         | union(machine_balancer_packages if lab.node_proxy | default(false) and _machine_runs_pods else [])
+         | union(['ipvsadm'] if lab.spec.proxy_mode == 'ipvs' and _machine_runs_pods else []) | sort }}
 
 - name: Add the node names to /etc/hosts
   ansible.builtin.blockinfile:

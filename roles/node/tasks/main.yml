@@ -10,6 +10,9 @@
       - argv: [sh, -euc, "{{ lookup('ansible.builtin.file', 'load-sysctls.sh') }}", load]
         when_changed: /etc/sysctl.d/
         takes_files: true
+      # A container cannot load modules, so preflight checks that its host has this one.
+      - argv: [sh, -c, "test -e /proc/net/ip_vs || modprobe ip_vs"]
+        when_changed: /etc/modules-load.d/ipvs.conf
       - argv: [systemd-tmpfiles, --create, /etc/tmpfiles.d/flannel.conf]
         when_changed: /etc/tmpfiles.d/
     units:

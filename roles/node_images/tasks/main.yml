@@ -1,7 +1,9 @@
 ---
-- name: Import the images into containerd
+- name: Import the images
   ansible.builtin.command:
-    cmd: ctr --namespace=k8s.io images import --local /var/lib/labtool/images.tar
+    cmd: >-
+      {{ 'crio-images import' if node.name in lab.cri_o_nodes | default([])
+         else 'ctr --namespace=k8s.io images import --local' }} /var/lib/labtool/images.tar
     removes: /var/lib/labtool/images.tar
 
 - name: Delete the imported archive

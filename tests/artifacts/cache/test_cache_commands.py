@@ -75,7 +75,7 @@ def test_cache_list_reports_all_binaries_rootfs_and_node_image(
 ) -> None:
     rows = {row.name: row for row in artifacts.list_parts(versions)}
     part_names = {part.name for part in (*parts(versions), *all_parts(), *cni_parts.all_parts())}
-    assert part_names | {"rootfs", "node-image"} == set(rows)
+    assert part_names | {"cri-o", "rootfs", "node-image"} == set(rows)
     assert rows["kubernetes"].present
     assert rows["kubernetes"].path == str(cache["used"])
     assert not rows["etcd"].present

@@ -13,7 +13,7 @@ from loopback import Upstream, only_mirror, record, trickles, wrong_content
 
 from labtool.artifacts import missing_parts
 from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import Part, parts
+from labtool.artifacts.binaries.parts import Part, cri_o_part, parts
 from labtool.artifacts.cache import store
 from labtool.artifacts.cni import cni_parts
 from labtool.artifacts.digests import rootfs_entry
@@ -22,6 +22,7 @@ from labtool.console import Console
 from labtool.errors import ArtifactError, PreflightError, UsageError
 from labtool.host import resources
 from labtool.host.engine import EngineFacts, PingResult
+from labtool.plan.runtimes import CRI_O
 from labtool.preflight import inspection, software_checks
 from labtool.spec.versions import DEFAULT, RELEASES, Versions
 
@@ -208,3 +209,25 @@ def test_invalid_labtool_source_is_rejected(
     monkeypatch.setenv("LABTOOL_SOURCE", "relase")
     with pytest.raises(UsageError, match="LABTOOL_SOURCE=relase: Input should be 'auto'"):
         obtain.plan(parts(versions))
+
+
+@pytest.mark.parametrize("source", ["auto", "release", "build"])
+def test_cri_o_is_downloaded_and_verified_whatever_the_source(
+    upstream, versions, monkeypatch, source
+):
+    missing_parts.build_parts(versions, Console(quiet=True))
+    monkeypatch.setenv("LABTOOL_SOURCE", source)
+    part = cri_o_part(versions)
+    upstream.publish(part, fake_binary)
+    (address,) = (
+        name
+        for name in upstream.files
+        if name.endswith(f"{part.version}.tar.gz") and "cri-o" in name
+    )
+    bundle, upstream.files[address] = upstream.files[address], b"not the bundle"
+    with pytest.raises(ArtifactError):
+        missing_parts.build_parts(versions, Console(quiet=True), CRI_O)
+    assert not builder.entry(part).present
+    upstream.files[address] = bundle
+    missing_parts.build_parts(versions, Console(quiet=True), CRI_O)
+    assert (builder.entry(part).path / "crio").read_bytes() == fake_binary("cri-o", "crio")

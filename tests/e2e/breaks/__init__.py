@@ -11,6 +11,7 @@ from breaks import (
     external_etcd,
     gateway,
     ip_families,
+    ipvs,
     keepalived,
     kubelets,
     metallb,
@@ -61,6 +62,9 @@ BGP = calico.BGP
 CILIUM = (cilium.AGENTS, cilium.ADDRESS, cilium.MTU)
 NO_CNI = calico.NO_CNI
 
+# For a lab with kube-proxy in ipvs mode.
+IPVS = ipvs.BATCH
+
 # For labs with add-ons. The first word of each batch's name must be the name of its add-on.
 ADD_ONS = (
     metrics.BATCH,
@@ -83,6 +87,7 @@ __all__ = [
     "DUAL_STACK",
     "EXTERNAL_ETCD",
     "HA_BATCHES",
+    "IPVS",
     "NO_CNI",
     "ONLY_IPV6",
     "TWO_BALANCERS",

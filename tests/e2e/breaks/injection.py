@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from typing import Any
 
 import pace
-from harness import RELEASE, Lab, docker_cli, until
+from harness import RELEASE, Lab, until
 
 from breaks.model import Batch
 from breaks.shell import PRELUDE
@@ -67,7 +67,7 @@ def _run_on_nodes(lab: Lab, scripts: dict[str, str], phase: str) -> None:
 
     def run_on(node: str) -> str:
         text = _shell_variables(lab, node) + PRELUDE + scripts[node]
-        result = docker_cli("exec", lab.machine(node), "bash", "-c", text, code=None)
+        result = lab.on(node, "bash", "-c", text, code=None)
         return (
             ""
             if result.code == 0
@@ -86,17 +86,21 @@ def inject(lab: Lab, batch: Batch) -> None:
     _run_on_nodes(lab, _scripts(batch, "wait"), "wait")
 
 
+def revert(lab: Lab, batch: Batch) -> None:
+    """Undo the changes of a batch."""
+    _run_on_nodes(lab, _scripts(batch, "undo"), "undo")
+    _run_on_nodes(lab, {step.node: step.do for step in batch.restart}, "restart")
+    _run_on_nodes(lab, _scripts(batch, "healed"), "healed")
+
+
 @contextmanager
 def injected(lab: Lab, batch: Batch) -> Iterator[None]:
     """Inject the faults of a batch for the duration of the block, and always revert them."""
-    restart = {step.node: step.do for step in batch.restart}
     try:
         inject(lab, batch)
         yield
     finally:
-        _run_on_nodes(lab, _scripts(batch, "undo"), "undo")
-        _run_on_nodes(lab, restart, "restart")
-        _run_on_nodes(lab, _scripts(batch, "healed"), "healed")
+        revert(lab, batch)
         _settle(lab)
 
 

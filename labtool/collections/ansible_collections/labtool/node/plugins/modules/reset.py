@@ -73,6 +73,7 @@ COMPLETIONS = Path("/usr/local/share/bash-completion/completions")
 _NODE_UNITS = (
     "kubelet.service",
     "containerd.service",
+    "crio.service",
     "network-policies.service",
     "labtool-containment.service",
     "haproxy.service",
@@ -113,8 +114,14 @@ RUNTIME_RESOURCES = {
         "kube-proxy", "cni_plugins_masquerade", "network-policies", "kube-network-policies",
         "etcd-begin",
     ],
-    "sets": [],
+    "sets": ["KUBE-"],
 }  # fmt: skip
+CRI_O_DIRECTORIES = (
+    "/etc/crio", "/var/lib/crio", "/var/log/crio", "/run/crio", "/run/ipcns", "/run/utsns",
+    "/run/pidns", "/run/userns",
+)  # fmt: skip
+# CRI-O shares these with Podman and Buildah.
+CONTAINER_STORAGE = ("/var/lib/containers", "/run/containers", "/run/runc")
 # These roles run no pods, so any containers on such a host belong to its owner.
 WITHOUT_PODS = {
     "etcd": {"folders": ["/etc/kubernetes", "/var/lib/etcd"], "tables": ["etcd-begin"]},
@@ -151,6 +158,10 @@ class Reset:
         path_list = RECORDS / "files"
         listed = path_list.read_text(encoding="utf-8").splitlines() if path_list.exists() else []
         self.files = [*dict.fromkeys([*(row["path"] for row in rows), *listed])]
+        if "/etc/systemd/system/crio.service" in self.files:
+            is_shared = any(map(shutil.which, ("podman", "buildah")))
+            storage = () if is_shared else CONTAINER_STORAGE
+            self.resources["folders"] = [*self.resources["folders"], *CRI_O_DIRECTORIES, *storage]
 
     @staticmethod
     def _rows(record: Path) -> list[dict[str, str]]:
@@ -204,8 +215,14 @@ class Reset:
         for namespace in Path("/run/netns").glob("cni-*"):
             namespace.unlink(missing_ok=True)
 
+    def clear_ipvs(self) -> None:
+        """Remove the virtual servers if kube-proxy ran in ipvs mode."""
+        if "/etc/modules-load.d/ipvs.conf" in self.files:
+            self.run("ipvsadm", "--clear")
+
     def clean_network(self) -> None:
         """Remove the lab's interfaces, tc filters, routes, firewall rules and ipsets."""
+        self.clear_ipvs()
         for pattern in self.resources["interfaces"]:
             for interface in sorted(Path("/sys/class/net").glob(pattern)):
                 self.run("ip", "link", "delete", interface.name)
@@ -335,9 +352,11 @@ class Reset:
 
 
 def is_shim(process: Path) -> bool:
-    """Return whether a process is a containerd shim of a Kubernetes pod."""
+    """Return whether a process is the containerd shim or CRI-O's conmon of a Kubernetes pod."""
     with contextlib.suppress(OSError):
         argv = (process / "cmdline").read_bytes().split(b"\0")
+        if argv[0].endswith(b"conmon"):
+            return any(argument.startswith(b"k8s_") for argument in argv)
         return argv[0].endswith(b"containerd-shim-runc-v2") and b"k8s.io" in argv
     return False
 

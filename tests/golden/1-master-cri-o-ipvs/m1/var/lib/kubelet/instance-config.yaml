@@ -3,7 +3,7 @@
 # (cmd/kubeadm/app/phases/kubelet/config.go, WriteConfigToDisk).
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
-containerRuntimeEndpoint: unix:///run/containerd/containerd.sock
+containerRuntimeEndpoint: unix:///run/crio/crio.sock
 resolvConf: /etc/kubernetes/resolv.conf
 # labtool provides the serving certificate below. Nodes that run `kubeadm join` request their own.
 serverTLSBootstrap: false

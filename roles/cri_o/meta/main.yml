@@ -1,0 +1,12 @@
+---
+galaxy_info:
+  author: The labtool authors
+  description: Configures and starts CRI-O.
+  license: Apache-2.0
+  min_ansible_version: '2.19'
+  platforms:
+  - name: Debian
+    versions:
+    - bookworm
+    - trixie
+dependencies: []
