@@ -66,6 +66,7 @@ def lab_spec(save: Save) -> LabSpec:
         state_files = state.getnames()
     problems = {
         "kubeadm configured the lab (--blank or --stock)": topology.by_kubeadm,
+        "images cannot be copied between CRI-O nodes": topology.cri_o_nodes,
         f"the lab was not ready: {'; '.join(save.lacks)}": save.lacks,
         "a scenario was running": "scenario.json" in state_files,
         f"it was saved on {save.machine}": save.machine != platform.machine(),

@@ -65,6 +65,7 @@ def test_class_keeps_its_save_and_reports_what_is_not_copied(run, host, monkeypa
     [
         ({"blank": True}, {}, (), "kubeadm configured"),
         ({"stock": True}, {}, (), "kubeadm configured"),
+        ({"runtime": "cri-o"}, {}, (), "between CRI-O nodes"),
         ({}, {"lacks": ("etcd is down",)}, (), "not ready: etcd is down"),
         ({}, {"state_files": ("scenario.json",)}, (), "a scenario was running"),
         ({}, {"machine": "other"}, (), "saved on other"),

@@ -17,7 +17,7 @@ import pytest
 from labtool import artifacts, paths
 from labtool.artifacts import digests, missing_parts
 from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import Part, parts
+from labtool.artifacts.binaries.parts import Part, cri_o_part, parts
 from labtool.artifacts.cache import store
 from labtool.artifacts.container_images import engine_images as engines
 from labtool.artifacts.digests import rootfs_entry
@@ -58,7 +58,7 @@ def bundle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(engines, "load_image", lambda source: source.rename(images / "there"))
     rootfs_entry().create(lambda directory: {"size": (directory / "rootfs.tar").write_text("")})
     xterm.ENTRY.create(lambda _: {})
-    for part in parts(VERSIONS):
+    for part in (*parts(VERSIONS), cri_o_part(VERSIONS)):
         builder.entry(part).create(partial(write_fake_binaries, part))
     file = tmp_path / "class.bundle"
     offline_bundle.create(file, VERSIONS, [], Console(quiet=True), replace=False)
@@ -75,6 +75,7 @@ def test_loading_bundle_provides_all_binaries_and_images(bundle: Path) -> None:
         assert missing_parts.missing_parts(VERSIONS) == []
         assert rootfs_entry().present
         assert xterm.ENTRY.present
+        assert builder.entry(cri_o_part(VERSIONS)).present
         assert engine.has_image(TAG)
     kubectl = missing_parts.binary_path(VERSIONS, "kubernetes", "kubectl")
     assert kubectl.read_text() == "kubectl"
