@@ -61,6 +61,7 @@ def process(topology: Topology, node: Node) -> dict[str, Any]:
     values = {
         "CPUS": size.cpus,
         "MEMORY_MIB": size.memory_mib,
+        "CODE_CACHE_MIB": vm_sizes.code_cache_mib(node),
         "DISK_GIB": topology.vm.disk,
         # All kubelets of a lab share one configuration, including the cgroup driver.
         "CGROUP": topology.cgroup_version,

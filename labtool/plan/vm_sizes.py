@@ -45,6 +45,14 @@ def of(topology: Topology, node: Node) -> Size:
     return Size(vm.cpus or default.cpus, vm.memory or default.memory_mib)
 
 
+def code_cache_mib(node: Node) -> int:
+    """Return the host memory for a VM's translated code under emulation.
+
+    QEMU discards all of that code if the cache is full. A control plane alone needs about 1 GiB.
+    """
+    return {Role.MASTER: 2000, Role.WORKER: 1000}.get(node.role, 256)
+
+
 def is_emulated(topology: Topology) -> bool:
     """Return whether a lab has VMs, and the host has no KVM for them."""
     return bool(topology.vm_nodes) and not kvm.is_available()

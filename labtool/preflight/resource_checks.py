@@ -25,8 +25,7 @@ GIB = 1024 * MIB
 # load balancer and 41 on an etcd node.
 MEMORY_MIB = {Role.MASTER: 500, Role.WORKER: 250, Role.ETCD: 80, Role.LOAD_BALANCER: 60}
 _MEMORY_HEADROOM_MIB = 512
-# QEMU itself and, under emulation, its translated code.
-_QEMU_MIB = 300
+_QEMU_MIB = 50
 # Counted in /proc/*/fd of a lab: systemd 3, dbus 1, containerd 2, kubelet 7, apiserver 7,
 # controller-manager 7, scheduler 1, kube-proxy 1, and some for add-ons. All of it counts
 # against the host's root user.
@@ -44,6 +43,8 @@ _INOTIFY_STEP = 1024
 _WATCHES_STEP = 524288
 # For a node's own data, such as etcd and logs. All nodes share the image.
 _NODE_DISK_MIB = 300
+# A CRI-O node has its own copy of the images, and their archive until it has imported them.
+_CRI_O_DISK_MIB = 2000
 _IMAGE_DISK_GIB = 5
 _BUILD_DISK_GIB = 10
 _FETCH_DISK_GIB = 3
@@ -133,8 +134,10 @@ def needed_memory_mib(topology: Topology) -> int:
     vms = topology.vm_nodes
     containers = sum(MEMORY_MIB[n.role] for n in topology.nodes if n not in vms)
     containers += sum(topology.cni.memory_mib for n in topology.cluster_nodes if n not in vms)
+    code_caches = sum(map(vm_sizes.code_cache_mib, vms)) if vm_sizes.is_emulated(topology) else 0
     # A guest's page cache fills all of its memory.
-    return containers + sum(vm_sizes.of(topology, n).memory_mib + _QEMU_MIB for n in vms)
+    guests = sum(vm_sizes.of(topology, n).memory_mib + _QEMU_MIB for n in vms)
+    return containers + guests + code_caches
 
 
 def available_memory_mib(host: HostFacts, engine: EngineFacts) -> int:
@@ -192,6 +195,7 @@ def check_names(topology: Topology, engine: EngineFacts) -> Finding:
 def check_disk(topology: Topology, engine: EngineFacts, facts: ResourceFacts) -> list[Finding]:
     """Check the disk space for node data in Docker's directory, and for builds in the cache."""
     docker_bytes = len(topology.nodes) * _NODE_DISK_MIB * MIB
+    docker_bytes += len(topology.cri_o_nodes) * _CRI_O_DISK_MIB * MIB
     docker_bytes += 0 if facts.image_present else _IMAGE_DISK_GIB * GIB
     binaries_gib = _BUILD_DISK_GIB if facts.compiles else _FETCH_DISK_GIB
     cache_bytes = 0 if facts.image_present else binaries_gib * GIB
@@ -212,7 +216,7 @@ def _disk(name: str, free: int, needed: int, nodes: int, stopped: Sequence[str] 
     what = f"{free / GIB:.1f} GiB free; {needed / GIB:.1f} GiB are needed"
     if nodes:
         what += f" ({nodes} nodes at {_NODE_DISK_MIB} MiB each"
-        what += ", plus the node image build)" if needed > nodes * _NODE_DISK_MIB * MIB else ")"
+        what += ", plus images)" if needed > nodes * _NODE_DISK_MIB * MIB else ")"
     if free < needed:
         fix = "docker image prune; docker builder prune; labtool artifacts clean"
         if stopped:
