@@ -5,6 +5,7 @@ On a terminal, a step is shown as a spinner. Otherwise, long steps print occasio
 Every step prints a final line with the elapsed time.
 """
 
+# ruff: noqa: PLC0415 - rich is slow to import, and `labtool kubectl` usually prints nothing
 from __future__ import annotations
 
 import json
@@ -14,28 +15,45 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import Any
-
-from rich.console import Console as RichConsole
-from rich.console import RenderableType
-from rich.live import Live
-from rich.status import Status
-from rich.table import Column, Table
-from rich.text import Text
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
 
 from labtool.errors import UsageError
+
+if TYPE_CHECKING:
+    from rich.console import Console as RichConsole
+    from rich.console import RenderableType
+    from rich.status import Status
+    from rich.table import Column, Table
+    from rich.text import Text
 
 _PIPE_WIDTH = 250
 
 
 def table(titles: Iterable[str | Column], rows: Iterable[Iterable[str | Text]]) -> Table:
     """Build a borderless table. Cell text is never interpreted as markup."""
+    from rich.table import Column, Table
+    from rich.text import Text
+
     columns = [Column(title) if isinstance(title, str) else title for title in titles]
     has_header = any(column.header for column in columns)
     result = Table(*columns, box=None, pad_edge=False, show_header=has_header)
     for row in rows:
         result.add_row(*(cell if isinstance(cell, Text) else Text(cell) for cell in row))
     return result
+
+
+def _text(text: str, style: str = "") -> Text:
+    from rich.text import Text
+
+    return Text(text, style=style)
+
+
+def _rich_console(**options: Any) -> RichConsole:
+    from rich.console import Console as RichConsole
+
+    # Stop rich from treating bracketed addresses as markup and `:1:` as an emoji.
+    return RichConsole(highlight=False, markup=False, emoji=False, **options)
 
 
 def counted(number: int, noun: str) -> str:
@@ -72,7 +90,7 @@ class Step:
         """
         self.detail = detail
         if self._status is not None:
-            self._status.update(Text(f"{self.title}: {detail}"))
+            self._status.update(_text(f"{self.title}: {detail}"))
         elif detail and time.monotonic() - self._last_printed_at > (
             60 if detail == self._last_detail else 10
         ):
@@ -91,12 +109,16 @@ class Console:
     def __init__(self, *, quiet: bool = False, argv: Sequence[str] = ()) -> None:
         self.quiet = quiet
         self._argv = argv
-        # Stop rich from treating bracketed addresses as markup and `:1:` as an emoji.
-        plain: Any = {"highlight": False, "markup": False, "emoji": False}
-        self._err = RichConsole(stderr=True, soft_wrap=True, **plain)
+
+    @cached_property
+    def _err(self) -> RichConsole:
+        return _rich_console(stderr=True, soft_wrap=True)
+
+    @cached_property
+    def _out(self) -> RichConsole:
         # Do not wrap tables to the terminal's width when stdout is a pipe.
         width = None if sys.stdout.isatty() or "COLUMNS" in os.environ else _PIPE_WIDTH
-        self._out = RichConsole(soft_wrap=not sys.stdout.isatty(), width=width, **plain)
+        return _rich_console(soft_wrap=not sys.stdout.isatty(), width=width)
 
     @property
     def interactive(self) -> bool:
@@ -106,16 +128,16 @@ class Console:
     def info(self, text: str) -> None:
         """Print a progress message unless the console is quiet."""
         if not self.quiet:
-            self._err.print(Text(text))
+            self._err.print(_text(text))
 
     def warn(self, text: str) -> None:
         """Print a warning, even if the console is quiet."""
-        self._err.print(Text(f"warning: {text}", style="yellow"))
+        self._err.print(_text(f"warning: {text}", style="yellow"))
 
     def error(self, text: str) -> None:
         """Print the error that terminates the command."""
         self._err.print(
-            Text("error: ", style="bold red").append(Text(text, style="not bold default"))
+            _text("error: ", style="bold red").append(_text(text, style="not bold default"))
         )
 
     def show(self, renderable: RenderableType) -> None:
@@ -161,7 +183,7 @@ class Console:
                 f"{question} Cannot prompt without a terminal",
                 next_step=self.command_line("--yes"),
             )
-        import click  # noqa: PLC0415 - prompts are rare, and checks import this module
+        import click
 
         click.confirm(question, abort=True, err=True)
 
@@ -175,6 +197,8 @@ class Console:
         if plain or not self._out.is_terminal:
             yield self._print_plain
             return
+        from rich.live import Live
+
         with Live(console=self._out, screen=True, auto_refresh=False) as live:
             yield lambda renderable: live.update(renderable, refresh=True)
 
@@ -195,8 +219,10 @@ class Console:
             title: a description of the step.
             summary: whether to print a summary line when the step finishes.
         """
+        from rich.status import Status
+
         spinner = self._err.is_terminal and not self.quiet
-        status = Status(Text(title), console=self._err) if spinner else None
+        status = Status(_text(title), console=self._err) if spinner else None
         step = Step(self, title, status)
         if status:
             status.start()
@@ -214,7 +240,7 @@ class Console:
 def _summary_line(step: Step, *, succeeded: bool) -> Text:
     """Format the summary line of a finished step."""
     mark, style = ("✓", "green") if succeeded and not step.failed else ("✗", "red")
-    line = Text(f" {mark} ", style=style).append(Text(step.title, style="default"))
+    line = _text(f" {mark} ", style=style).append(_text(step.title, style="default"))
     if step.detail and succeeded:
-        line.append(Text(f": {step.detail}", style="dim"))
-    return line.append(Text(f"  {step.elapsed:.1f} s", style="dim"))
+        line.append(_text(f": {step.detail}", style="dim"))
+    return line.append(_text(f"  {step.elapsed:.1f} s", style="dim"))

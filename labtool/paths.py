@@ -25,6 +25,8 @@ from platformdirs.unix import Unix
 # Also on macOS, so that the controller container uses the same paths.
 # The controller container runs labtool when Docker is in a VM.
 _DIRS = Unix("labtool", appauthor=False)
+# The directory of the cache's entries (labtool.artifacts.cache.store).
+PARTS = "parts"
 _CONTROL_DIR_MAX = 48
 _PACKAGE = Path(__file__).resolve().parent
 _ASSETS = _PACKAGE / "_assets" if (_PACKAGE / "_assets").is_dir() else _PACKAGE.parent
@@ -116,6 +118,11 @@ def labs_dir() -> Path:
 def lab_dir(name: str) -> Path:
     """Return a lab's state directory without creating it."""
     return labs_dir() / name
+
+
+def cached_binaries(part: str, version: str, binary: str) -> list[Path]:
+    """Return the cached copies of a part's binary, whatever inputs they were built from."""
+    return sorted((cache_dir() / PARTS).glob(f"{part}-{version}-*/{binary}"))
 
 
 def log_dir() -> Path:

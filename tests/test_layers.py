@@ -135,3 +135,10 @@ def test_ansible_is_imported_only_in_child_processes() -> None:
         "import sys, labtool.lifecycle, labtool.commands._labs; sys.exit('ansible' in sys.modules)"
     )
     assert subprocess.run([sys.executable, "-c", script], check=False).returncode == 0
+
+
+def test_kubectl_command_imports_no_slow_library() -> None:
+    """Each of these would add 50 to 150 ms to every `labtool kubectl` and `./lab kubectl`."""
+    script = "import sys, labtool.cli.launcher, labtool.commands.kubectl; print(*sys.modules)"
+    modules = subprocess.check_output([sys.executable, "-c", script], text=True).split()
+    assert {"rich", "pydantic", "cryptography", "docker", "filelock"}.isdisjoint(modules)

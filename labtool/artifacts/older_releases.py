@@ -13,10 +13,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from labtool import paths
 from labtool.artifacts import missing_parts
 from labtool.artifacts.binaries import builder
 from labtool.artifacts.binaries.parts import Part, cri_o_part, parts
-from labtool.artifacts.cache import store
 from labtool.artifacts.container_images import engine_images as engines
 from labtool.artifacts.container_images.images import images
 from labtool.console import Console
@@ -98,9 +98,9 @@ def tool_path(versions: Versions, part: str, binary: str) -> Path:
     """
     lab_part = _part(versions, part)
     # An earlier labtool built these from other inputs, so their digests are unknown.
-    cached = store.parts_dir().glob(f"{lab_part.name}-{lab_part.version}-*/{binary}")
+    cached = paths.cached_binaries(lab_part.name, lab_part.version, binary)
     replacement = successor(versions) or versions
-    candidates = [builder.entry(lab_part).path / binary, *sorted(cached)]
+    candidates = [builder.entry(lab_part).path / binary, *cached]
     newest = builder.entry(_part(replacement, part)).path / binary
     return next((path for path in (*candidates, newest) if path.exists()), newest)
 

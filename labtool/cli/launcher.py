@@ -4,13 +4,14 @@ Only this launcher, run from a clone, installs host packages, and it announces t
 installed `labtool` never does.
 """
 
+# ruff: noqa: PLC0415 - every command passes through here, so imports are deferred
 from __future__ import annotations
 
 import os
 import sys
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -18,12 +19,13 @@ from labtool import cli
 from labtool.cli import dispatch
 from labtool.console import Console
 from labtool.errors import LabtoolError
-from labtool.preflight import host_setup
-from labtool.spec import downloads, lab_yaml
-from labtool.spec.lab_spec import LabSpec
+
+if TYPE_CHECKING:
+    from labtool.spec.lab_spec import LabSpec
 
 # For these commands, an installed Docker daemon is started, but Docker is never installed.
 _NEED_RUNNING_DAEMON = {"start", "restart", "stop", "delete", "verify"}
+_NEED_HOST_SETUP = {"test", "create", "artifacts", "bundle", *_NEED_RUNNING_DAEMON}
 _ROOT = Path(__file__).resolve().parents[2]
 
 
@@ -62,6 +64,12 @@ def _split(argv: list[str]) -> tuple[list[str], list[str], list[str]]:
 
 
 def _prepare_host(positionals: list[str], args: list[str], *, install: bool) -> None:
+    if positionals[0] not in _NEED_HOST_SETUP:
+        return
+    from labtool.preflight import host_setup
+    from labtool.spec import downloads
+    from labtool.spec.lab_spec import LabSpec
+
     console = Console()
     if positionals[0] == "test":  # tests must not depend on upstream downloads
         os.environ.setdefault("LABTOOL_SOURCE", "build")
@@ -91,11 +99,14 @@ def _requested_spec(positionals: list[str], args: list[str]) -> LabSpec | None:
     Returns None, so that nothing is installed, if the command builds nothing or is invalid. An
     invalid command reports its own error later.
     """
+    from labtool.spec import lab_yaml
+    from labtool.spec.lab_spec import LabSpec
+
     with suppress(click.ClickException, LabtoolError):
         if positionals[0] == "create":
             return dispatch.requested_lab(args)
         if positionals[:2] == ["artifacts", "build"]:
-            from labtool.commands import artifacts  # noqa: PLC0415 - slow to import
+            from labtool.commands import artifacts
 
             options = _options(artifacts.build, "build", args)
             source = {"source": options["source"]} if options["source"] else {}

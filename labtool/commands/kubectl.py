@@ -1,5 +1,6 @@
 """labtool kubectl: Run kubectl against a lab."""
 
+# ruff: noqa: PLC0415 - each import delays every kubectl command
 from __future__ import annotations
 
 import os
@@ -11,16 +12,12 @@ from pathlib import Path
 
 import click
 
-from labtool import artifacts
-from labtool.artifacts.cache import store
-from labtool.artifacts.cache.store import Entry
+from labtool import paths
 from labtool.commands._empty_values import require_name
 from labtool.commands.kubeconfig import find_cluster
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.kubeconfig import namespace, user_config
-from labtool.machines import start_hint
-from labtool.machines.files import get_output
 from labtool.plan.topology import Topology
 from labtool.process import clean_environment
 from labtool.state import lab
@@ -77,6 +74,11 @@ def _find_kubectl(topology: Topology, console: Console) -> Path:
     Raises:
         LabtoolError: no kubectl is available.
     """
+    if same_version := paths.cached_binaries(_PART, topology.versions.kubernetes, _NAME):
+        return same_version[0]
+    from labtool import artifacts
+    from labtool.artifacts.cache import store
+
     cached = artifacts.tool_path(topology.versions, _PART, _NAME)
     if cached.exists():
         return cached
@@ -86,7 +88,7 @@ def _find_kubectl(topology: Topology, console: Console) -> Path:
             console.step(f"Copy kubectl from lab {topology.name}", summary=False),
         ):
             # The entry's name includes the version, so `tool_path` finds it next time.
-            entry = Entry(_PART, topology.versions.kubernetes, "from-machine")
+            entry = store.Entry(_PART, topology.versions.kubernetes, "from-machine")
             if not entry.present:
                 entry.create(lambda directory: _copy_from_node(topology, directory / _NAME))
         return entry.path / _NAME
@@ -98,7 +100,9 @@ def _find_kubectl(topology: Topology, console: Console) -> Path:
 
 def _copy_from_node(topology: Topology, file: Path) -> dict[str, object]:
     """Copy kubectl from the first reachable control-plane node, and return its origin."""
-    from labtool.commands import _labs  # noqa: PLC0415 - the Docker SDK is slow to import
+    from labtool.commands import _labs
+    from labtool.machines import start_hint
+    from labtool.machines.files import get_output
 
     provider, errors = _labs.provider_for(topology), ""
     for node in topology.masters:

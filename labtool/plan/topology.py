@@ -4,11 +4,12 @@ labtool.plan.planning builds it before anything is created, and other code only 
 addresses are static, which lets the cluster survive restarts.
 """
 
+# ruff: noqa: PLC0415 - reading a stored lab must not import pydantic, which is slow
 from __future__ import annotations
 
 import json
 from dataclasses import asdict, dataclass, field, replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from labtool.errors import PreflightError
 from labtool.host import location
@@ -26,12 +27,12 @@ from labtool.plan.node import (
     client_url,
     initial_cluster,
 )
-from labtool.plan.runtimes import CRI_O, RUNTIMES, Runtime
-from labtool.spec import ipvs, networks, node_names, runtime_names, settings
-from labtool.spec.component_config import effective_flags
-from labtool.spec.node_settings import CONTROL_PLANE_TAINT
+from labtool.plan.runtimes import CONTAINERD, CRI_O, RUNTIMES, Runtime
+from labtool.spec import ipvs, networks, node_names
 from labtool.spec.versions import Versions
-from labtool.spec.vm import Vm
+
+if TYPE_CHECKING:
+    from labtool.spec.vm import Vm
 
 # The format version of a stored topology.
 SCHEMA = 1
@@ -154,6 +155,8 @@ class Topology:
     @property
     def vm(self) -> Vm:
         """The `vm` section of lab.yaml."""
+        from labtool.spec.vm import Vm
+
         return Vm.model_construct(**self.spec.get("vm", {}))
 
     @property
@@ -171,7 +174,7 @@ class Topology:
     def runtime(self, node: str) -> Runtime:
         """Return the container runtime of the node with this name."""
         own = self.spec.get("nodes", {}).get(node, {}).get("runtime")
-        return RUNTIMES[own or self.spec.get("runtime", runtime_names.DEFAULT)]
+        return RUNTIMES[own or self.spec.get("runtime", CONTAINERD.name)]
 
     @property
     def cri_o_nodes(self) -> tuple[Node, ...]:
@@ -387,6 +390,8 @@ class Topology:
             for c in COMPONENTS
             if node.role in c.roles and c.name not in absent
         )
+        from labtool.spec.component_config import effective_flags
+
         extra_args = effective_flags(self.spec)
         return tuple(configured(c.for_families(self.families), extra_args) for c in present)
 
@@ -403,6 +408,8 @@ class Topology:
 
     def default_taints(self, node: Node) -> tuple[str, ...]:
         """Return the taints of a node for which lab.yaml lists none."""
+        from labtool.spec.node_settings import CONTROL_PLANE_TAINT
+
         dedicated = node.role is Role.MASTER and self.workers and not node.schedulable
         return (CONTROL_PLANE_TAINT,) if dedicated else ()
 
@@ -420,6 +427,8 @@ class Topology:
 
     def immutable_fields(self) -> dict[str, Any]:
         """Return the fields that cannot change after the lab is created, as plain data."""
+        from labtool.spec import settings
+
         data: dict[str, Any] = json.loads(self.as_json())
         # Upgrades change the versions, `labtool node` changes the nodes, and moving the host to
         # another network changes the nameservers.

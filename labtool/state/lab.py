@@ -15,7 +15,6 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import yaml
-from filelock import FileLock
 
 from labtool import paths
 from labtool.errors import LabtoolError, SpecError, UsageError
@@ -264,6 +263,8 @@ def planning_lock() -> Iterator[None]:
 
     The lock is in the cache, which processes usually share even if their state directories differ.
     """
+    from filelock import FileLock  # noqa: PLC0415 - slow to import
+
     paths.cache_dir().mkdir(parents=True, exist_ok=True)
     with FileLock(paths.cache_dir() / ".plan.lock"):
         yield

@@ -31,7 +31,7 @@ _DAY = 24 * 3600
 
 def parts_dir() -> Path:
     """Return the directory that holds all cache entries."""
-    return paths.cache_dir() / "parts"
+    return paths.cache_dir() / paths.PARTS
 
 
 @dataclass(frozen=True, slots=True)
