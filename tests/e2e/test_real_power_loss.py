@@ -57,7 +57,7 @@ def test_cluster_survives_hardware_faults_of_its_leader(vm_lab: Lab) -> None:
 
 
 def test_next_command_boots_the_member_that_a_killed_drill_left_off(vm_lab: Lab, log) -> None:
-    job = vm_lab.cli.start("etcd", "drill", vm_lab.name, "X24", "--for", "10m", log=log)
+    job = vm_lab.cli.start("etcd", "drill", vm_lab.name, "X24", "--for", "30s", log=log)
     try:
         until(lambda: "exited" in vm_lab.states().values(), SECONDS, "the power is cut")
     finally:
@@ -100,7 +100,7 @@ def test_power_loss_without_fsync_fails_the_drill_and_lists_lost_writes(
     arguments = (*vm_lab.create_args, "--name", vm_lab.name, setting)
     vm_lab.cli.run("create", *arguments, timeout=SECONDS)
     report = drill(vm_lab, "X23", code=1)
-    assert report["summary"] == "Failed: etcd lost data"
+    assert report["summary"] == "Failed: etcd lost data", report["faults"]
     assert report["unsafe_flags"] == ["--unsafe-no-fsync"]
     assert report["data_loss"]["lost_writes"]
     assert report["data_loss"]["next_step"].startswith("labtool etcd")

@@ -20,6 +20,7 @@ from labtool.etcd.drill.ledger import DataLossError
 from labtool.etcd.drill.linearizability import Verdict
 from labtool.etcd.drill.rehearsal import Rehearsal
 from labtool.etcd.drill.sites import Sites
+from labtool.etcd.drill.timing import Timing
 from labtool.machines import guest_faults
 from labtool.process import ExecResult
 from labtool.state import lab, operations
@@ -143,3 +144,22 @@ def test_next_command_restores_only_the_vms_of_an_interrupted_drill(monkeypatch)
         timed_faults.revert_leftover_faults(LAB, provider, Console(quiet=True))
     assert [call.args for call in restore.mock_calls] == [(LAB, nodes)] * 2
     assert operations.find(LAB.name, operations.Kind.DRILL) is None
+
+
+def test_write_is_lost_if_any_member_lacks_it_even_after_a_failed_read(monkeypatch):
+    first, second, third = (Mock(key=f"k{n}") for n in range(3))
+    replies = [[], WaitTimeoutError("no leader"), [third], [second, third]]
+    ledger = Mock(acknowledged=[first, second, third], missing=Mock(side_effect=replies))
+    monkeypatch.setattr(vm_faults, "slowdown", lambda _: 0)
+    lost = vm_faults._lost_writes(Mock(patience=1), ledger, ["e1", "e2", "e3"])
+    assert lost == [second, third]
+
+
+def test_outage_limit_of_a_slow_lab_allows_for_the_keepalive_of_external_etcd():
+    def limit(topology, patience, max_outage=None):
+        injector = Mock(timing=Timing(), target=Mock(topology=topology, patience=patience))
+        options = runner.Options(max_outage=max_outage)
+        return runner._outage_limit(injector, faults.BY_ID["X24"], options)
+
+    assert [limit(LAB, 1), limit(plan("3-master"), 3), limit(LAB, 3)] == [10, 30, 70]
+    assert limit(LAB, 3, max_outage=5) == 5

@@ -40,6 +40,9 @@ CALM_SECONDS = 1.0
 JUDGE_SECONDS = 120.0
 CATCH_UP_SECONDS = 20.0
 _CLIENTS = 8
+# How long an API server keeps sending requests to an external member that does not respond
+# (k8s.io/apiserver, pkg/storage/storagebackend/factory/etcd3.go, keepaliveTime and its timeout).
+_KEEPALIVE_SECONDS = 40
 
 
 @dataclass(frozen=True, slots=True)
@@ -314,9 +317,7 @@ def _run_fault(
         client_kind: _client_stats(workload, start_time, end_time)
         for client_kind, workload in observers.workloads.items()
     }
-    limit = None
-    if fault.rounds:
-        limit = options.max_outage or timing.outage_limit(fault.rounds, patience)
+    limit = _outage_limit(injector, fault, options)
     return FaultResult(
         fault.id,
         fault.title,
@@ -334,6 +335,18 @@ def _run_fault(
         data_loss,
         no_effect,
     )
+
+
+def _outage_limit(injector: FaultInjector, fault: Fault, options: Options) -> float | None:
+    """Return how long writes may stall during a fault, or None if it has no limit."""
+    if not fault.rounds:
+        return None
+    target = injector.target
+    limit = injector.timing.outage_limit(fault.rounds, target.patience)
+    # A slow lab has too few clients to get a write through while some of their requests hang.
+    if target.patience > 1 and target.topology and target.topology.etcd_external:
+        limit += _KEEPALIVE_SECONDS
+    return options.max_outage or limit
 
 
 def _excessive_outages(stats: Mapping[str, ClientStats], limit: float | None) -> str:

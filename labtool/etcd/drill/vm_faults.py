@@ -13,6 +13,7 @@ from typing import Protocol, runtime_checkable
 from labtool.diagnosis.upstream_errors import DAMAGED_DATA
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
 from labtool.etcd.drill.failover import OutageError, hold, leader_of, on_leader
+from labtool.etcd.drill.history import Operation
 from labtool.etcd.drill.injector import SETTLE_SECONDS, FaultContext, FaultInjector, slowdown
 from labtool.etcd.drill.ledger import DataLossError, Ledger
 from labtool.etcd.health.observe import inspect_cluster
@@ -112,7 +113,7 @@ def _keeping_writes(
         except OutageError as error:
             outage = error
     ready, damaged = _wait_for_members(injector)
-    lost = ledger.missing(ready[0]) if ready else []
+    lost = _lost_writes(target, ledger, ready)
     with suppress(LabtoolError):
         ledger.clear((ready or target.urls)[0])
     if lost or damaged:
@@ -131,6 +132,26 @@ def _keeping_writes(
     if outage:
         raise outage
     yield
+
+
+def _lost_writes(target: Target, ledger: Ledger, urls: Sequence[str]) -> list[Operation]:
+    """Return the acknowledged writes that any of these members lacks.
+
+    Without fsync, each member keeps different pages of its database. A member that has just booted
+    may also miss a request, or hold an election.
+
+    Raises:
+        LabtoolError: a member did not respond.
+    """
+
+    def missing(url: str) -> list[Operation]:
+        for _ in poll(SETTLE_SECONDS * target.patience, every=0.3 * slowdown(target)):
+            with suppress(LabtoolError):
+                return ledger.missing(url)
+        return ledger.missing(url)
+
+    keys = {write.key for url in urls for write in missing(url)}
+    return [write for write in ledger.acknowledged if write.key in keys]
 
 
 def _wait_for_ledger(target: Target, ledger: Ledger) -> None:
