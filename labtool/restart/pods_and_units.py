@@ -34,6 +34,10 @@ _STOP_POD = """
 ids=$(crictl ps -q --name '^{name}$' --label io.kubernetes.pod.namespace=kube-system)
 [ -z "$ids" ] || crictl stop -t {seconds} $ids >/dev/null
 """
+_REMOVE_POD = """
+ids=$(crictl pods -q --namespace kube-system --label tier=control-plane --label component={name})
+[ -z "$ids" ] || crictl rmp -f $ids >/dev/null
+"""
 _START_POD = """
 # If the pod is not running, restart the kubelet to reset its crash back-off.
 [ -n "$ids" ] || systemctl restart kubelet
@@ -132,6 +136,18 @@ def stop_script(*names: str) -> str:
     """Return a script that stops static pods in order. A running kubelet restarts them."""
     seconds = [_STOP_SECONDS.get(name, _DEFAULT_STOP_SECONDS) for name in names]
     return "".join(_STOP_POD.format(name=n, seconds=s) for n, s in zip(names, seconds, strict=True))
+
+
+def remove_script(*names: str) -> str:
+    """Return a script that stops the kubelet, and removes static pods in order.
+
+    This is the quick way to change manifests while etcd is down. A running kubelet asks its API
+    server about a new static pod before it starts it, and waits a minute for a reply (kubelet.go,
+    tryReconcileMirrorPods). If it has not reached the API since it started, it ignores a removed
+    manifest, and the pod then waits two minutes for its volumes (kubelet.go, deletePod).
+    """
+    removals = (stop_script(name) + _REMOVE_POD.format(name=name) for name in names)
+    return "systemctl stop kubelet\n" + "".join(removals)
 
 
 def wait_for_balancers(provider: Provider, topology: Topology, node: Node) -> None:

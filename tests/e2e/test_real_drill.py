@@ -55,6 +55,19 @@ def test_drill_passes_on_stacked_etcd(ha_lab: Lab, tmp_path: Path) -> None:
     assert not [r["id"] for r in failed if r["failure"]]
 
 
+def test_quota_fault_restarts_each_kubelet_and_restores_the_manifests(ha_lab, tmp_path):
+    """A kubelet that still had a connection to its API server would wait a minute for a reply."""
+    manifest = "cat /etc/kubernetes/manifests/etcd.yaml"
+    before = [ha_lab.script(node, manifest) for node in MASTERS]
+    since = int(ha_lab.script("m1", "date +%s"))
+    run_passing_drill(ha_lab, tmp_path, "X8")
+    assert [ha_lab.script(node, manifest) for node in MASTERS] == before
+    assert_nothing_left(ha_lab, MASTERS)
+    for node in MASTERS:
+        log = ha_lab.script(node, f"journalctl -u kubelet --since @{since} -o cat")
+        assert log.count("Started kubelet.service") == 2
+
+
 def test_drill_passes_on_external_etcd(etcd_lab: Lab, tmp_path: Path) -> None:
     """External members run as systemd units instead of static pods."""
     run_passing_drill(etcd_lab, tmp_path, "X2", "X7", "--for", "3")

@@ -153,6 +153,25 @@ def test_etcd_recover_rebuilds_the_cluster_from_the_surviving_member(ha_lab: Lab
         assert_healthy(ha_lab, "ETCD", "APISERVER")
 
 
+def test_etcd_recover_starts_stopped_nodes_whose_data_is_destroyed(ha_lab: Lab) -> None:
+    """Their kubelets have never reached the API, so they would ignore a removed manifest."""
+    create_marker(ha_lab, "survived")
+    destroy = """
+    systemctl stop kubelet
+    kill -KILL $(pidof etcd)
+    shred --iterations=1 --size=1M /var/lib/etcd/member/snap/db /var/lib/etcd/member/wal/*.wal
+    """
+    with ha_lab.at_risk():
+        for name in MASTERS[1:]:
+            ha_lab.script(name, destroy)
+        docker_cli("stop", *map(ha_lab.machine, MASTERS[1:]))
+        assert "the data of m1" in etcd(ha_lab, "recover", "--yes").err
+        assert has_marker(ha_lab, "survived")
+        assert_healthy(ha_lab, "ETCD", "APISERVER")
+    for name in MASTERS[1:]:
+        assert "Unable to attach or mount" not in ha_lab.script(name, "journalctl -b -u kubelet")
+
+
 def test_wiped_etcd_members_never_start_an_empty_cluster(ha_lab: Lab) -> None:
     """The wiped members wait for the member that still has the data, and then sync from it."""
     create_marker(ha_lab, "kept-too")

@@ -538,11 +538,10 @@ def test_stacked_etcd_members_are_stopped_by_moving_their_manifests() -> None:
     script = provider.ran[0][1]
     assert "for name in etcd;" in script
     assert "pidof etcd" in script
-    assert "systemctl" not in script
+    assert script.startswith("systemctl stop kubelet\n")
 
 
 def test_starting_etcd_also_starts_the_kubelet() -> None:
-    """An interrupted member replacement leaves the kubelet stopped."""
     steps, provider = recording_steps("3-master")
     steps.start_etcd()
     start_scripts = [script for _, script in provider.ran if "/etc/kubernetes/manifests/" in script]

@@ -22,30 +22,19 @@ from labtool.machines import Provider, files
 from labtool.plan.components import CONTROL_PLANE
 from labtool.plan.node import PEER_PORT, Node
 from labtool.plan.topology import Topology
+from labtool.restart import pods_and_units
 from labtool.state import lab
 
 # Holds the manifests of stopped static pods. It is next to the directory that the kubelet watches,
 # so that they are easy to find.
 STOPPED_MANIFESTS = "/etc/kubernetes/labtool-stopped"
 _STOP_SECONDS = 60
-# Removing a manifest makes the kubelet stop the pod, but it gives an API server several seconds to
-# drain watches that never close. Stopped directly, the API server finishes its requests at once.
-_STOP = """
+# The manifests are moved so that the pods stay down if the node reboots.
+_MOVE_ASIDE = """
 mkdir -p {aside}
 for name in {names}; do
     file=/etc/kubernetes/manifests/$name.yaml
     [ ! -e $file ] || mv -f $file {aside}/
-done
-end=$(($(date +%s) + {seconds}))
-for name in {names}; do
-    filter="--name ^$name\\$ --label io.kubernetes.pod.namespace=kube-system"
-    while ids=$(crictl ps -q $filter) && [ -n "$ids" ]; do
-        crictl stop -t 3 $ids >/dev/null 2>&1 || true
-        [ $(date +%s) -lt $end ] || {{ echo "$name did not stop"; exit 1; }}
-        sleep 0.2
-    done
-    # Remove exited containers, or the kubelet would back off after repeated failures.
-    crictl rm $(crictl ps -aq $filter) >/dev/null 2>&1 || true
 done
 """
 # Starts static pods by moving their manifests back from the `aside` directory.
@@ -57,7 +46,6 @@ for name in {names}; do
     [ ! -e $file ] || mv $file /etc/kubernetes/manifests/
 done
 rmdir {aside} 2>/dev/null || true
-# An interrupted member replacement leaves the kubelet stopped.
 systemctl start kubelet
 """
 _WAIT_FOR_EXIT = """
@@ -105,6 +93,12 @@ exit 1
 """
 
 
+def _stop_script(*names: str) -> str:
+    """Return a script that stops static pods and the kubelet, until `_START` runs."""
+    move = _MOVE_ASIDE.format(aside=STOPPED_MANIFESTS, names=" ".join(names))
+    return pods_and_units.remove_script(*names) + move
+
+
 @dataclass(frozen=True, slots=True)
 class RestoreSteps:
     """Runs the steps of a restore on a lab's nodes."""
@@ -114,20 +108,12 @@ class RestoreSteps:
 
     def stop_control_plane(self) -> None:
         """Stop the API servers, controller managers and schedulers."""
-        script = _STOP.format(
-            aside=STOPPED_MANIFESTS,
-            names=" ".join(CONTROL_PLANE),
-            seconds=self._seconds(_STOP_SECONDS),
-        )
-        self._on_each(self.topology.masters, script)
+        self._on_each(self.topology.masters, _stop_script(*CONTROL_PLANE))
 
     def stop_etcd(self) -> None:
         """Stop every member, and wait until its process has exited."""
         seconds = self._seconds(_STOP_SECONDS)
-        if self.topology.etcd_external:
-            script = "systemctl stop etcd\n"
-        else:
-            script = _STOP.format(aside=STOPPED_MANIFESTS, names="etcd", seconds=seconds)
+        script = "systemctl stop etcd\n" if self.topology.etcd_external else _stop_script("etcd")
         self._on_each(self.topology.etcd_members, script + _WAIT_FOR_EXIT.format(seconds=seconds))
 
     def start_etcd(self) -> None:

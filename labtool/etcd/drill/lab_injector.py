@@ -61,20 +61,14 @@ _FROZEN = NodeFault(
     inject="kill -STOP $(pidof etcd)",
     revert="kill -CONT $(pidof etcd) 2>/dev/null || true",
 )
-# The kubelet must finish removing a pod before it gets a new one with the same name, or it stalls
-# (see labtool.node.deploy). It ignores hidden files, and the rename is atomic.
+# The kubelet ignores hidden files, and the rename is atomic.
 _STAGED_MANIFEST = "/etc/kubernetes/manifests/.labtool-drill"
-# The script finds the pod's cgroup, removes the manifest, stops etcd, waits up to 20 s for the
-# cgroup to disappear, and then moves the staged manifest into place.
+# The kubelet must start again even if a step fails. A lab that kubeadm built has no etcd-begin.
 _REPLACE_MANIFEST = f"""
-pod=$(sed -n 's#.*:/\\(.*kubepods.*\\)/.*#\\1#p' /proc/$(pidof etcd)/cgroup 2>/dev/null | head -n 1)
-rm -f {_MANIFEST}
-({pods_and_units.stop_script("etcd")}) || true
-[ -z "$pod" ] || timeout 20 sh -c "
-while ls -d /sys/fs/cgroup/$pod /sys/fs/cgroup/*/$pod 2>/dev/null | grep -q .; do sleep 0.1; done
-" || true
-sleep 0.1
+({pods_and_units.remove_script("etcd")}) || true
 mv -f {_STAGED_MANIFEST} {_MANIFEST}
+systemctl restart etcd-begin 2>/dev/null || true
+systemctl start --no-block kubelet
 """
 _CONFIG_BACKUP = "/run/labtool/drill-etcd"
 _UNIT = "/etc/systemd/system/etcd.service"
