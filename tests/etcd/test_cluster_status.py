@@ -54,6 +54,8 @@ def test_lost_etcd_quorum_lists_missing_members_and_next_commands() -> None:
     assert "serializable reads and snapshots still work on m1" in lines[3]
     assert "labtool start lab" in lines[4]
     assert "labtool etcd recover lab" in lines[5]
+    last_resort = "  if the members' data is lost: labtool etcd recover lab"
+    assert quorum.describe(cluster, advise=False) == [*lines[:4], last_resort]
 
 
 def test_lost_etcd_quorum_over_ssh_asks_user_to_power_on_nodes() -> None:

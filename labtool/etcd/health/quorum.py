@@ -108,7 +108,7 @@ def _inconclusive(cluster: ClusterStatus, voters: int) -> bool:
 def describe(cluster: ClusterStatus, *, advise: bool = True) -> list[str]:
     """Describe the quorum: one line if it is healthy, otherwise the details and a next step.
 
-    Without `advise`, a lost quorum has no next step, because the caller knows a better one.
+    Without `advise`, a lost quorum has only a last resort, because the caller knows a better step.
     """
     state = quorum(cluster)
     if state.unknown:
@@ -141,7 +141,7 @@ def describe(cluster: ClusterStatus, *, advise: bool = True) -> list[str]:
             "  writes fail; serializable reads and snapshots still work on "
             f"{', '.join(state.available)}"
         )
-    return [*lines, *(_recovery_advice(cluster, state) if advise else ())]
+    return [*lines, *(_recovery_advice(cluster, state) if advise else _last_resort(cluster))]
 
 
 def _describe_unknown(cluster: ClusterStatus) -> list[str]:
@@ -183,6 +183,11 @@ def _describe_divergence(cluster: ClusterStatus, state: Quorum, summary: list[st
     if not name:
         fixes = ["stop those members, then see docs/etcd-recovery.md"]
     return [f"{headline}: they started empty", *summary, *(f"next: {c}" for c in fixes)]
+
+
+def _last_resort(cluster: ClusterStatus) -> list[str]:
+    lab = cluster.target.topology
+    return [f"  if the members' data is lost: labtool etcd recover {lab.name}"] if lab else []
 
 
 def _recovery_advice(cluster: ClusterStatus, state: Quorum) -> list[str]:
