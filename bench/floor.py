@@ -1,4 +1,4 @@
-"""The baseline ("floor") for bench/create.py: starts three control-plane nodes without Ansible.
+"""The lower bound ("floor") for `create` in bench/speed.py: starts the nodes without Ansible.
 
 It creates the same nodes, unpacks the same files from one archive per node, and starts all services
 at once. It then waits until `/readyz` succeeds on each API server. It installs no add-ons or API
@@ -43,12 +43,8 @@ _START = (
 _BEGIN_EMPTY = asset("roles") / "etcd" / "files" / "begin-empty.sh"
 
 
-def run(name: str, topology_name: str = "3-master") -> tuple[float, list[str]]:
-    """Create the nodes and wait for each API server.
-
-    Returns:
-        The seconds since the first request to the Docker daemon, and the container IDs.
-    """
+def run(name: str, topology_name: str = "3-master") -> None:
+    """Create the nodes and wait for each API server."""
     provider = DockerProvider()
     spec = lab_yaml.build({"topology": topology_name, "name": name})
     topology = plan(
@@ -57,11 +53,10 @@ def run(name: str, topology_name: str = "3-master") -> tuple[float, list[str]]:
         used_subnets=provider.used_subnets(),
         api_port=host_facts.free_port(),
     )
-    console = Console()
+    console = Console(quiet=True)
     provider.prepare(topology, console)
     state = lab.save(topology)
     store = pki.Store(state / "pki")
-    start = time.monotonic()
     with console.step("Machines") as step:
         provider.ensure(topology, step)
     client = docker.from_env()
@@ -78,8 +73,6 @@ def run(name: str, topology_name: str = "3-master") -> tuple[float, list[str]]:
         )
         container.exec_run(["sh", "-c", _WAIT_FOR_SYSTEMD + command], detach=True)
     _wait_for_api_servers(topology, state)
-    seconds = time.monotonic() - start
-    return seconds, [client.containers.get(n.machine).id or "" for n in topology.nodes]
 
 
 def _files(

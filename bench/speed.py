@@ -1,0 +1,192 @@
+"""Compares labtool's operations on a `3-master` lab with creating the same cluster with kubeadm.
+
+    python bench/speed.py [--rounds 3] [--profile] [ROW ...]
+
+Run it on an idle host. Each round measures every row once, and the last lines are the medians.
+"""
+
+from __future__ import annotations
+
+import argparse
+import secrets
+import statistics
+import subprocess
+import time
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+
+import floor
+from measurement import Measurement, command, labtool, measure
+
+from labtool import artifacts
+from labtool.machines.docker import DockerProvider
+from labtool.spec.versions import RELEASES
+from labtool.state import lab
+
+NAME = "bench"
+CREATE = ("create", "3-master", "--name", NAME, "--no-kubeconfig")
+*_, PREVIOUS_RELEASE, RELEASE = RELEASES
+# The pause in which an earlier operation's pods and leader elections settle.
+SETTLE_SECONDS = 5
+KUBECTL_CALLS = 10
+# A member without any data would simply get it again from the survivor.
+_DESTROY_DATA = """
+systemctl stop kubelet
+kill -KILL $(pidof etcd)
+shred --iterations=1 --size=1M /var/lib/etcd/member/snap/db /var/lib/etcd/member/wal/*.wal
+"""
+
+
+@contextmanager
+def temporary_lab() -> Iterator[None]:
+    """Delete the lab after the block."""
+    try:
+        yield
+    finally:
+        if NAME in lab.directory_names():
+            labtool("delete", NAME, "--yes")
+
+
+def run_on(node: str, script: str) -> str:
+    """Run a shell script on a node as a cluster administrator, and return its output."""
+    topology = lab.find(NAME)
+    argv = ["env", "KUBECONFIG=/etc/kubernetes/admin.conf", "sh", "-euc", script]
+    result = DockerProvider().execute(topology, topology.node(node), argv)
+    if result.code:
+        raise SystemExit(f"a script failed on {node}:\n{result.output}{result.error}")
+    return result.output
+
+
+def kubeadm() -> Measurement:
+    """Measure the baseline: blank nodes, `kubeadm init` and two joins, until CoreDNS is ready."""
+
+    def create() -> str:
+        stderr = labtool(*CREATE, "--blank").stderr
+        topology = lab.find(NAME)
+        key = secrets.token_hex(32)
+        run_on(
+            "m1",
+            f"kubeadm init --kubernetes-version {RELEASE} --pod-network-cidr {topology.pod_cidr} "
+            f"--control-plane-endpoint {topology.endpoint} --upload-certs --certificate-key {key}\n"
+            "kubectl apply -f /etc/kubernetes/addons/kube-flannel.yaml",
+        )
+        join = run_on("m1", f"kubeadm token create --print-join-command --certificate-key {key}")
+        for node in topology.masters[1:]:
+            run_on(node.name, join)
+        run_on(
+            "m1",
+            "kubectl wait --for=condition=Ready nodes --all --timeout=5m\n"
+            "kubectl -n kube-system rollout status deployment/coredns --timeout=5m",
+        )
+        return stderr
+
+    with temporary_lab():
+        return measure(create)
+
+
+def without_ansible() -> Measurement:
+    """Measure the floor: the same nodes and files, until the API servers are ready."""
+
+    def create() -> str:
+        floor.run(NAME)
+        return ""
+
+    with temporary_lab():
+        return measure(create)
+
+
+def upgrade() -> Measurement:
+    """Measure an upgrade from the previous minor version."""
+    with temporary_lab():
+        labtool(*CREATE, "--kubernetes", PREVIOUS_RELEASE)
+        time.sleep(SETTLE_SECONDS)
+        return command("upgrade", NAME, "--to", RELEASE)
+
+
+def kubectl() -> Measurement:
+    """Measure what `labtool kubectl` adds to one call of kubectl."""
+    arguments = ("version", "--client")
+    binary = artifacts.tool_path(RELEASES[RELEASE], "kubernetes", "kubectl")
+
+    def directly() -> str:
+        return subprocess.run(
+            [binary, *arguments], capture_output=True, text=True, check=True
+        ).stderr
+
+    calls = [command("kubectl", NAME, "--", *arguments) for _ in range(KUBECTL_CALLS)]
+    own = statistics.median(measure(directly).wall for _ in range(KUBECTL_CALLS))
+    return replace(calls[-1], wall=statistics.median(call.wall for call in calls) - own)
+
+
+def load() -> Measurement:
+    """Measure loading a save onto the running lab."""
+    labtool("save", NAME, "bench", "--replace")
+    return command("load", NAME, "bench", "--yes", "--no-kubeconfig")
+
+
+def recover() -> Measurement:
+    """Measure the recovery from two stopped nodes whose etcd data is destroyed."""
+    for node in ("m2", "m3"):
+        run_on(node, _DESTROY_DATA)
+    topology = lab.find(NAME)
+    DockerProvider().stop(topology, topology.masters[1:])
+    return command("etcd", "recover", NAME, "--yes")
+
+
+ON_OWN_LAB = {"kubeadm": kubeadm, "floor": without_ansible, "upgrade": upgrade}
+ON_SHARED_LAB: dict[str, Callable[[], Measurement]] = {
+    "kubectl": kubectl,
+    "load": load,
+    "verify": lambda: command("verify", NAME),
+    "recover": recover,
+    "rotate": lambda: command("certs", "renew", NAME, "--ca", "all"),
+    "drill": lambda: command("etcd", "drill", NAME),
+}
+ROWS = (*ON_OWN_LAB, "create", *ON_SHARED_LAB)
+
+
+def run_round(rows: list[str]) -> Iterator[tuple[str, Measurement]]:
+    """Measure each row once. `create` is measured whenever a row needs its lab."""
+    yield from ((row, action()) for row, action in ON_OWN_LAB.items() if row in rows)
+    if set(rows) <= set(ON_OWN_LAB):
+        return
+    with temporary_lab():
+        yield "create", command(*CREATE)
+        for row in (row for row in ON_SHARED_LAB if row in rows):
+            time.sleep(SETTLE_SECONDS)
+            yield row, ON_SHARED_LAB[row]()
+
+
+def main() -> None:
+    """Run the rounds, then print each row's medians."""
+    parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
+    parser.add_argument("rows", nargs="*", metavar="ROW", help=", ".join(ROWS), default=ROWS)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--profile", action="store_true", help="print steps and CPU by program")
+    options = parser.parse_args()
+    if unknown := set(options.rows) - set(ROWS):
+        parser.error(f"unknown rows: {', '.join(sorted(unknown))}")
+    if NAME in lab.directory_names():
+        parser.error(f"lab {NAME} already exists")
+    for release in (RELEASE, PREVIOUS_RELEASE) if "upgrade" in options.rows else (RELEASE,):
+        labtool("artifacts", "build", "--kubernetes", release)
+    runs: dict[str, list[Measurement]] = defaultdict(list)
+    for number in range(1, options.rounds + 1):
+        for row, run in run_round(options.rows):
+            runs[row].append(run)
+            print(
+                f"round {number}: {row:<8} {run.wall:7.2f} s {run.host_cpu:6.1f} CPU-s", flush=True
+            )
+            if options.profile:
+                print(run.profile(), flush=True)
+    walls = {row: statistics.median(run.wall for run in runs[row]) for row in runs}
+    for row, wall in walls.items():
+        cpu = statistics.median(run.host_cpu for run in runs[row])
+        ratio = f" {wall / walls['kubeadm']:5.2f} of kubeadm" if "kubeadm" in walls else ""
+        print(f"median:  {row:<8} {wall:7.2f} s {cpu:6.1f} CPU-s{ratio}")
+
+
+if __name__ == "__main__":
+    main()
