@@ -46,9 +46,9 @@ def test_etcd_status_shows_healthy_quorum_in_one_line_with_failure_tolerance() -
 
 
 def test_lost_etcd_quorum_lists_missing_members_and_next_commands() -> None:
-    lines = quorum.describe(
-        cluster_status(member_status(1, linear=TIMED_OUT_READ), unreachable(2), unreachable(3))
-    )
+    survivor = member_status(1, linear=TIMED_OUT_READ)
+    cluster = cluster_status(survivor, unreachable(2), unreachable(3))
+    lines = quorum.describe(cluster)
     assert lines[0] == "quorum is LOST: 1 of 3 voting members available, 2 required"
     assert lines[1:3] == ["  m2: timed out", "  m3: timed out"]
     assert "serializable reads and snapshots still work on m1" in lines[3]
