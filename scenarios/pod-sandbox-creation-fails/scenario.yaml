@@ -6,8 +6,8 @@ story:
     Since the container runtime on m1 was reconfigured, new pods fail to start. They wait for an image that is not in
     their spec, from a registry that no longer exists. Get both pods of Deployment web in namespace $NS running on m1.
   ru: >
-    С тех пор как среду выполнения на m1 настроили заново, прежние поды работают, а новые не запускаются: они ждут образ,
-    не указанный в манифесте, из реестра, которого больше нет. У Deployment web из пространства имён $NS на m1
+    С тех пор как среду выполнения на m1 настроили заново, прежние поды работают, а новые не запускаются: они ждут
+    образ, не указанный в манифесте, из реестра, которого больше нет. У Deployment web из пространства имён $NS на m1
     должно быть два пода.
 topology: 1-node
 domain: troubleshooting
@@ -69,7 +69,7 @@ hints:
   - en: "`crictl images` lists a pause image with a different registry and tag."
     ru: "`crictl images` показывает образ pause из другого реестра и другой версии."
   - en: Check sandbox in /etc/containerd/config.toml, or pause_image in /etc/crio/crio.conf.d for CRI-O.
-    ru: Настройка называется sandbox, она в /etc/containerd/config.toml. У CRI-O это pause_image в /etc/crio/crio.conf.d.
+    ru: Проверьте параметр sandbox в /etc/containerd/config.toml. У CRI-O это pause_image в /etc/crio/crio.conf.d.
 solutions:
   - name:
       en: configure the image that is on the node
