@@ -174,13 +174,20 @@ def _build(to_build: Mapping[Part, str], console: Console, on_start: Callable[[s
     console.info(
         f"Building {subject} from source, about {format_duration(times.estimate(ordered))} min"
     )
+
+    def build(part: Part) -> None:
+        on_start(f"{part.name} {part.version}")
+        title = f"Build {part.name} {part.version} ({ordered.index(part) + 1} of {len(ordered)})"
+        started = time.monotonic()
+        builder.build(part, console, title, times.estimate([part]))
+        times.record(part, time.monotonic() - started)
+
+    *smaller, largest = ordered
     with prefetch.downloading_modules(ordered):
-        for number, part in enumerate(ordered, start=1):
-            on_start(f"{part.name} {part.version}")
-            title = f"Build {part.name} {part.version} ({number} of {len(ordered)})"
-            started = time.monotonic()
-            builder.build(part, console, title, times.estimate([part]))
-            times.record(part, time.monotonic() - started)
+        with prefetch.compiling(largest):
+            for part in smaller:
+                build(part)
+        build(largest)
 
 
 def ensure_node_image(versions: Versions, console: Console, cni: str = DEFAULT_CNI) -> str:

@@ -136,10 +136,15 @@ def build(part: Part, console: Console, title: str, seconds: float) -> None:
         step.update(f"{entry(part).size() / 1e6:.0f} MB")
 
 
+def compile_arguments(part: Part) -> list[str]:
+    """Return the flags and packages that determine a part's entries in Go's build cache."""
+    tags = ["-tags", part.tags] if part.tags else []
+    return ["-trimpath", *COMPILER_FLAGS, *tags, *(binary.package for binary in part.binaries)]
+
+
 def _build_go(part: Part, directory: Path, step: Step, seconds: float) -> dict[str, object]:
-    argv = ["go", "build", "-v", "-trimpath", *COMPILER_FLAGS, "-ldflags", part.ldflags]
-    argv += ["-tags", part.tags] if part.tags else []
-    argv += ["-o", f"{directory}/", *(binary.package for binary in part.binaries)]
+    argv = ["go", "build", "-v", "-ldflags", part.ldflags, "-o", f"{directory}/"]
+    argv += compile_arguments(part)
     _GoBuild(part, argv, go_environment(part)).run(step, seconds)
     for binary in part.binaries:
         built = directory / binary.built_as

@@ -1,6 +1,6 @@
-"""Runs network-bound work in the background while binaries compile.
+"""Runs work in the background while binaries compile.
 
-That work is downloading Go modules and building the Debian root file system.
+It downloads Go modules, compiles the largest part ahead, and builds the Debian root file system.
 
 A part is a group of binaries that are built from one pinned source.
 """
@@ -15,11 +15,11 @@ import subprocess
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 from labtool import paths, process
-from labtool.artifacts.binaries.builder import go_environment
+from labtool.artifacts.binaries.builder import compile_arguments, go_environment
 from labtool.artifacts.binaries.parts import Part
 from labtool.artifacts.cache import store
 from labtool.artifacts.cache.store import Entry
@@ -29,6 +29,7 @@ from labtool.errors import ArtifactError
 from labtool.host import container_exec, packages
 
 _ERROR_LINES = 15
+_GO_LIST = ("go", "list", "-deps", "-f", "")
 _USE_CONTAINER = f"set {base_image.VARIABLE} to a Debian 12 image that Docker has or can pull"
 
 
@@ -77,26 +78,40 @@ class _ProcessRunner:
 
 
 @contextmanager
-def downloading_modules(parts: Sequence[Part]) -> Iterator[None]:
-    """Download the Go modules of later parts while earlier parts compile.
+def _in_background(parts: Sequence[Part], command: Callable[[Part], list[str]]) -> Iterator[None]:
+    """Run a command for each Go part in turn, until the `with` block ends.
 
-    Failures are ignored here. The build that needs the module retries and reports them.
+    Failures are ignored here. The part's own build repeats the work and reports them.
     """
     runner = _ProcessRunner()
 
-    def download() -> None:
+    def run_all() -> None:
         for part in (candidate for candidate in parts if candidate.compiler == "go"):
-            # Listing the dependencies downloads exactly the modules that the build needs.
-            argv = ["go", "list", "-deps", "-f", "", *(b.package for b in part.binaries)]
             directory = paths.asset("artifacts") / part.folder
-            runner.run(argv, go_environment(part), lambda _: None, directory)
+            runner.run(command(part), go_environment(part), lambda _: None, directory)
 
     with ThreadPoolExecutor(1) as pool:
-        pool.submit(download)
+        pool.submit(run_all)
         try:
             yield
         finally:
             runner.stop()
+
+
+def downloading_modules(parts: Sequence[Part]) -> AbstractContextManager[None]:
+    """Download the Go modules of later parts while earlier parts compile."""
+    # Listing the dependencies downloads exactly the modules that the build needs.
+    return _in_background(parts, lambda part: [*_GO_LIST, *compile_arguments(part)])
+
+
+def compiling(part: Part) -> AbstractContextManager[None]:
+    """Fill Go's build cache for a part, on the cores that other parts leave idle.
+
+    A build uses only one core while it links, or waits for a package that many others import.
+    """
+    jobs = max(1, (os.cpu_count() or 1) // 2)
+    argv = ["nice", "-n", "19", *_GO_LIST, "-export", f"-p={jobs}", *compile_arguments(part)]
+    return _in_background([part], lambda _: argv)
 
 
 class RootfsBuild:
