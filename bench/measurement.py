@@ -8,10 +8,13 @@ import subprocess
 import sys
 import time
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 
 import usage
+
+from labtool.state import lab
 
 _STEP = re.compile(r" [✓✗] (.+?)  ([\d.]+) s$", re.MULTILINE)
 _MIN_CPU_SECONDS = 0.3
@@ -46,6 +49,18 @@ def labtool(*arguments: str) -> subprocess.CompletedProcess[str]:
     if result.returncode:
         sys.exit(f"labtool {arguments[0]} failed:\n{result.stdout}{result.stderr}")
     return result
+
+
+@contextmanager
+def temporary_lab(name: str) -> Iterator[None]:
+    """Delete the lab that the block creates. Exit if a lab with this name already exists."""
+    if name in lab.directory_names():
+        sys.exit(f"lab {name} already exists; to remove it: labtool delete {name}")
+    try:
+        yield
+    finally:
+        if name in lab.directory_names():
+            labtool("delete", name, "--yes")
 
 
 def measure(action: Callable[[], str]) -> Measurement:

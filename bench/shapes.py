@@ -11,7 +11,7 @@ import argparse
 
 import docker
 import usage
-from measurement import command, labtool
+from measurement import command, temporary_lab
 
 from labtool.state import lab
 
@@ -27,14 +27,11 @@ TOPOLOGIES = (
 
 def report(topology: str) -> None:
     """Create and delete one lab, and print its cost in total and for each Kubernetes node."""
-    try:
+    with temporary_lab(NAME):
         creation = command("create", topology, "--name", NAME, "--no-kubeconfig")
         nodes, client = lab.find(NAME).cluster_nodes, docker.from_env()
         ids = [client.containers.get(node.machine).id or "" for node in nodes]
         memory = sum(map(usage.container_memory, ids)) >> 20
-    finally:
-        if NAME in lab.directory_names():
-            labtool("delete", NAME, "--yes")
     print(
         f"{topology:<20} {creation.wall:6.1f} s {creation.host_cpu:6.1f} CPU-s {memory:6} MiB; "
         f"per node: {creation.wall / len(nodes):.1f} s, {memory // len(nodes)} MiB",
@@ -46,10 +43,7 @@ def main() -> None:
     """Measure each topology."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("topologies", nargs="*", metavar="TOPOLOGY", default=TOPOLOGIES)
-    topologies = parser.parse_args().topologies
-    if NAME in lab.directory_names():
-        parser.error(f"lab {NAME} already exists")
-    for topology in topologies:
+    for topology in parser.parse_args().topologies:
         report(topology)
 
 

@@ -14,11 +14,10 @@ import subprocess
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from dataclasses import replace
 
 import floor
-from measurement import Measurement, command, labtool, measure
+from measurement import Measurement, command, labtool, measure, temporary_lab
 
 from labtool import artifacts
 from labtool.machines.docker import DockerProvider
@@ -37,16 +36,6 @@ systemctl stop kubelet
 kill -KILL $(pidof etcd)
 shred --iterations=1 --size=1M /var/lib/etcd/member/snap/db /var/lib/etcd/member/wal/*.wal
 """
-
-
-@contextmanager
-def temporary_lab() -> Iterator[None]:
-    """Delete the lab after the block."""
-    try:
-        yield
-    finally:
-        if NAME in lab.directory_names():
-            labtool("delete", NAME, "--yes")
 
 
 def run_on(node: str, script: str) -> str:
@@ -82,7 +71,7 @@ def kubeadm() -> Measurement:
         )
         return stderr
 
-    with temporary_lab():
+    with temporary_lab(NAME):
         return measure(create)
 
 
@@ -93,13 +82,13 @@ def without_ansible() -> Measurement:
         floor.run(NAME)
         return ""
 
-    with temporary_lab():
+    with temporary_lab(NAME):
         return measure(create)
 
 
 def upgrade() -> Measurement:
     """Measure an upgrade from the previous minor version."""
-    with temporary_lab():
+    with temporary_lab(NAME):
         labtool(*CREATE, "--kubernetes", PREVIOUS_RELEASE)
         time.sleep(SETTLE_SECONDS)
         return command("upgrade", NAME, "--to", RELEASE)
@@ -152,7 +141,7 @@ def run_round(rows: list[str]) -> Iterator[tuple[str, Measurement]]:
     yield from ((row, action()) for row, action in ON_OWN_LAB.items() if row in rows)
     if set(rows) <= set(ON_OWN_LAB):
         return
-    with temporary_lab():
+    with temporary_lab(NAME):
         yield "create", command(*CREATE)
         for row in (row for row in ON_SHARED_LAB if row in rows):
             time.sleep(SETTLE_SECONDS)
@@ -168,8 +157,6 @@ def main() -> None:
     options = parser.parse_args()
     if unknown := set(options.rows) - set(ROWS):
         parser.error(f"unknown rows: {', '.join(sorted(unknown))}")
-    if NAME in lab.directory_names():
-        parser.error(f"lab {NAME} already exists")
     for release in (RELEASE, PREVIOUS_RELEASE) if "upgrade" in options.rows else (RELEASE,):
         labtool("artifacts", "build", "--kubernetes", release)
     runs: dict[str, list[Measurement]] = defaultdict(list)
