@@ -1,9 +1,15 @@
-"""A helper for polling loops with a deadline."""
+"""Helpers for polling and retrying with a deadline."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from typing import TypeVar
+
+from labtool.errors import LabtoolError
+
+_T = TypeVar("_T")
 
 
 def poll(seconds: float, every: float) -> Iterator[None]:
@@ -24,3 +30,15 @@ def poll(seconds: float, every: float) -> Iterator[None]:
         if time.monotonic() > deadline:
             return
         time.sleep(every)
+
+
+def retry(action: Callable[[], _T], seconds: float, every: float) -> _T:
+    """Repeat an idempotent action until it succeeds, and return its result.
+
+    Raises:
+        LabtoolError: the error of the last attempt, which starts after `seconds` have passed.
+    """
+    for _ in poll(seconds, every):
+        with suppress(LabtoolError):
+            return action()
+    return action()

@@ -5,10 +5,12 @@ from __future__ import annotations
 import json
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from xml.etree import ElementTree as ET
 
 import click
 import pytest
+from plans import plan
 
 from labtool.commands.etcd.drill import duration
 from labtool.etcd.drill import history, report
@@ -203,11 +205,27 @@ def test_failed_fault_fails_the_drill_and_appears_in_every_report() -> None:
 def test_drill_outage_limit_applies_only_to_faults_that_keep_quorum() -> None:
     faults = {f.id: f for f in FAULTS}
     stats = {"etcd": ClientStats(1, 1, 0), "API": ClientStats(34, 5, 3)}
-    assert drills._excessive_outages(stats, 10) == "API writes stalled for 34.0 s (limit: 10 s)"
-    assert not drills._excessive_outages(stats, 40)
-    assert not drills._excessive_outages(stats, None)
+    exceeded = drills._excessive_outages(stats, {"etcd": 10, "API": 10})
+    assert exceeded == "API writes stalled for 34.0 s (limit: 10 s)"
+    assert not drills._excessive_outages(stats, {"etcd": 10, "API": 40})
+    assert not drills._excessive_outages(stats, {})
     assert faults["X1"].rounds
     assert not faults["X6"].rounds
+
+
+@pytest.mark.parametrize(
+    ("patience", "external", "max_outage", "allowance"),
+    [(3, True, None, 40), (1, True, None, 0), (3, False, None, 0), (3, True, 20, 0)],
+)
+def test_keepalive_allowance_applies_only_to_api_clients_of_a_slow_external_etcd(
+    patience, external, max_outage, allowance
+):
+    topology = plan("1-master-3-etcd" if external else "3-master")
+    target = SimpleNamespace(patience=patience, topology=topology)
+    injector = SimpleNamespace(target=target, timing=Timing(), connectors=["etcd", "API"])
+    limits = drills._outage_limits(injector, FAULTS[0], drills.Options(max_outage=max_outage))
+    expected = max_outage or Timing().outage_limit(FAULTS[0].rounds, patience)
+    assert limits == {"etcd": expected, "API": expected + allowance}
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("90", 90), ("1.5s", 1.5), ("2m", 120)])

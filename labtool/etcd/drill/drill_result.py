@@ -63,7 +63,7 @@ class FaultResult:
         without_leader: seconds during which no majority had a leader.
         seen: statistics by kind of client (`etcd` or `API`).
         error: why the fault failed; empty if it passed.
-        limit: the longest outage allowed; None if there is no limit.
+        limits: the longest outage allowed, by kind of client; empty if there is no limit.
         site: the simulated site, such as a data center, that the fault took down; empty if none.
         recovered: whether the cluster was healthy again afterwards.
         probes, tests_durability: as in Fault.
@@ -79,7 +79,7 @@ class FaultResult:
     seen: Mapping[str, ClientStats]
     error: str = ""
     elections: int = 0
-    limit: float | None = None
+    limits: Mapping[str, float] = field(default_factory=dict)
     site: str = ""
     recovered: bool = True
     probes: tuple[Guarantee, ...] = ()
@@ -102,7 +102,8 @@ class FaultResult:
             "error": self.error,
             "no_effect": self.no_effect,
             "elections": self.elections,
-            "limit": self.limit,
+            "limit": self.limits.get("etcd"),
+            "limits": dict(self.limits),
             "site": self.site,
             "seen": {client_kind: asdict(stats) for client_kind, stats in self.seen.items()},
         }

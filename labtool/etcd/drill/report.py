@@ -118,7 +118,6 @@ def rows(result: DrillResult) -> Iterator[tuple[str, ...]]:
     for fault in result.windows:
         leading_cells = (f"{fault.fault} {fault.title}", result.outcome(fault))
         trailing_cells = (f"{fault.without_leader:.1f} s", str(fault.elections))
-        limit = f"{fault.limit:g} s" if fault.limit else "-"
         if not fault.seen:
             yield (*leading_cells, "-", "-", "-", "-", *trailing_cells)
         for client_kind, stats in fault.seen.items():
@@ -126,7 +125,7 @@ def rows(result: DrillResult) -> Iterator[tuple[str, ...]]:
                 *leading_cells,
                 client_kind,
                 f"{stats.without_writes:.1f} s",
-                limit,
+                f"{fault.limits[client_kind]:g} s" if fault.limits else "-",
                 format_duration(stats.write_p99),
                 *trailing_cells,
             )

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 import statistics
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
 from dataclasses import dataclass
 
@@ -33,7 +33,7 @@ from labtool.etcd.drill.workload import Workload, key_prefix
 from labtool.etcd.health.evidence import hashes
 from labtool.etcd.health.observe import inspect_cluster
 from labtool.etcd_client.responses import Hash
-from labtool.wait import poll
+from labtool.wait import poll, retry
 
 # The fault-free time before the first fault and after each one, for comparison.
 CALM_SECONDS = 1.0
@@ -81,7 +81,7 @@ def run(
         console.warn(f"etcd runs with {flag}: {flag.risk}")
     workloads = _workloads(injector, options.clients)
     for workload in workloads.values():
-        _retry(workload.clear, SETTLE_SECONDS * injector.target.patience)
+        retry(workload.clear, SETTLE_SECONDS * injector.target.patience, every=CALM_SECONDS)
     try:
         return _run(injector, faults, _Load(workloads, store), console, options)
     except BaseException:
@@ -138,7 +138,7 @@ def _run(
             retry_seconds = CATCH_UP_SECONDS * patience if recovered else 0.0
             with _suppress_unless_recovered(recovered=recovered):
                 for workload in workloads.values():
-                    _retry(workload.final_reads, retry_seconds)
+                    retry(workload.final_reads, retry_seconds, every=CALM_SECONDS)
             last_revision = max(
                 (o.revision or 0 for o in workloads["etcd"].operations if o.ok), default=0
             )
@@ -151,7 +151,7 @@ def _run(
         member_hashes = set(hashes(final).values())
         with _suppress_unless_recovered(recovered=recovered):
             for workload in workloads.values():
-                _retry(workload.clear, retry_seconds)
+                retry(workload.clear, retry_seconds, every=CALM_SECONDS)
         if recovered:
             without_load = [f for f in faults if f.pauses_clients]
             results += _run_faults(
@@ -217,14 +217,6 @@ class _Observers:
     workloads: Mapping[str, Workload]
     monitor: leadership.LeaderMonitor
     store: StoreWorkload | None = None
-
-
-def _retry(action: Callable[[], None], seconds: float) -> None:
-    """Repeat an idempotent action, which an election or a restarting API server can interrupt."""
-    for _ in poll(seconds, every=CALM_SECONDS):
-        with suppress(LabtoolError):
-            return action()
-    return action()
 
 
 def _baseline(
@@ -317,7 +309,7 @@ def _run_fault(
         client_kind: _client_stats(workload, start_time, end_time)
         for client_kind, workload in observers.workloads.items()
     }
-    limit = _outage_limit(injector, fault, options)
+    limits = _outage_limits(injector, fault, options)
     return FaultResult(
         fault.id,
         fault.title,
@@ -325,9 +317,9 @@ def _run_fault(
         end_time,
         leadership.leaderless_seconds(terms, start_time, end_time, write_times),
         stats,
-        error or _excessive_outages(stats, limit),
+        error or _excessive_outages(stats, limits),
         leadership.elections(observers.monitor.samples, start_time, end_time),
-        limit,
+        limits,
         fault.site,
         recovered,
         fault.probes,
@@ -337,26 +329,27 @@ def _run_fault(
     )
 
 
-def _outage_limit(injector: FaultInjector, fault: Fault, options: Options) -> float | None:
-    """Return how long writes may stall during a fault, or None if it has no limit."""
+def _outage_limits(injector: FaultInjector, fault: Fault, options: Options) -> dict[str, float]:
+    """Return how long writes may stall during a fault, by kind of client; empty without a limit."""
     if not fault.rounds:
-        return None
+        return {}
     target = injector.target
-    limit = injector.timing.outage_limit(fault.rounds, target.patience)
+    limit = options.max_outage or injector.timing.outage_limit(fault.rounds, target.patience)
+    limits = dict.fromkeys(injector.connectors, limit)
     # A slow lab has too few clients to get a write through while some of their requests hang.
-    if target.patience > 1 and target.topology and target.topology.etcd_external:
-        limit += _KEEPALIVE_SECONDS
-    return options.max_outage or limit
+    slow_external = target.patience > 1 and target.topology and target.topology.etcd_external
+    if slow_external and "API" in limits and not options.max_outage:
+        limits["API"] += _KEEPALIVE_SECONDS
+    return limits
 
 
-def _excessive_outages(stats: Mapping[str, ClientStats], limit: float | None) -> str:
-    """Describe the outages that exceed the limit."""
-    outages = [
-        f"{kind} writes stalled for {f.without_writes:.1f} s"
-        for kind, f in stats.items()
-        if limit is not None and f.without_writes > limit
-    ]
-    return f"{', '.join(outages)} (limit: {limit:g} s)" if outages else ""
+def _excessive_outages(stats: Mapping[str, ClientStats], limits: Mapping[str, float]) -> str:
+    """Describe the outages that exceed their limit."""
+    return ", ".join(
+        f"{kind} writes stalled for {seen.without_writes:.1f} s (limit: {limits[kind]:g} s)"
+        for kind, seen in stats.items()
+        if seen.without_writes > limits.get(kind, math.inf)
+    )
 
 
 def _wait_for_writes(workloads: Mapping[str, Workload], seconds: float) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Protocol, runtime_checkable
 
 from labtool.diagnosis.upstream_errors import DAMAGED_DATA
@@ -20,7 +21,7 @@ from labtool.etcd.health.observe import inspect_cluster
 from labtool.etcd.target import Target
 from labtool.plan.topology import Topology
 from labtool.spec.quorum import quorum_size
-from labtool.wait import poll
+from labtool.wait import poll, retry
 
 REQUIREMENT = "etcd members that are virtual machines (labtool create --vm etcd)"
 # How many of its writes the ledger needs acknowledged before the fault.
@@ -143,14 +144,8 @@ def _lost_writes(target: Target, ledger: Ledger, urls: Sequence[str]) -> list[Op
     Raises:
         LabtoolError: a member did not respond.
     """
-
-    def missing(url: str) -> list[Operation]:
-        for _ in poll(SETTLE_SECONDS * target.patience, every=0.3 * slowdown(target)):
-            with suppress(LabtoolError):
-                return ledger.missing(url)
-        return ledger.missing(url)
-
-    keys = {write.key for url in urls for write in missing(url)}
+    seconds, every = SETTLE_SECONDS * target.patience, 0.3 * slowdown(target)
+    keys = {w.key for url in urls for w in retry(partial(ledger.missing, url), seconds, every)}
     return [write for write in ledger.acknowledged if write.key in keys]
 
 
