@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import base64
 import shlex
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -50,16 +49,8 @@ pipelining = True
 """
 
 
-def lab_variable(
-    topology: Topology, state: Path, images: Mapping[str, str] | None = None
-) -> dict[str, Any]:
-    """Build the `lab` variable from the topology and the values derived from it.
-
-    Args:
-        topology: the lab.
-        state: the lab's state directory.
-        images: per-component overrides of the release's images (see labtool.upgrade).
-    """
+def lab_variable(topology: Topology, state: Path) -> dict[str, Any]:
+    """Build the `lab` variable from the topology and the lab's state directory."""
     members = topology.etcd_members
     ca = state / "pki" / "ca.crt"
     return {
@@ -88,7 +79,6 @@ def lab_variable(
             **versions.images(topology.versions),
             **topology.cni.released_images(topology.versions),
             **{name: image for addon in topology.addons for name, image in addon.images.items()},
-            **(images or {}),
         },
         "etcd_external": topology.etcd_external,
         "families": list(topology.families),
@@ -132,9 +122,7 @@ def node_variable(node: Node) -> dict[str, Any]:
     }
 
 
-def build(
-    topology: Topology, state: Path, images: Mapping[str, str] | None = None
-) -> dict[str, Any]:
+def build(topology: Topology, state: Path) -> dict[str, Any]:
     """Build the inventory as plain data."""
     hosts = {
         n.machine: {
@@ -164,7 +152,7 @@ def build(
     return {
         "all": {
             "hosts": hosts,
-            "vars": {"lab": lab_variable(topology, state, images), **mtu},
+            "vars": {"lab": lab_variable(topology, state), **mtu},
             "children": children,
         }
     }
@@ -205,10 +193,10 @@ def _ssh_variables(state: Path) -> dict[str, Any]:
     }
 
 
-def write(topology: Topology, state: Path, images: Mapping[str, str] | None = None) -> Path:
+def write(topology: Topology, state: Path) -> Path:
     """Write the inventory and Ansible's configuration; return the configuration's path."""
     directory = private_dir(state / "inventory")
-    text = yaml.safe_dump(build(topology, state, images), sort_keys=False, width=1000)
+    text = yaml.safe_dump(build(topology, state), sort_keys=False, width=1000)
     (directory / "hosts.yml").write_text(text, encoding="utf-8")
     config = state / "ansible.cfg"
     config.write_text(

@@ -23,11 +23,10 @@ from labtool.errors import LabtoolError, WaitTimeoutError
 from labtool.kube import api_client, drain, readiness
 from labtool.machines import Provider
 from labtool.pki import Store
-from labtool.plan.components import ELECTED, Role
+from labtool.plan.components import Role
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.restart import after_kubelet, leader, pods_and_units
-from labtool.spec.versions import images
 from labtool.state import lab
 from labtool.upgrade.node_binaries import NodeBinaries
 from labtool.verify import check_registry
@@ -67,22 +66,19 @@ class UpgradeContext:
         """Return the installer of the new release for a node."""
         return NodeBinaries(self.provider, self.after, node, self.bundles[node.name])
 
-    def play(
-        self, tag: str, nodes: Sequence[Node], progress: ProgressCallback, **image: str
-    ) -> None:
+    def play(self, tag: str, nodes: Sequence[Node], progress: ProgressCallback) -> None:
         """Run one play of playbooks/upgrade.yml.
 
         Args:
             tag: the play's tag.
             nodes: the nodes to run on. If empty, all nodes that the play targets.
             progress: called with each task's name.
-            image: images to keep at their current version, with `_` for `-` in component names.
 
         Raises:
             AnsibleError: a task failed. The error includes the task, host and cause.
         """
         state = lab.state(self.after)
-        inventory.write(self.after, state, {k.replace("_", "-"): v for k, v in image.items()})
+        inventory.write(self.after, state)
         limit = [n.machine for n in nodes]
         Playbook("upgrade", state, limit=limit, tags=[tag]).start().follow(progress)
 
@@ -108,18 +104,15 @@ def upgrade_etcd(context: UpgradeContext, node: Node, progress: ProgressCallback
     verify_node(context, node, _ETCD_CHECKS, progress)
 
 
-def upgrade_api_server(context: UpgradeContext, node: Node, progress: ProgressCallback) -> None:
-    """Upgrade a node's API server, and wait until the load balancers route to it again."""
-    old_images = images(context.before.versions)
-    pinned = {name.replace("-", "_"): old_images[name] for name in ELECTED}
-    context.play("control_plane", [node], progress, **pinned)
+def upgrade_control_plane(context: UpgradeContext, node: Node, progress: ProgressCallback) -> None:
+    """Upgrade a node's API server, controller manager and scheduler together.
+
+    The latter two use only the local API server, which stops first. They are therefore never newer
+    than it, and would have to restart with it anyway.
+    """
+    context.play("control_plane", [node], progress)
     progress("waiting for the load balancer")
     pods_and_units.wait_for_balancers(context.provider, context.after, node)
-
-
-def upgrade_controllers(context: UpgradeContext, node: Node, progress: ProgressCallback) -> None:
-    """Upgrade a node's controller manager and scheduler."""
-    context.play("control_plane", [node], progress)
     verify_node(context, node, _CONTROL_PLANE_CHECKS, progress)
 
 

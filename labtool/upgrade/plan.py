@@ -2,15 +2,16 @@
 
 The order follows kubeadm
 (https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-upgrade/) and the version skew
-policy: etcd, then each API server followed by its controllers, then the kubelets, and finally the
+policy: etcd, then each API server with its controllers, then the kubelets, and finally the
 add-ons.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
+from itertools import groupby
 
 from labtool.artifacts import patch_releases
 from labtool.console import Console
@@ -105,6 +106,16 @@ def next_release(current: str) -> str:
 def steps(topology: Topology, new: Versions) -> tuple[UpgradeStep, ...]:
     """Return all steps of an upgrade, in order."""
     return tuple(_steps(topology, new))
+
+
+def batches(pending: Iterable[UpgradeStep]) -> list[tuple[UpgradeStep, ...]]:
+    """Group the steps that run at the same time: all copies, and each node's control plane."""
+
+    def batch_of(step: UpgradeStep) -> tuple[Kind, str]:
+        kind = Kind.API_SERVER if step.kind is Kind.CONTROLLERS else step.kind
+        return kind, "" if kind is Kind.COPY else step.node
+
+    return [tuple(batch) for _, batch in groupby(pending, batch_of)]
 
 
 def _steps(topology: Topology, new: Versions) -> Iterator[UpgradeStep]:

@@ -6,12 +6,13 @@ repeating the command resumes an interrupted upgrade.
 
 from __future__ import annotations
 
+import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from labtool import pki, verify
+from labtool import parallel, pki, verify
 from labtool.ansible import inventory
 from labtool.artifacts.node import node_archive
 from labtool.console import Console
@@ -35,7 +36,7 @@ from labtool.spec.versions import Versions, same_minor
 from labtool.state import lab, operations
 from labtool.upgrade import node_steps
 from labtool.upgrade.node_steps import UpgradeContext
-from labtool.upgrade.plan import Kind, UpgradeStep, steps
+from labtool.upgrade.plan import Kind, UpgradeStep, batches, steps
 from labtool.upgrade.record import Record
 from labtool.wait import poll
 
@@ -45,8 +46,8 @@ _BYTES_PER_NODE = 1_400_000_000
 _NODE_STEPS: dict[Kind, Callable[[UpgradeContext, Node, node_steps.ProgressCallback], None]] = {
     Kind.COPY: node_steps.copy_release,
     Kind.ETCD: node_steps.upgrade_etcd,
-    Kind.API_SERVER: node_steps.upgrade_api_server,
-    Kind.CONTROLLERS: node_steps.upgrade_controllers,
+    Kind.API_SERVER: node_steps.upgrade_control_plane,
+    Kind.CONTROLLERS: node_steps.upgrade_control_plane,
     Kind.NODE: node_steps.upgrade_kubelet,
 }
 
@@ -94,15 +95,12 @@ def upgrade(
         )
         record.save(topology)
         context = replace(context, cordoned=record.cordoned)
-        for step in steps(topology, request.versions):
-            if step.id in record.done or step.kind is Kind.VERIFY:
-                continue
-            title = f"{step.node}: {step.title}" if step.node else step.title.capitalize()
-            with console.step(title) as progress:
-                _run_step(step, context, record, progress.update)
+        planned = steps(topology, request.versions)
+        pending = [s for s in planned if s.id not in record.done and s.kind is not Kind.VERIFY]
+        for batch in batches(pending):
+            with console.step(_title(batch)) as progress:
+                _run_batch(batch, context, record, progress.update)
                 progress.update("")
-            record.done.append(step.id)
-            record.save(topology)
         Record.clear(topology)
     # Verify after clearing the record, so that a failed check does not block repair commands.
     _verify(context.after, console, record.snapshot)
@@ -164,6 +162,36 @@ def _wait_for_api_servers(topology: Topology) -> None:
         f"cannot upgrade: an API server in lab {topology.name} is not ready",
         next_step=f"labtool verify {topology.name} APISERVER",
     )
+
+
+def _title(batch: Sequence[UpgradeStep]) -> str:
+    nodes = ", ".join(dict.fromkeys(step.node for step in batch))
+    title = ", ".join(dict.fromkeys(step.title for step in batch))
+    return f"{nodes}: {title}" if nodes else title[0].upper() + title[1:]
+
+
+def _run_batch(
+    batch: Sequence[UpgradeStep],
+    context: UpgradeContext,
+    record: Record,
+    progress: Callable[[str], None],
+) -> None:
+    """Run a batch on all its nodes concurrently, and record each node's steps as they complete."""
+    lock = threading.Lock()
+
+    def run_on(node: str) -> None:
+        own = [step for step in batch if step.node == node]
+        # One action implements all steps that a node has in a batch.
+        _run_step(own[0], context, record, progress)
+        with lock:
+            record.done += [step.id for step in own]
+            record.save(context.before)
+
+    nodes = list(dict.fromkeys(step.node for step in batch))
+    if len(nodes) == 1:  # in the main thread, which receives Ctrl-C
+        run_on(nodes[0])
+    else:
+        parallel.each(run_on, nodes)
 
 
 def _run_step(

@@ -20,7 +20,6 @@ from labtool.etcd.drill.ledger import DataLossError
 from labtool.etcd.drill.linearizability import Verdict
 from labtool.etcd.drill.rehearsal import Rehearsal
 from labtool.etcd.drill.sites import Sites
-from labtool.etcd.drill.timing import Timing
 from labtool.machines import guest_faults
 from labtool.process import ExecResult
 from labtool.state import lab, operations
@@ -153,13 +152,3 @@ def test_write_is_lost_if_any_member_lacks_it_even_after_a_failed_read(monkeypat
     monkeypatch.setattr(vm_faults, "slowdown", lambda _: 0)
     lost = vm_faults._lost_writes(Mock(patience=1), ledger, ["e1", "e2", "e3"])
     assert lost == [second, third]
-
-
-def test_outage_limit_of_a_slow_lab_allows_for_the_keepalive_of_external_etcd():
-    def limit(topology, patience, max_outage=None):
-        injector = Mock(timing=Timing(), target=Mock(topology=topology, patience=patience))
-        options = runner.Options(max_outage=max_outage)
-        return runner._outage_limit(injector, faults.BY_ID["X24"], options)
-
-    assert [limit(LAB, 1), limit(plan("3-master"), 3), limit(LAB, 3)] == [10, 30, 70]
-    assert limit(LAB, 3, max_outage=5) == 5

@@ -59,14 +59,12 @@ def actions(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     def recorder(action: str) -> Callable[..., Any]:
         return lambda *_, **__: log.append(action)
 
-    def images(topology: Topology, state: Path, images: dict[str, str]) -> None:
-        del state
-        log.extend(f"still {name}" for name, image in images.items() if image.endswith(OLD))
+    def write_inventory(topology: Topology, _state: Path) -> None:
         assert topology.versions.kubernetes == DEFAULT
 
     FakePlaybook.actions = log
     monkeypatch.setattr(node_steps, "Playbook", FakePlaybook)
-    monkeypatch.setattr(inventory, "write", images)
+    monkeypatch.setattr(inventory, "write", write_inventory)
     monkeypatch.setattr(leader, "transfer_leadership", recorder("move leader"))
     monkeypatch.setattr(pods_and_units, "wait_for_balancers", recorder("balancers"))
     monkeypatch.setattr(after_kubelet, "wait", recorder("static pods"))
@@ -117,18 +115,13 @@ def test_external_etcd_upgrade_installs_the_binary_and_restarts_the_unit(
     assert actions == ["move leader", "install", "upgrade etcd on lab-e1", "restart", "verify ETCD"]
 
 
-def test_api_server_is_upgraded_before_the_controllers(actions: list[str], tmp_path: Path) -> None:
-    context = upgrade_context("3-master", tmp_path)
-    run_step(node_steps.upgrade_api_server, context, "m1")
+def test_control_plane_is_verified_after_it_rejoins_the_load_balancer(actions, tmp_path):
+    run_step(node_steps.upgrade_control_plane, upgrade_context("3-master", tmp_path), "m1")
     assert actions == [
-        "still kube-controller-manager",
-        "still kube-scheduler",
         "upgrade control_plane on lab-m1",
         "balancers",
+        "verify APISERVER KCM SCHEDULER",
     ]
-    actions.clear()
-    run_step(node_steps.upgrade_controllers, context, "m1")
-    assert actions == ["upgrade control_plane on lab-m1", "verify APISERVER KCM SCHEDULER"]
 
 
 def test_kubelet_upgrade_drains_installs_and_uncordons(actions: list[str], tmp_path: Path) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
@@ -62,6 +63,8 @@ class World:
                 self.interrupt_at = ""
                 raise KeyboardInterrupt
             self.actions.append(f"{kind}{suffix}")
+            if kind is Kind.COPY:  # they come first, and finish in any order
+                self.actions.sort()
             if kind is Kind.FINALIZE:
                 lab.save(change.after)
 
@@ -123,7 +126,10 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
 
 def expected_actions(topology: Topology) -> list[str]:
     """Return the expected log of a complete upgrade."""
-    return [*[*(s.id for s in steps(topology, REQUEST.versions))][:-1], f"verify {DEFAULT}"]
+    planned = steps(topology, REQUEST.versions)
+    # The action for a node's API server also upgrades its controllers.
+    actions = [s.id for s in planned if s.kind not in {Kind.CONTROLLERS, Kind.VERIFY}]
+    return [*actions, f"verify {DEFAULT}"]
 
 
 def test_upgrade_runs_all_steps_in_order_and_clears_its_record(world: World) -> None:
@@ -220,3 +226,26 @@ def test_upgrade_saves_user_added_keys_before_changing_any_node(world, monkeypat
     with pytest.raises(LabtoolError, match="mine"):
         world.upgrade()
     assert world.actions == []
+
+
+def test_upgrade_copies_to_all_nodes_concurrently(world):
+    barrier = threading.Barrier(4, timeout=60)
+    arrivals = []
+    run._NODE_STEPS[Kind.COPY] = lambda *_: arrivals.append(barrier.wait())
+    world.upgrade()
+    assert sorted(arrivals) == [0, 1, 2, 3]
+
+
+def test_upgrade_records_the_controllers_with_their_api_server(world):
+    world.interrupt_at = "kube-apiserver:m2"
+    with pytest.raises(KeyboardInterrupt):
+        world.upgrade()
+    assert Record.load(world.topology).done[-2:] == ["kube-apiserver:m1", "controllers:m1"]
+
+
+def test_upgrade_resumes_a_record_that_ends_between_an_api_server_and_its_controllers(world):
+    """Earlier releases ran these steps separately."""
+    ids = [step.id for step in steps(world.topology, REQUEST.versions)]
+    Record(DEFAULT, ids[: ids.index("controllers:m1")], [], "/before.db").save(world.topology)
+    world.upgrade()
+    assert world.actions[:2] == ["controllers:m1", "kube-apiserver:m2"]

@@ -16,6 +16,8 @@ MANIFESTS = Path("/etc/kubernetes/manifests")
 CGROUPS = Path("/sys/fs/cgroup")
 PROC = Path("/proc")
 STOP_SECONDS = 20
+# The kubelet's housekeeping can remove a cgroup just before the pod's worker finishes.
+FINISH_SECONDS = 1
 
 
 def stop(paths: list[str]) -> bool:
@@ -46,7 +48,7 @@ def stop(paths: list[str]) -> bool:
     deadline = time.monotonic() + STOP_SECONDS
     while any(cgroup.exists() for cgroup in cgroups) and time.monotonic() < deadline:
         time.sleep(0.05)
-    time.sleep(0.1)  # let the kubelet mark the pod as finished
+    time.sleep(FINISH_SECONDS)
     return False
 
 
