@@ -24,7 +24,7 @@ from labtool.errors import ArtifactError, LabtoolError
 from labtool.host import packages
 
 _ERROR_LINES = 15
-# Inlining and debug information take about half of the compiler's time. The binaries are stripped
+# Inlining and debug information slow the compiler down (docs/speed.md). The binaries are stripped
 # anyway, and the standard library (garbage collector, TLS, JSON) stays fully optimised.
 COMPILER_FLAGS = ("-gcflags=all=-dwarf=false -l", "-gcflags=std=-dwarf=false")
 _DIRECTIVE = re.compile(r"^go (\d+)\.(\d+)(?:\.(\d+))?", re.MULTILINE)

@@ -27,6 +27,7 @@ FakeGo = Callable[..., None]
 # Creates a file named after each package, like `go build -o DIR/`.
 BUILDS = """
 for package in "$@"; do
+  case $package in -*) continue ;; esac
   name=${package##*/}; [ "$name" != v3 ] || { name=${package%/v3}; name=${name##*/}; }
   echo "$package" >&2; echo program >"$out/$name"
 done

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from labtool.artifacts.binaries import prefetch
+from labtool.artifacts.binaries import builder, prefetch
 from labtool.artifacts.binaries.parts import parts
 from labtool.artifacts.cache import store
 from labtool.artifacts.cache.store import Entry
@@ -103,3 +103,20 @@ def test_go_modules_are_prefetched_in_build_order_skipping_c_components(
             time.sleep(0.01)
     directories = [Path(line).parent.name for line in log.read_text().split()]
     assert directories == ["etcd", "coredns"]
+
+
+def test_compiling_ahead_has_low_priority_and_stops_with_the_block(versions, tmp_path, monkeypatch):
+    log, go = tmp_path / "log", tmp_path / "go"
+    go.write_text(
+        f'#!/bin/sh\necho $$ $(nice) $* >{log}.new; mv {log}.new {log}; exec sleep 99\n'
+    )
+    go.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
+    part = parts(versions)[0]
+    with prefetch.compiling(part):
+        assert any(log.exists() for _ in poll(60, every=0.01))
+    pid, niceness, arguments = log.read_text().split(maxsplit=2)
+    assert niceness == "19"
+    # Other flags would fill the cache with entries that the build cannot use.
+    assert arguments.strip().endswith(" ".join(builder.compile_arguments(part)))
+    assert not Path("/proc", pid).exists()
