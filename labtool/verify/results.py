@@ -114,6 +114,7 @@ class Report:
         holds: sentences that describe what still works despite the failures.
         facts: node states and other context of the root-cause analysis.
         notes: harmless manual changes, and warnings about those that will cause a failure.
+        passed_on_retry: the first error of each check that passed only on retry, by ID.
     """
 
     lab: str
@@ -126,6 +127,7 @@ class Report:
     holds: tuple[str, ...] = ()
     facts: Facts = field(default_factory=Facts)
     notes: tuple[Note, ...] = ()
+    passed_on_retry: dict[str, str] = field(default_factory=dict)
 
     @property
     def failed(self) -> tuple[Result, ...]:

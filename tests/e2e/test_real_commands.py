@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import tarfile
 from collections.abc import Iterator
@@ -316,17 +317,20 @@ def test_verify_runs_the_users_own_tests(ha_lab: Lab, tmp_path: Path) -> None:
 
 
 @pytest.mark.ha
-def test_verify_passes_checks_that_succeed_on_retry(ha_lab: Lab) -> None:
+def test_verify_passes_checks_that_succeed_on_retry(ha_lab: Lab, tmp_path: Path) -> None:
     """A node that responds slowly while its pods start is not broken."""
     fail_once = r"printf '#!/bin/sh\nrm $0; exit 1\n' >$0; chmod 755 $0"
     docker_cli("exec", ha_lab.machine("m1"), "sh", "-c", fail_once, "/usr/local/sbin/kubectl")
     drop_one_packet = f"{PRELUDE}\ndrop 'forward: udp dport 8081 quota until 60 bytes drop'"
     ha_lab.on("m1", "bash", "-c", drop_one_packet)
     try:
-        result = ha_lab.run("verify", "SKEW-KUBECTL", "V-CNI-UDP[m1>m2]")
+        result = ha_lab.run("verify", "SKEW-KUBECTL", "V-CNI-UDP[m1>m2]", "--report", str(tmp_path))
     finally:
         ha_lab.on("m1", "bash", "-c", f"{PRELUDE}\npass")
     assert "passed on retry: V-SKEW-KUBECTL[m1], V-CNI-UDP[m1>m2]" in result.err
+    first_errors = json.loads((tmp_path / "verify.json").read_text())["passed_on_retry"]
+    assert "kubectl" in first_errors["V-SKEW-KUBECTL[m1]"]
+    assert "UDP" in first_errors["V-CNI-UDP[m1>m2]"]
     assert "labtool-verify" not in ha_lab.kubectl("get", "pods", "-A").out
     list_namespaces = ("get", "namespaces", "-l", "app.kubernetes.io/managed-by=labtool-verify")
     until(lambda: not ha_lab.kubectl(*list_namespaces).out, 30, "verify's namespaces are gone")

@@ -104,8 +104,7 @@ def pytest_runtestloop(session: pytest.Session) -> bool | None:
     for row in rows:
         _wait_and_report(verify_session, row)
     if verify_session.retry_rows:
-        # The event `doubted` lists the failed rows that are about to be retried.
-        verify_session.emit("doubted", rows=[row.id for row in verify_session.retry_rows])
+        verify_session.emit("retrying", rows=[row.id for row in verify_session.retry_rows])
         verify_session.retry()
         for row in verify_session.retry_rows:
             _wait_and_report(verify_session, row)
@@ -119,6 +118,7 @@ def _wait_and_report(verify_session: Session, row: Row) -> None:
         seconds, failure = verify_session.outcome(row), None
     except Exception as error:  # noqa: BLE001 - any error is the check's result
         if verify_session.queue_retry(row, error):
+            verify_session.emit("first_error", id=row.id, what=str(error).partition("\n")[0])
             return
         seconds = getattr(error, "seconds", 0.0)
         failure = asdict(verify_session.failures.describe(row, error))

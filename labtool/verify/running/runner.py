@@ -111,6 +111,7 @@ def run(  # noqa: PLR0913 - one parameter per CLI option
         started=started.isoformat(timespec="seconds"),
         seconds=round(time.monotonic() - start_time, 1),
         results=results,
+        passed_on_retry=collector.passed_on_retry,
         **_analysis_fields(
             topology, results, replace(collector.facts, machines=stopped), observation
         ),
@@ -121,7 +122,7 @@ def run(  # noqa: PLR0913 - one parameter per CLI option
         )
     report.summarise(run_report, console, show_all=show_all)
     if collector.passed_on_retry:
-        console.info(f"   passed on retry: {report.format_ids(collector.passed_on_retry)}")
+        console.info(f"   passed on retry: {report.format_ids([*collector.passed_on_retry])}")
     return run_report
 
 
@@ -272,16 +273,16 @@ class _ResultCollector:
     def __init__(self, console: Console, total: int, *, show_all: bool) -> None:
         self.results: list[Result] = []
         self.facts = Facts()
-        self._retried: list[str] = []
+        self._first_errors: dict[str, str] = {}
         self._console = console
         self._total = total
         self._show_all = show_all
 
     @property
-    def passed_on_retry(self) -> list[str]:
-        """The IDs of the rows that failed at first and passed on retry."""
+    def passed_on_retry(self) -> dict[str, str]:
+        """The first error of each row that passed on retry, by ID."""
         passed = {result.id for result in self.results if result.passed}
-        return [row for row in self._retried if row in passed]
+        return {row: error for row, error in self._first_errors.items() if row in passed}
 
     def handle(self, event: dict[str, Any], rows: Sequence[Row], step: Step) -> None:
         """Handle one event from the child."""
@@ -290,8 +291,9 @@ class _ResultCollector:
         if event["event"] == "changed":  # admission mutated test objects
             sets = {**self.facts.changed, **event["sets"]}
             self.facts = Facts(changed=sets, changers=tuple(event["by"]))
-        if event["event"] == "doubted":  # failed checks are being retried
-            self._retried += event["rows"]
+        if event["event"] == "first_error":
+            self._first_errors[event["id"]] = event["what"]
+        if event["event"] == "retrying":
             step.update(f"retrying failed checks: {report.format_ids(event['rows'])}")
         if event["event"] == "result":
             self._result(event, next(r for r in rows if r.id == event["id"]))
