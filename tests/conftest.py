@@ -8,6 +8,8 @@ from pathlib import Path
 
 import groups
 import pytest
+import results
+import results_plugin
 from plans import plan
 from xdist.remote import Producer
 from xdist.scheduler import LoadScopeScheduling
@@ -23,8 +25,17 @@ _TIME_BUDGET = 20
 _STARTED = time.monotonic()
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Add the option of `./lab test stale`."""
+    parser.addoption("--minutes", type=float, help="with `stale`: start no test after this time")
+
+
 def pytest_configure(config: pytest.Config) -> None:
-    """Turn group names among the arguments into a marker expression."""
+    """Turn group names among the arguments into a marker expression, and record the results."""
+    for name in groups.GROUPS:
+        config.addinivalue_line("markers", f"{name}: {groups.TABLE[name]['tests']}")
+    stale = "stale" in config.invocation_params.args
+    config.pluginmanager.register(results_plugin.Results(config, results.FILE, stale=stale))
     # pytest-xdist sets COLUMNS in its workers. Subprocesses of tests must not inherit it.
     os.environ.pop("COLUMNS", None)
     # Tests must not contact upstream. Download tests serve releases from localhost.
@@ -89,6 +100,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         if not requested & {"long", *item_groups} and item.path not in named:
             reason = f"./lab test {' '.join(sorted(item_groups))} runs it"
             item.add_marker(pytest.mark.skip(reason=reason))
+            item.stash[groups.EXCLUDED] = True
 
     def cost(item: pytest.Item) -> int:
         # A worker takes a whole file, so quick tests in an e2e file would pull its labs forward.

@@ -3,31 +3,22 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Sequence
+from functools import cache
+from pathlib import Path
 
 import pytest
+import yaml
 
-# Each group is a marker in pyproject.toml, a `./lab test` argument and a row in CONTRIBUTING.md.
-GROUPS = frozenset(
-    {
-        "ha",
-        "etcd",
-        "certs",
-        "nodes",
-        "saves",
-        "upgrade",
-        "ssh",
-        "vm",
-        "cni",
-        "runtimes",
-        "drill",
-        "learn",
-        "addons",
-        "observe",
-        "engines",
-        "stock-host",
-    }
-)
+from labtool.artifacts.digests import digest, tree
+
+ROOT = Path(__file__).resolve().parent.parent
+TABLE = yaml.safe_load((ROOT / "tests/groups.yaml").read_text(encoding="utf-8"))
+GROUPS = frozenset(TABLE) - {"core"}
+_DIRECTORIES = {"labtool": ["labtool/"], "roles": ["roles/", "templates/"], "paths": [""]}
+# Set on the tests of groups that were not requested.
+EXCLUDED = pytest.StashKey[bool]()
 # Tests of behavior that any change can break. Each one slows down every test run.
 CORE = frozenset(
     {
@@ -52,16 +43,60 @@ def groups_of(item: pytest.Item) -> set[str]:
     return {mark.name for mark in item.iter_markers()} & GROUPS
 
 
+def is_live(item: pytest.Item) -> bool:
+    """Return whether a test uses real labs, or belongs to a group."""
+    return bool(groups_of(item)) or any(map(item.get_closest_marker, ("e2e", "molecule")))
+
+
+@cache
+def covering_groups() -> dict[str, set[str]]:
+    """Return the groups that list each path. Paths of modules have no suffix."""
+    listed = defaultdict(set)
+    for group, row in TABLE.items():
+        for key, prefixes in _DIRECTORIES.items():
+            for path in (prefix + name for prefix in prefixes for name in row.get(key, ())):
+                listed[path].add(group)
+    return dict(listed)
+
+
+def groups_for(file: str) -> set[str]:
+    """Return the groups that cover a file, given its path in the repository."""
+    path, listed = Path(file.removesuffix(".py")), covering_groups()
+    return next((listed[str(p)] for p in (path, *path.parents) if str(p) in listed), set())
+
+
+@cache
+def product_files() -> dict[str, set[str]]:
+    """Return the files that live tests cover, each with its groups. Documents are omitted."""
+    roots = {"labtool", "roles", "templates"}
+    roots |= {path for row in TABLE.values() for path in row.get("paths", ())}
+    files = (f"{root}/{name}" for root in roots for name, _ in tree(ROOT / root))
+    return {file: groups_for(file) for file in files if not file.endswith("/README.md")}
+
+
+@cache
+def _group_digest(group: str) -> str:
+    covered = (name for name, groups in product_files().items() if group in {"core", *groups})
+    return digest(group, ((name, ROOT / name) for name in covered))
+
+
+def inputs_digest(item: pytest.Item) -> str:
+    """Return the digest of a test's file, and of the code that its group covers."""
+    group = min(groups_of(item), default="core")
+    return digest(_group_digest(group), [("test", item.path)])[:12]
+
+
 def parse_arguments(arguments: Sequence[str], expression: str) -> tuple[list[str], str]:
     """Move group names from the arguments into the -m expression.
 
     For example, `etcd certs` becomes `etcd or certs`, combined with any existing expression.
     """
-    named = [arg for arg in arguments if arg in GROUPS | {"all"}]
+    named = [arg for arg in arguments if arg in GROUPS | {"all", "stale"}]
     if not named:
         return list(arguments), expression
+    chosen = [name for name in named if name in GROUPS]
     # Every test in a group is also marked `long`.
-    requested = "long or not long" if "all" in named else " or ".join(named)
+    requested = "long or not long" if "all" in named or not chosen else " or ".join(chosen)
     combined = f"({requested}) and ({expression})" if expression else requested
     return [arg for arg in arguments if arg not in named], combined
 

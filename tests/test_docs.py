@@ -4,11 +4,8 @@ from __future__ import annotations
 
 import importlib.util
 import re
-from fnmatch import fnmatch
 from pathlib import Path
 from types import ModuleType
-
-import pytest
 
 _ROOT = Path(__file__).resolve().parent.parent
 
@@ -39,24 +36,3 @@ def test_relative_docs_links_point_to_existing_files() -> None:
         if "://" not in target
     ]
     assert [f"{p.name}: {t}" for p, t in links if not (p.parent / t).exists()] == []
-
-
-@pytest.mark.parametrize(("column", "directories"), [(2, ["labtool"]), (3, ["roles", "templates"])])
-def test_contributing_maps_every_package_and_role_to_a_test_group(
-    column: int, directories: list[str]
-) -> None:
-    page = (_ROOT / "CONTRIBUTING.md").read_text(encoding="utf-8")
-    table = page.partition("\n| group |")[2].partition("\n\n")[0]
-    rows = [line.split("|")[column] for line in table.splitlines() if line.startswith("| ")]
-    listed = {name for row in rows for name in re.findall(r"`(\w[\w/]*[\w*])`", row)}
-    parts = [part for directory in directories for part in (_ROOT / directory).iterdir()]
-    existing = {p.stem for p in parts if p.suffix == ".py" or any(p.glob("[!_]*"))} - {
-        "__pycache__"
-    }
-    unlisted = {name for name in existing if not any(fnmatch(name, pattern) for pattern in listed)}
-    assert unlisted == set(), "the table of groups in CONTRIBUTING.md lacks these"
-    kinds = [(directory, suffix) for directory in directories for suffix in ("", ".py")]
-    stale = [
-        n for n in listed if not any(any((_ROOT / f).glob(f"{n}{suffix}")) for f, suffix in kinds)
-    ]
-    assert stale == [], "the table lists these, but they do not exist"

@@ -9,6 +9,7 @@ from types import ModuleType
 
 import groups
 import pytest
+import yaml
 
 E2E_FILES = sorted(Path(__file__).parent.joinpath("e2e").rglob("*.py"))
 
@@ -34,8 +35,7 @@ def test_e2e_tests_refer_only_to_existing_labtool_names(file: Path) -> None:
 
 def test_each_e2e_test_is_in_the_core_or_in_one_group(request: pytest.FixtureRequest) -> None:
     """A test without a group marker would silently slow down every run."""
-    kinds = ("e2e", "molecule")
-    real = [i for i in request.session.items if any(map(i.get_closest_marker, kinds))]
+    real = [item for item in request.session.items if groups.is_live(item)]
     if not real:
         pytest.skip("no test on real labs was collected")
     assert not [item.nodeid for item in real if len(groups.groups_of(item)) > 1]
@@ -51,6 +51,8 @@ def test_each_e2e_test_is_in_the_core_or_in_one_group(request: pytest.FixtureReq
         (["etcd", "certs", "tests/e2e"], "", ["tests/e2e"], "etcd or certs"),
         (["ha"], "not molecule", [], "(ha) and (not molecule)"),
         (["all", "ha"], "", [], "long or not long"),
+        (["stale"], "", [], "long or not long"),
+        (["stale", "ha", "etcd"], "", [], "ha or etcd"),
     ],
 )
 def test_test_group_arguments_become_a_marker_expression(
@@ -75,3 +77,41 @@ def test_test_group_arguments_become_a_marker_expression(
 def test_negated_test_groups_are_not_selected(expression: str, expected: set[str]) -> None:
     """Otherwise, `-m 'not ha'` would run all other groups, which takes hours."""
     assert groups.selected_markers(expression) == expected
+
+
+def test_every_product_file_has_a_group():
+    assert [file for file, names in groups.product_files().items() if not names] == []
+
+
+def test_every_path_of_a_group_exists():
+    def exists(path):
+        return any((groups.ROOT / f"{path}{suffix}").exists() for suffix in ("", ".py"))
+
+    # A role may have no templates, and an image's templates have no role.
+    missing = [
+        path
+        for path in groups.covering_groups()
+        if not exists(path.replace("roles/", "templates/"))
+        and not exists(path.replace("templates/", "roles/"))
+    ]
+    assert missing == []
+
+
+@pytest.mark.parametrize(
+    ("file", "expected"),
+    [
+        ("labtool/etcd/target.py", {"etcd"}),
+        ("labtool/etcd/drill/runner.py", {"drill"}),
+        ("labtool/etcd/drill/vm_faults.py", {"vm"}),
+        ("templates/addons/a.j2", {"addons"}),
+        ("labtool/spec/host_access.py", {"engines"}),
+        ("docs/etcd.md", set()),
+    ],
+)
+def test_the_most_specific_path_selects_the_groups(file, expected):
+    assert groups.groups_for(file) == expected
+
+
+def test_hosted_workflow_runs_every_group():
+    jobs = yaml.safe_load((groups.ROOT / ".github/workflows/groups.yml").read_text())["jobs"]
+    assert set(jobs["group"]["strategy"]["matrix"]["group"]) == groups.GROUPS

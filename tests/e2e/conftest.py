@@ -10,22 +10,22 @@ from typing import Any
 
 import kubeadm
 import pytest
-from harness import RELEASE, CommandLine, Lab, Labs, assert_no_trace, execute
+import results_plugin
+from harness import RELEASE, RETRIED_CHECKS, CommandLine, Lab, Labs, assert_no_trace, execute
 from headlamp import headlamp_image
 
 from labtool import paths
-from labtool.artifacts.cni.cni_images import cached_names
 from labtool.artifacts.container_images.imported_images import ImportedImage, for_lab
 from labtool.errors import LabtoolError
 from labtool.etcd import executables
 from labtool.etcd.executables import Binaries
 from labtool.plan.addons import ADD_ONS
 from labtool.plan.cni.calico import CALICO
-from labtool.plan.cni.cilium import CILIUM
 
 _SHARED_LABS = (
     *(
         "small_lab",
+        "node_lab",
         "worker_lab",
         "etcd_lab",
         "pair_lab",
@@ -92,6 +92,9 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         return item.get_closest_marker("engine_restart") is not None, last, not drill
 
     items.sort(key=sort_key)
+    for item in items:
+        if labs := shared_labs_of(item):
+            item.stash[results_plugin.LAB] = labs[-1]
 
 
 @pytest.hookimpl(wrapper=True)
@@ -159,6 +162,12 @@ def small_lab(labs: Labs, tmp_path_factory: pytest.TempPathFactory) -> Lab:
 
 
 @pytest.fixture(scope="session")
+def node_lab(labs: Labs) -> Lab:
+    """One node with the default settings."""
+    return labs.create("1-node", "node")
+
+
+@pytest.fixture(scope="session")
 def kubeadm_lab(labs: Labs) -> Lab:
     """Three control-plane nodes and a worker, joined with kubeadm in a blank lab."""
     return kubeadm.build_cluster(labs.create("3-master-1-worker", "kubeadm", "--blank"))
@@ -217,23 +226,17 @@ def calico_lab(calico_images: object, labs: Labs) -> Lab:
 
 @pytest.fixture(scope="session")
 def bgp_lab(calico_images: tuple[ImportedImage, ...], labs: Labs) -> Lab:
-    """Like `calico_lab`, but with BGP routing. Skips the test if the image lacks BIRD."""
+    """Like `calico_lab`, but with BGP routing. The image must have BIRD."""
     if not any(image.read("bird") for image in calico_images):
-        pytest.skip("the imported quay.io/calico/node image has no bird binary")
+        pytest.fail("the imported quay.io/calico/node image has no bird binary")
     options = ("--cni", "calico", "--set", "calico.routing=bgp")
     return labs.create("1-master-1-worker", "bgp", *options)
 
 
 @pytest.fixture(scope="session")
-def cilium_images() -> None:
-    """Skip the test unless Cilium's images were already built or imported."""
-    missing = sorted(
-        set(CILIUM.released_images(RELEASE).values()) - cached_names(RELEASE, "cilium")
-    )
-    if missing:
-        pytest.skip(
-            f"not in the cache: {', '.join(missing)}; run labtool create --cni cilium first"
-        )
+def cilium_images(cli: CommandLine) -> None:
+    """Cilium's images, which are built if they were not imported."""
+    cli.run("artifacts", "build", "--cni", "cilium", timeout=5400)
 
 
 @pytest.fixture(scope="session")
@@ -279,26 +282,27 @@ def pending_tests(request: pytest.FixtureRequest) -> dict[str, set[str]]:
 def _manage_shared_labs(
     request: pytest.FixtureRequest,
     pending_tests: dict[str, set[str]],
-    record_property: Callable[[str, float], None],
+    record_property: Callable[[str, object], None],
 ) -> Iterator[None]:
     """Repair this test's shared labs if necessary, and delete those that no later test uses.
 
-    A deleted lab must leave nothing behind. This fixture also records the timings that
-    tests/conftest.py prints in its summary.
+    A deleted lab must leave nothing behind. This fixture also records the timings and the retried
+    checks for the summary.
     """
     used: dict[str, Lab] = {n: request.getfixturevalue(n) for n in shared_labs_of(request.node)}
     if "ha_lab" in used:
         record_property("built", request.getfixturevalue("built"))
         record_property("created", used["ha_lab"].created.seconds)
-    for lab in used.values():
-        if lab.needs_repair:
-            lab.heal()
     yield
+    while RETRIED_CHECKS:
+        record_property(results_plugin.RETRIED, RETRIED_CHECKS.pop(0))
     for name, lab in used.items():
         pending_tests[name].discard(request.node.nodeid)
         if not pending_tests[name]:
             lab.delete()
             assert_no_trace(lab.cli, lab.name)
+        elif lab.needs_repair:
+            lab.heal()
 
 
 @pytest.fixture

@@ -35,6 +35,8 @@ _RESET_SIGINT = ("env", "--default-signal=INT")
 # The typical duration of `create` on a fast host.
 USUAL_SECONDS = 6
 USUAL_SECONDS_PER_NODE = 3
+# The checks that passed only on retry during the current test, with their first errors.
+RETRIED_CHECKS: list[str] = []
 _ETCDCTL = (
     "etcdctl",
     f"--cacert={ETCD_PKI}/ca.crt",
@@ -291,6 +293,8 @@ class Lab:
         """Verify the given areas or all of them, assert success, and return the rows."""
         result = self.run("verify", *areas, "--json", code=None)
         rows: list[dict[str, Any]] = result.data["results"]
+        retried = result.data["passed_on_retry"]
+        RETRIED_CHECKS.extend(f"{check}: {error}" for check, error in retried.items())
         failures = {r["id"]: r["failure"] for r in rows if r["failure"]}
         assert not failures, {row: (f["what"], f["got"]) for row, f in failures.items()}
         assert result.code == 0, result
@@ -393,7 +397,7 @@ class Lab:
 
     @contextmanager
     def broken(self) -> Iterator[None]:
-        """Let the block break the lab. Repair it afterwards, or before the next test on failure."""
+        """Let the block break the lab. Repair it afterwards, or after the test on failure."""
         self.needs_repair = True
         yield
         self.heal()
@@ -406,12 +410,13 @@ class Lab:
         self.needs_repair = False
 
     def heal(self) -> None:
-        """Repair the lab with `create`. If that fails, delete and recreate it."""
-        healed = self.create(code=None)
-        if healed.code != 0:
+        """Repair the lab with `create`. If that fails, recreate it for later tests, and fail."""
+        repair = self.create(code=None)
+        if repair.code != 0:
             self.run("delete", "--yes")
             self.create()
         self.needs_repair = False
+        assert repair.code == 0, f"create did not repair the lab, so it was recreated:\n{repair}"
 
     def delete(self) -> CommandResult:
         """Delete the lab."""

@@ -8,7 +8,7 @@ import conformance_suite
 import pytest
 from harness import Lab
 
-pytestmark = [pytest.mark.e2e, pytest.mark.upgrade]
+pytestmark = [pytest.mark.e2e, pytest.mark.conformance]
 
 # Twelve processes saturate two cores. Twenty are barely faster, and the load balancer then marks
 # overloaded control-plane nodes as down.

@@ -5,7 +5,7 @@ import yaml
 from harness import AGNHOST, ETCD_PKI
 from kubeadm import eventually, ssh
 
-pytestmark = [pytest.mark.e2e, pytest.mark.nodes]
+pytestmark = [pytest.mark.e2e, pytest.mark.kubeadm]
 MANIFESTS = "/etc/kubernetes/manifests"
 ETCDCTL = (
     f"ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:2379 --cacert={ETCD_PKI}/ca.crt "

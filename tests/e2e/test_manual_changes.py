@@ -7,7 +7,7 @@ import sys
 import pytest
 from harness import AGNHOST, ROOT, execute, until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.nodes]
+pytestmark = [pytest.mark.e2e, pytest.mark.drift]
 
 K8S = "/etc/kubernetes"
 KUBECTL = f"kubectl --kubeconfig={K8S}/super-admin.conf -n kube-system"

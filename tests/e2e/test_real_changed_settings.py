@@ -13,7 +13,7 @@ import yaml
 from harness import ROOT, CommandResult, Lab, docker_cli, until
 from registry import Image, certificate, serving
 
-pytestmark = [pytest.mark.e2e, pytest.mark.upgrade]
+pytestmark = [pytest.mark.e2e, pytest.mark.settings]
 
 SCHEDULER = "control_plane/etc/kubernetes/manifests/kube-scheduler.yaml.j2"
 COMPONENTS = (

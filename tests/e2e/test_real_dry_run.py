@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-pytestmark = [pytest.mark.e2e, pytest.mark.nodes]
+pytestmark = [pytest.mark.e2e, pytest.mark.settings]
 
 
 def test_dry_run_predicts_a_new_lab_and_leaves_an_existing_one_unchanged(cli, labs):

@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 import json
-import subprocess
-import sys
-import sysconfig
 from collections.abc import Iterator
-from pathlib import Path
 
+import earlier_releases
 import pytest
 from harness import ROOT, CommandLine, Lab, Labs, docker_cli, execute, until
 
 from labtool.spec import versions
 
-pytestmark = [pytest.mark.e2e, pytest.mark.long]
+pytestmark = [pytest.mark.e2e, pytest.mark.compatibility]
 
 OLD_COMMIT = "1b655f1"
 SAVE = ROOT / "tests" / "released" / OLD_COMMIT / "kept-first.labtool"
@@ -23,10 +20,10 @@ SUBNET = "172.30.0.0/24"  # fixed by the certificates in the save
 
 @pytest.fixture
 def loaded_lab(cli: CommandLine) -> Iterator[Lab]:
-    """The lab loaded from the old save. Skips the test if its subnet is in use."""
+    """The lab loaded from the old save. Its subnet must be free."""
     networks = docker_cli("network", "ls", "-q").out.split()
     if SUBNET in docker_cli("network", "inspect", *networks).out:
-        pytest.skip(f"another lab uses {SUBNET}, which this save's certificates require")
+        pytest.fail(f"another lab uses {SUBNET}, which this save's certificates require")
     result = cli.run("load", "--from", str(SAVE), "--yes", timeout=600)
     yield Lab(cli, "kept", (), result)
     cli.run("delete", "kept", "--yes", code=None)
@@ -39,7 +36,6 @@ def assert_user_data_intact(lab: Lab) -> None:
     lab.kubectl("rollout", "status", "deployment/web", "--timeout=120s", timeout=150)
 
 
-@pytest.mark.saves
 def test_save_from_an_earlier_release_loads_with_its_data(loaded_lab: Lab) -> None:
     """The save's node image can no longer be built, so loading upgrades the patch version."""
     assert "restoring onto the current" in " ".join(loaded_lab.created.err.split())
@@ -65,10 +61,7 @@ def test_save_from_an_earlier_release_loads_with_its_data(loaded_lab: Lab) -> No
 def old_cli(cli: CommandLine, tmp_path_factory: pytest.TempPathFactory) -> CommandLine:
     """The old labtool with the current pinned releases, because its own can no longer be built."""
     directory = tmp_path_factory.mktemp("then")
-    archive = directory / "then.tar"
-    if execute("git", "-C", str(ROOT), "archive", "-o", str(archive), OLD_COMMIT, code=None).code:
-        pytest.skip(f"this clone has no commit {OLD_COMMIT}")
-    execute("tar", "-xf", str(archive), "-C", str(directory))
+    command = earlier_releases.install(OLD_COMMIT, directory)
     execute("rm", "-r", str(directory / "artifacts"))
     execute("cp", "-r", str(ROOT / "artifacts"), str(directory))
     releases = {name: v.as_dict() for name, v in versions.RELEASES.items()}
@@ -79,29 +72,9 @@ def old_cli(cli: CommandLine, tmp_path_factory: pytest.TempPathFactory) -> Comma
             "            for name, row in _TODAY.items()}\n"
             "DEFAULT = next(reversed(RELEASES))\n"
         )
-    command = _environment(directory)
-    result = subprocess.run([*command, "--version"], capture_output=True, text=True, check=False)
-    if result.returncode:
-        pytest.skip(
-            f"labtool of {OLD_COMMIT} doesn't run with today's packages: {result.stderr[-300:]}"
-        )
     return CommandLine(cli.home, cli.cache, command)
 
 
-def _environment(directory: Path) -> tuple[str, ...]:
-    """Create a virtual environment with labtool from a directory and the current dependencies."""
-    execute(sys.executable, "-m", "venv", "--without-pip", str(directory / "env"))
-    (site,) = (directory / "env").glob("lib/python*/site-packages")
-    # The old labtool needs this package, and the current one does not.
-    execute(sys.executable, "-m", "pip", "install", "--quiet", "--target", str(site), "tenacity>=9")
-    (site / "then.pth").write_text(
-        f"{directory}\n{sysconfig.get_path('purelib')}\n", encoding="utf-8"
-    )
-    # `python -m` imports labtool from the working directory first.
-    return ("env", "-C", str(directory), str(directory / "env" / "bin" / "python"), "-m", "labtool")
-
-
-@pytest.mark.upgrade
 def test_current_commands_work_on_a_lab_from_an_earlier_release(
     labs: Labs, old_cli: CommandLine
 ) -> None:

@@ -12,7 +12,7 @@ from writer import Writer
 
 from labtool.host.host_facts import free_port
 
-pytestmark = [pytest.mark.e2e, pytest.mark.nodes]
+pytestmark = [pytest.mark.e2e, pytest.mark.settings]
 
 
 def reaches_ssh(port: int) -> bool:

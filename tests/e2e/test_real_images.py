@@ -8,7 +8,7 @@ from harness import docker_cli
 
 from labtool.artifacts.container_images.archives import zstd
 
-pytestmark = [pytest.mark.e2e, pytest.mark.nodes]
+pytestmark = [pytest.mark.e2e, pytest.mark.images]
 # Nothing listens there, so no pull can leave the lab.
 OFFLINE = ("--set", "proxy.https=http://127.0.0.1:9")
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from harness import Lab, Labs, docker_cli
 
-pytestmark = [pytest.mark.e2e, pytest.mark.upgrade]
+pytestmark = [pytest.mark.e2e, pytest.mark.settings]
 
 HEAD = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
 AUDIT_POLICY = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n"

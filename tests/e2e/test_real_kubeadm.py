@@ -4,7 +4,7 @@ import pytest
 from harness import RELEASE
 from kubeadm import build_cluster, eventually, ssh
 
-pytestmark = [pytest.mark.e2e, pytest.mark.upgrade]
+pytestmark = [pytest.mark.e2e, pytest.mark.kubeadm]
 
 
 def test_a_hand_built_control_plane_passes_verify(kubeadm_lab):

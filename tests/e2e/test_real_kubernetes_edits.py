@@ -69,7 +69,7 @@ EXPECTED_NODE_EDITS = {
 }
 
 
-@pytest.mark.nodes
+@pytest.mark.drift
 @pytest.mark.parametrize(
     "command",
     [
@@ -132,7 +132,7 @@ def extra_host(lab: Lab) -> Iterator[str]:
         docker_cli("rm", "--force", "--volumes", name, code=None)
 
 
-@pytest.mark.nodes
+@pytest.mark.drift
 def test_extra_host_joins_the_lab_with_the_kubeadm_join_command(edited_lab: Lab) -> None:
     """The node becomes Ready and runs a pod, whose logs are readable once its CSR is approved."""
     command = edited_lab.on("m1", "kubeadm", "token", "create", "--print-join-command").out.split()
@@ -158,7 +158,7 @@ def test_extra_host_joins_the_lab_with_the_kubeadm_join_command(edited_lab: Lab)
         edited_lab.kubectl("delete", "pod", "there", "--now")
 
 
-@pytest.mark.nodes
+@pytest.mark.drift
 def test_restart_gives_pods_the_hosts_current_name_servers(edited_lab: Lab, tmp_path: Path) -> None:
     """This simulates moving to another network or a VPN. Only labtool sees the new resolv.conf."""
     file = tmp_path / "resolv.conf"

@@ -122,7 +122,7 @@ def test_ansible_modules_run_through_a_persistent_session(small_lab: Lab) -> Non
         session.run(module)
 
 
-@pytest.mark.upgrade
+@pytest.mark.settings
 def test_create_rejects_conflicting_settings_for_an_existing_lab(ha_lab: Lab) -> None:
     """The error shows the current and the requested value of each field."""
     ids = ha_lab.machines()

@@ -2,29 +2,20 @@
 
 from __future__ import annotations
 
-import sys
-import sysconfig
-
+import earlier_releases
 import pytest
-from harness import ROOT, CommandLine, Lab, execute
+from harness import CommandLine, Lab
 
 from labtool.host.host_facts import free_port
 
-pytestmark = [pytest.mark.e2e, pytest.mark.saves]
+pytestmark = [pytest.mark.e2e, pytest.mark.compatibility]
 
 COMMIT = "007a6692"
 
 
 @pytest.fixture(scope="module")
 def old_cli(cli, tmp_path_factory):
-    source = tmp_path_factory.mktemp("old")
-    if execute("git", "-C", str(ROOT), "archive", f"-o{source}/tar", COMMIT, code=None).code:
-        pytest.skip(f"this clone has no commit {COMMIT}")
-    execute("tar", "-xf", "tar", cwd=source)
-    execute(sys.executable, "-m", "venv", "--without-pip", f"{source}/env")
-    (site,) = source.glob("env/lib/python*/site-packages")
-    (site / "old.pth").write_text(f"{source}\n{sysconfig.get_path('purelib')}\n")
-    command = ("env", "-C", str(source), f"{source}/env/bin/python", "-m", "labtool")
+    command = earlier_releases.install(COMMIT, tmp_path_factory.mktemp("old"))
     return CommandLine(cli.home, cli.cache, command)
 
 

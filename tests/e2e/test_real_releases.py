@@ -30,7 +30,7 @@ from labtool.spec.versions import DEFAULT, RELEASES
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "artifacts" / "releases"))
 from loopback import INDEX, MANIFEST, Upstream, record, serving
 
-pytestmark = [pytest.mark.e2e, pytest.mark.saves]
+pytestmark = [pytest.mark.e2e, pytest.mark.images]
 VERSIONS = RELEASES[DEFAULT]
 TAG = "labtool/bundle-test:1"
 _CONFIG = """\

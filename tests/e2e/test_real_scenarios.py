@@ -41,9 +41,21 @@ def self_test(lab: Lab, name: str) -> None:
     assert result.out.count("fails as expected") == len(library.find(name).mistakes)
 
 
-@pytest.mark.parametrize("name", [s.id for s in ALL if s.balancers == 1 and not s.addons])
-def test_scenario_passes_its_self_test(ha_lab: Lab, name: str) -> None:
+PLAIN = [scenario for scenario in ALL if scenario.balancers == 1 and not scenario.addons]
+
+
+@pytest.mark.parametrize("name", [s.id for s in PLAIN if s.topology == "1-node"])
+def test_single_node_scenario_passes_its_self_test(node_lab: Lab, name: str) -> None:
+    self_test(node_lab, name)
+
+
+@pytest.mark.parametrize("name", [s.id for s in PLAIN if s.topology == "3-master"])
+def test_ha_scenario_passes_its_self_test(ha_lab: Lab, name: str) -> None:
     self_test(ha_lab, name)
+
+
+def test_every_scenario_declares_a_topology_that_these_tests_create():
+    assert {scenario.topology for scenario in PLAIN} == {"1-node", "3-master"}
 
 
 def test_scenarios_for_two_load_balancers_pass_their_self_tests(labs: Labs) -> None:
@@ -174,3 +186,7 @@ def test_exam_tracks_tasks_and_reports_the_score(ha_lab: Lab, tmp_path: Path) ->
 
 def test_lab_passes_verify_after_all_scenarios(ha_lab: Lab) -> None:
     assert ha_lab.verified()
+
+
+def test_single_node_lab_passes_verify_after_all_scenarios(node_lab: Lab) -> None:
+    assert node_lab.verified()

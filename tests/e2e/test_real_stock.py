@@ -13,7 +13,7 @@ from kubeadm import FLANNEL, ssh
 from test_real_commands import local_image  # noqa: F401 - a fixture
 from test_real_kubeadm import install
 
-pytestmark = [pytest.mark.e2e, pytest.mark.upgrade]
+pytestmark = [pytest.mark.e2e, pytest.mark.kubeadm]
 
 CONTROL_PLANE, WORKER = NODES = ("controlplane", "node01")
 NAMES = ("--node-names", ",".join(NODES))

@@ -6,7 +6,7 @@ import pytest
 from harness import RELEASE
 from kubeadm import ssh
 
-pytestmark = [pytest.mark.e2e, pytest.mark.upgrade]
+pytestmark = [pytest.mark.e2e, pytest.mark.kubeadm]
 
 
 @pytest.fixture(scope="module")

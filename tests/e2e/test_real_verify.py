@@ -9,7 +9,7 @@ from breaks import customizations
 from breaks.injection import failure_messages, inject
 from harness import execute
 
-pytestmark = [pytest.mark.e2e, pytest.mark.nodes]
+pytestmark = [pytest.mark.e2e, pytest.mark.verify]
 
 ADMIN = "/etc/kubernetes/admin.conf"
 # The user of kubernetes.io's "Issue a Certificate for a Kubernetes API Client", valid for a day.

@@ -196,3 +196,15 @@ def install_wheel(directory: Path) -> Path:
     (site / "zz-borrowed.pth").write_text(f"{borrowed}\n", encoding="utf-8")
     shutil.rmtree(copy)
     return venv / "bin" / "labtool"
+
+
+@pytest.mark.nodes
+def test_harness_recreates_a_lab_that_create_cannot_repair_and_fails(labs: Labs) -> None:
+    lab = labs.create("1-node", "heal")
+    before = lab.machines()
+    shutil.rmtree(lab.state / "pki")
+    with pytest.raises(AssertionError, match="create did not repair the lab"):
+        lab.heal()
+    assert lab.machines() != before
+    assert lab.ready_nodes() == {"m1"}
+    lab.delete()

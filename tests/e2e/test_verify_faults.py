@@ -156,7 +156,7 @@ def _assert_detected(lab: Lab, batch: Batch) -> None:
 @pytest.mark.e2e
 @pytest.mark.parametrize(
     "batch",
-    [CORE_BATCH, *(pytest.param(batch, marks=pytest.mark.ha) for batch in HA_BATCHES)],
+    [CORE_BATCH, *(pytest.param(batch, marks=pytest.mark.verify) for batch in HA_BATCHES)],
     ids=lambda batch: batch.name.replace(" ", "-"),
 )
 def test_verify_detects_faults_on_an_ha_lab(ha_lab: Lab, batch: Batch) -> None:
@@ -164,7 +164,7 @@ def test_verify_detects_faults_on_an_ha_lab(ha_lab: Lab, batch: Batch) -> None:
 
 
 @pytest.mark.e2e
-@pytest.mark.nodes
+@pytest.mark.verify
 def test_verify_detects_faults_on_a_worker(worker_lab: Lab) -> None:
     _assert_detected(worker_lab, WORKER)
 
@@ -209,7 +209,7 @@ def test_verify_detects_cilium_faults(cilium_lab: Lab, batch: Batch) -> None:
 
 
 @pytest.mark.e2e
-@pytest.mark.ha
+@pytest.mark.verify
 def test_verify_detects_faults_on_two_load_balancers(pair_lab: Lab) -> None:
     _assert_detected(pair_lab, TWO_BALANCERS)
 

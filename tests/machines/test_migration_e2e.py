@@ -20,7 +20,7 @@ from labtool.spec import lab_yaml
 from labtool.spec.versions import DEFAULT, RELEASES
 from labtool.state.lab import save
 
-pytestmark = [pytest.mark.e2e, pytest.mark.upgrade]
+pytestmark = [pytest.mark.e2e, pytest.mark.compatibility]
 
 
 def test_interrupted_container_migration_preserves_node_files(monkeypatch, tmp_path):

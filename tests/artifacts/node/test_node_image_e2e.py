@@ -21,7 +21,7 @@ from labtool.spec import lab_yaml
 from labtool.spec.versions import DEFAULT, RELEASES
 from labtool.state import lab
 
-pytestmark = [pytest.mark.e2e, pytest.mark.nodes]
+pytestmark = [pytest.mark.e2e, pytest.mark.images]
 
 VERSIONS = RELEASES[DEFAULT]
 AGNHOST = f"registry.k8s.io/e2e-test-images/agnhost:{VERSIONS.agnhost}"

@@ -1,0 +1,90 @@
+---
+# The live tests, with one job for each group of tests/groups.yaml.
+name: Test groups
+
+"on":
+  schedule:
+    - cron: "17 1 * * 6"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+env:
+  LABTOOL_SOURCE: build
+  LABTOOL_CACHE: /home/runner/labtool-cache
+
+jobs:
+  # The tests use source-built binaries, so build them once for all jobs.
+  core:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - name: Set up the host
+        run: sudo sh labtool/preflight/setup-host.sh
+      - run: ./lab test
+      - uses: actions/cache/save@v4
+        with:
+          path: ${{ env.LABTOOL_CACHE }}
+          key: binaries-${{ github.run_id }}
+
+  group:
+    name: ${{ matrix.group }}
+    needs: core
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        group:
+          - ha
+          - verify
+          - nodes
+          - images
+          - settings
+          - drift
+          - kubeadm
+          - etcd
+          - drill
+          - certs
+          - saves
+          - compatibility
+          - upgrade
+          - conformance
+          - ssh
+          - vm
+          - cni
+          - runtimes
+          - addons
+          - learn
+          - observe
+          - engines
+          - stock-host
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+          fetch-depth: 0  # for the earlier releases
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - name: Set up the host
+        run: sudo sh labtool/preflight/setup-host.sh
+      - uses: actions/cache/restore@v4
+        with:
+          path: ${{ env.LABTOOL_CACHE }}
+          key: binaries-${{ github.run_id }}
+      - run: ./lab test ${{ matrix.group }}
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: results-${{ matrix.group }}
+          path: tests/results.tsv

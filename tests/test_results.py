@@ -1,0 +1,143 @@
+"""Tests for the record of live tests and `./lab test stale`, which run pytest on a sample suite."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+
+import groups
+import pytest
+import results
+from results import Result
+
+SUITE = """
+import os, pathlib, signal, time
+import pytest
+
+pytestmark = [pytest.mark.e2e, pytest.mark.etcd]
+
+@pytest.fixture(autouse=True)
+def log(request):
+    with open("order", "a") as file:
+        print(request.node.name, file=file)
+
+@pytest.fixture
+def leaks():
+    yield
+    raise RuntimeError
+
+def test_passes(record_property):
+    record_property("retried", "V-DNS[m1]: timed out")
+    time.sleep(float(os.environ.get("SLEEP", 0)))
+
+def test_fails():
+    if os.environ.get("INTERRUPT"):
+        signal.raise_signal(signal.SIGINT)
+    assert pathlib.Path("fixed").exists()
+
+def test_skips():
+    pytest.skip("no\\tloop device")
+
+def test_leaks(leaks):
+    pass
+"""
+
+
+class Project:
+    """A project with this one's test configuration, and a sample suite."""
+
+    def __init__(self, root):
+        self.root = root
+        (root / "tests").mkdir()
+        for pattern in ("conftest.py", "groups.*", "plans.py", "results*.py"):
+            for file in (groups.ROOT / "tests").glob(pattern):
+                shutil.copy(file, root / "tests")
+        (root / "pytest.ini").write_text("[pytest]\ntestpaths=tests\nmarkers=\n e2e\n long\n")
+        (root / "tests/test_sample.py").write_text(SUITE)
+
+    def run(self, *arguments):
+        """Run pytest, and return its output and the names of the tests that it started."""
+        order = self.root / "order"
+        order.write_text("")
+        argv = [sys.executable, "-m", "pytest", *arguments]
+        done = subprocess.run(argv, cwd=self.root, capture_output=True, text=True, check=False)
+        return done.stdout + done.stderr, order.read_text().split()
+
+    @property
+    def record(self):
+        stored = results.read(self.root / "tests/results.tsv")
+        return {test.rpartition("::test_")[2]: result for test, result in stored.items()}
+
+    @property
+    def outcomes(self):
+        return {name: result.outcome for name, result in self.record.items()}
+
+
+@pytest.fixture
+def project(tmp_path):
+    return Project(tmp_path)
+
+
+def test_stale_records_each_outcome_and_then_runs_only_tests_without_a_current_pass(project):
+    output, _ = project.run("stale", "-n2")
+    expected = {"passes": "passed", "fails": "failed", "skips": "skipped", "leaks": "failed"}
+    assert project.outcomes == expected, output
+    assert project.record["skips"].note == "no loop device"
+    assert project.record["passes"].note == "passed on retry: V-DNS[m1]: timed out"
+    assert "test_passes: passed on retry: V-DNS[m1]" in output
+    (project.root / "fixed").touch()
+    assert project.run("stale")[1] == ["test_fails", "test_skips", "test_leaks"]
+    assert project.outcomes["fails"] == "passed"
+    (project.root / "roles/etcd").mkdir(parents=True)
+    (project.root / "roles/etcd/main.yml").touch()
+    assert len(project.run("stale")[1]) == 4
+
+
+def test_stale_keeps_finished_results_when_it_is_interrupted(project, monkeypatch):
+    monkeypatch.setenv("INTERRUPT", "1")
+    project.run("stale")
+    assert project.outcomes == {
+        "passes": "passed",
+        **dict.fromkeys(("fails", "skips", "leaks"), "not run"),
+    }
+
+
+def test_stale_starts_no_test_after_the_deadline_and_drops_removed_tests(project, monkeypatch):
+    with results.editing(project.root / "tests/results.tsv") as record:
+        for name in ("passes", "fails", "removed"):
+            test = f"tests/test_sample.py::test_{name}"
+            record[test] = Result(test, "failed", seconds="0")
+    monkeypatch.setenv("SLEEP", "3.1")
+    output, started = project.run("stale", "--minutes", "0.05", "-rs")
+    assert "out of time" in output
+    assert "test_fails" not in started
+    assert project.outcomes["fails"] == "failed"
+    assert "removed" not in project.outcomes
+
+
+def test_tests_of_a_group_that_was_not_requested_are_not_recorded(project):
+    assert "4 skipped" in project.run("-v")[0]
+    assert project.record == {}
+
+
+@pytest.mark.parametrize(
+    ("seconds", "expected"),
+    [
+        (None, "failed changed new skipped"),
+        (1, "failed"),
+        (25, "failed changed new"),
+        (3600, "failed changed new skipped old recent"),
+    ],
+)
+def test_failed_tests_come_first_then_changed_ones_then_the_oldest(seconds, expected):
+    rows = [
+        Result("recent", "passed", "", "2026-02-01", "10", "now"),
+        Result("old", "passed", "", "2026-01-01", "10", "now"),
+        Result("skipped", "skipped", "", "2026-01-01", "0", "now"),
+        Result("changed", "passed", "", "2026-03-01", "10", "then"),
+        Result("failed", "failed", "", "2026-03-01", "10", "now"),
+    ]
+    record = {row.test: row for row in rows}
+    inputs = dict.fromkeys([*record, "new"], "now")
+    assert results.stalest(record, inputs, seconds) == expected.split()
