@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from typing import Any, TypeVar
 
 _T = TypeVar("_T")
@@ -17,8 +17,14 @@ def each(action: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:
     todo = list(items)
     if not todo:
         return []
-    with ThreadPoolExecutor(max_workers=min(WORKERS, len(todo))) as pool:
+    pool = ThreadPoolExecutor(max_workers=min(WORKERS, len(todo)))
+    try:
         futures = [pool.submit(action, item) for item in todo]
+        wait(futures)
+    except BaseException:  # after Ctrl-C, start no more actions
+        pool.shutdown(wait=False, cancel_futures=True)
+        raise
+    pool.shutdown()
     return [future.result() for future in futures]
 
 

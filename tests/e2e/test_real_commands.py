@@ -330,7 +330,7 @@ def test_verify_passes_checks_that_succeed_on_retry(ha_lab: Lab, tmp_path: Path)
     assert "passed on retry: V-SKEW-KUBECTL[m1], V-CNI-UDP[m1>m2]" in result.err
     first_errors = json.loads((tmp_path / "verify.json").read_text())["passed_on_retry"]
     assert "kubectl" in first_errors["V-SKEW-KUBECTL[m1]"]
-    assert "UDP" in first_errors["V-CNI-UDP[m1>m2]"]
+    assert "no response over udp" in first_errors["V-CNI-UDP[m1>m2]"]
     assert "labtool-verify" not in ha_lab.kubectl("get", "pods", "-A").out
     list_namespaces = ("get", "namespaces", "-l", "app.kubernetes.io/managed-by=labtool-verify")
     until(lambda: not ha_lab.kubectl(*list_namespaces).out, 30, "verify's namespaces are gone")

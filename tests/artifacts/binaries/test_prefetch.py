@@ -107,9 +107,7 @@ def test_go_modules_are_prefetched_in_build_order_skipping_c_components(
 
 def test_compiling_ahead_has_low_priority_and_stops_with_the_block(versions, tmp_path, monkeypatch):
     log, go = tmp_path / "log", tmp_path / "go"
-    go.write_text(
-        f'#!/bin/sh\necho $$ $(nice) $* >{log}.new; mv {log}.new {log}; exec sleep 99\n'
-    )
+    go.write_text(f"#!/bin/sh\necho $$ $(nice) $* >{log}.new; mv {log}.new {log}; exec sleep 99\n")
     go.chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
     part = parts(versions)[0]
