@@ -12,7 +12,7 @@ import results
 from results import Result
 
 SUITE = """
-import os, pathlib, signal, time
+import os, pathlib, time
 import pytest
 
 pytestmark = [pytest.mark.e2e, pytest.mark.etcd]
@@ -33,7 +33,7 @@ def test_passes(record_property):
 
 def test_fails():
     if os.environ.get("INTERRUPT"):
-        signal.raise_signal(signal.SIGINT)
+        raise KeyboardInterrupt
     assert pathlib.Path("fixed").exists()
 
 def test_skips():
