@@ -21,7 +21,7 @@ from typing import Any
 
 from labtool.artifacts.binaries.parts import Part
 from labtool.artifacts.container_images.archives import architecture
-from labtool.artifacts.releases import fetch, sources
+from labtool.artifacts.releases import checksums, fetch, reachability, sources
 from labtool.artifacts.releases.sources import Source
 
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
@@ -264,6 +264,9 @@ def record(rows: Iterable[str], table: Path) -> None:
 def only_mirror(upstream, monkeypatch):
     """Run the fake upstream as labtool's only download source."""
     monkeypatch.setattr(fetch, "RETRY_DELAYS", (0.0,))
+    # These results are cached by URL, and an earlier test's server may have had the same port.
+    reachability._probe_hosts.cache_clear()
+    checksums._with_published_digests.cache_clear()
     with serving(upstream):
         monkeypatch.setenv("LABTOOL_SOURCE", "auto")
         monkeypatch.setenv("LABTOOL_MIRRORS", upstream.mirrors)
