@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterable
-from concurrent.futures import Future, ThreadPoolExecutor, wait
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from typing import Any, TypeVar
 
 _T = TypeVar("_T")
@@ -35,8 +35,33 @@ def start(action: Callable[..., _R], *arguments: Any) -> Future[_R]:
     def run() -> None:
         try:
             future.set_result(action(*arguments))
-        except Exception as error:  # noqa: BLE001 - `Future.result` raises it again
+        except BaseException as error:  # noqa: BLE001 - `Future.result` raises it again
             future.set_exception(error)
 
     threading.Thread(target=run, daemon=True).start()
     return future
+
+
+def completed(action: Callable[[_T], object], items: Sequence[_T]) -> Iterator[_T]:
+    """Like `each`, but yield each item when its action succeeds. Ctrl-C abandons the others.
+
+    A single action runs in the calling thread, so that it can handle Ctrl-C itself.
+    """
+    if len(items) == 1:
+        action(items[0])
+        yield items[0]
+        return
+    queued, errors = [*reversed(items)], []
+    running: dict[Future[object], _T] = {}
+    while queued or running:
+        while queued and len(running) < WORKERS:
+            item = queued.pop()
+            running[start(action, item)] = item
+        for future in wait(running, return_when=FIRST_COMPLETED).done:
+            item = running.pop(future)
+            if error := future.exception():
+                errors.append(error)
+            else:
+                yield item
+    if errors:
+        raise errors[0]

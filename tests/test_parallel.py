@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import signal
+import subprocess
+import sys
 import threading
 
 import pytest
@@ -36,3 +38,22 @@ def test_each_starts_no_queued_action_after_ctrl_c(monkeypatch):
     interrupted.set()
     threads[0].join()
     assert len(threads) == 1
+
+
+def test_completed_yields_every_success_before_it_raises_an_error():
+    done = []
+    with pytest.raises(ZeroDivisionError):
+        done.extend(parallel.completed(lambda number: 1 / number, range(20)))
+    assert sorted(done) == [*range(1, 20)]
+
+
+def test_completed_does_not_delay_the_exit_after_ctrl_c():
+    script = """
+import time
+from labtool import parallel
+for _ in parallel.completed(time.sleep, [0, 3600]):
+    raise KeyboardInterrupt
+"""
+    argv = [sys.executable, "-c", script]
+    result = subprocess.run(argv, capture_output=True, text=True, timeout=120, check=False)
+    assert "KeyboardInterrupt" in result.stderr

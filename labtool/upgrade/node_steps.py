@@ -14,7 +14,6 @@ from lightkube.core.exceptions import ApiError
 from lightkube.resources.core_v1 import Node as KubeNode
 
 from labtool import verify
-from labtool.ansible import inventory
 from labtool.ansible.playbook import Playbook
 from labtool.artifacts.node.node_archive import Bundle
 from labtool.certs import install
@@ -77,9 +76,7 @@ class UpgradeContext:
         Raises:
             AnsibleError: a task failed. The error includes the task, host and cause.
         """
-        state = lab.state(self.after)
-        inventory.write(self.after, state)
-        limit = [n.machine for n in nodes]
+        state, limit = lab.state(self.after), [n.machine for n in nodes]
         Playbook("upgrade", state, limit=limit, tags=[tag]).start().follow(progress)
 
 

@@ -6,10 +6,10 @@ repeating the command resumes an interrupted upgrade.
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from itertools import groupby
 from pathlib import Path
 
 from labtool import parallel, pki, verify
@@ -95,6 +95,7 @@ def upgrade(
         )
         record.save(topology)
         context = replace(context, cordoned=record.cordoned)
+        inventory.write(context.after, lab.state(topology))
         planned = steps(topology, request.versions)
         pending = [s for s in planned if s.id not in record.done and s.kind is not Kind.VERIFY]
         for batch in batches(pending):
@@ -116,7 +117,6 @@ def _prepare(
     state = lab.state(topology)
     store = pki.Store(state / "pki", topology.spec["pki"]["algorithm"])
     keys.collect(topology, provider, store, console)
-    inventory.write(topology, state)
     with console.step("Wait for the API servers"):
         _wait_for_api_servers(topology)
     alarms.require_writes(topology, "an upgrade")
@@ -176,22 +176,19 @@ def _run_batch(
     record: Record,
     progress: Callable[[str], None],
 ) -> None:
-    """Run a batch on all its nodes concurrently, and record each node's steps as they complete."""
-    lock = threading.Lock()
+    """Run a batch on its nodes concurrently, and record each node's steps as they complete.
 
-    def run_on(node: str) -> None:
-        own = [step for step in batch if step.node == node]
+    Only the main thread writes the record, and the other threads do not delay an exit on Ctrl-C.
+    """
+    by_node = [[*own] for _, own in groupby(batch, key=lambda step: step.node)]
+
+    def run(own: Sequence[UpgradeStep]) -> None:
         # One action implements all steps that a node has in a batch.
         _run_step(own[0], context, record, progress)
-        with lock:
-            record.done += [step.id for step in own]
-            record.save(context.before)
 
-    nodes = list(dict.fromkeys(step.node for step in batch))
-    if len(nodes) == 1:  # in the main thread, which receives Ctrl-C
-        run_on(nodes[0])
-    else:
-        parallel.each(run_on, nodes)
+    for own in parallel.completed(run, by_node):
+        record.done += [step.id for step in own]
+        record.save(context.before)
 
 
 def _run_step(
