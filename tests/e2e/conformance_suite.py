@@ -7,6 +7,7 @@ test/utils/image/manifest.go and test/images in the Kubernetes repository).
 
 from __future__ import annotations
 
+import re
 import subprocess
 import tempfile
 from dataclasses import replace
@@ -36,7 +37,8 @@ _GO = {
 # These specs must pull from a registry.
 _SKIPPED = "ImageVolume .* pull policy of Always|pods to establish an mTLS connection"
 # Specs that need exclusive use of the cluster.
-SERIAL = r"\[Serial\]"
+_SERIAL = r"\[Serial\]"
+_CONFORMANCE = r"\[Conformance\]"
 
 
 def ensure_binaries() -> Path:
@@ -130,15 +132,16 @@ def write_images(binaries_dir: Path, archive: Path) -> None:
     rootfs.close()
 
 
-def run(
-    binaries_dir: Path, kubeconfig: Path, reports: Path, focus: str, processes: int
-) -> dict[str, str]:
-    """Run the specs that match `focus`. A parallel run skips the serial specs.
+def run(binaries_dir: Path, kubeconfig: Path, reports: Path, processes: int) -> dict[str, str]:
+    """Run the serial conformance specs in one process, or the others in several.
 
     Returns:
-        The outcome of each spec that ran: `passed`, or the start of its failure message.
+        The outcome of every conformance spec that needs no registry: `passed`, `skipped`, or the
+        start of its failure message.
     """
-    skip = _SKIPPED if processes == 1 else f"{SERIAL}|{_SKIPPED}"
+    focus, skip = _CONFORMANCE, f"{_SERIAL}|{_SKIPPED}"
+    if processes == 1:
+        focus, skip = f"{_CONFORMANCE}.*{_SERIAL}|{_SERIAL}.*{_CONFORMANCE}", _SKIPPED
     argv = [
         str(binaries_dir / "ginkgo"), f"--procs={processes}", "--no-color", "--timeout=3h",
         "--flake-attempts=2", f"--focus={focus}", f"--skip={skip}",
@@ -157,11 +160,8 @@ def run(
 def _outcomes(report: Path) -> dict[str, str]:
     outcomes = {}
     for case in ET.parse(report).iter("testcase"):  # noqa: S314 - written by our own child process
-        failure = next(
-            (case.find(kind) for kind in ("failure", "error") if case.find(kind) is not None), None
-        )
-        if case.find("skipped") is None:
-            outcomes[case.get("name", "")] = (
-                "passed" if failure is None else str(failure.get("message"))[:500]
-            )
+        name = case.get("name", "")
+        if re.search(_CONFORMANCE, name) and not re.search(_SKIPPED, name):
+            problems = [child for child in case if child.tag in {"failure", "error", "skipped"}]
+            outcomes[name] = str(problems[0].get("message"))[:500] if problems else "passed"
     return outcomes
