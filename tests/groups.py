@@ -75,15 +75,31 @@ def product_files() -> dict[str, set[str]]:
 
 
 @cache
-def _group_digest(group: str) -> str:
-    covered = (name for name, groups in product_files().items() if group in {"core", *groups})
+def _group_digest(group: str, only: str) -> str:
+    """Return the digest of a group's code, without the directories beside `only`."""
+    covered = [name for name, groups in product_files().items() if group in {"core", *groups}]
+    if only:
+        siblings = re.compile(rf"(?!{re.escape(only)}/){re.escape(str(Path(only).parent))}/.+/")
+        covered = [name for name in covered if not siblings.match(name)]
     return digest(group, ((name, ROOT / name) for name in covered))
 
 
+@cache
+def _test_digest(file: Path) -> str:
+    """Return the digest of a test file, and of the helpers that it imports from its directory."""
+    imported = set(re.findall(r"^(?:from|import) (\w+)", file.read_text("utf-8"), re.MULTILINE))
+    files = [file]
+    # Every test imports the harness, so a new method there would invalidate the whole record.
+    for name in imported - {"harness"}:
+        files += [*file.parent.glob(f"{name}.py"), *file.parent.glob(f"{name}/*.py")]
+    return digest("", ((str(path.relative_to(file.parent)), path) for path in files))
+
+
 def inputs_digest(item: pytest.Item) -> str:
-    """Return the digest of a test's file, and of the code that its group covers."""
-    group = min(groups_of(item), default="core")
-    return digest(_group_digest(group), [("test", item.path)])[:12]
+    """Return the digest of a test's own code, and of the code that its group covers."""
+    group, only = min(groups_of(item), default="core"), item.get_closest_marker("covers_only")
+    covered = _group_digest(group, only.args[0] if only else "")
+    return digest([covered, _test_digest(item.path)])[:12]
 
 
 def parse_arguments(arguments: Sequence[str], expression: str) -> tuple[list[str], str]:

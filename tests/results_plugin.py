@@ -7,6 +7,7 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Generator
 from datetime import UTC, datetime
+from functools import cache
 from pathlib import Path
 
 import groups
@@ -34,10 +35,10 @@ class Results:
         self._seconds = minutes and 60 * minutes
         self._started = time.monotonic()
         self._phases: dict[str, list[pytest.TestReport]] = defaultdict(list)
-        self._recorded: list[Result] = []
         # `./lab test` without arguments leaves a user's checkout unchanged.
-        self._records = bool(config.invocation_params.args) and not hasattr(config, "workerinput")
-        self._commit = _commit() if self._records else ""
+        self._enabled = bool(config.invocation_params.args)
+        self._records = self._enabled and not hasattr(config, "workerinput")
+        self._changed = False
 
     @pytest.hookimpl(wrapper=True)
     def pytest_collection_modifyitems(
@@ -47,6 +48,8 @@ class Results:
         if self._stale and self._config.args == self._config.getini("testpaths"):
             self._sync([item.nodeid for item in items if groups.is_live(item)])
         yield
+        if not self._enabled:
+            return
         live = {i.nodeid: i for i in items if groups.is_live(i) and groups.EXCLUDED not in i.stash}
         inputs = {test: groups.inputs_digest(item) for test, item in live.items()}
         for test, item in live.items():
@@ -81,8 +84,8 @@ class Results:
             return
         self._phases[report.nodeid].append(report)
         if report.when == "teardown":
-            result = _result(self._phases.pop(report.nodeid), self._commit)
-            self._recorded.append(result)
+            result = _result(self._phases.pop(report.nodeid), _commit())
+            self._changed = True
             with results.editing(self._file) as record:
                 record[result.test] = result
 
@@ -91,7 +94,7 @@ class Results:
         for report in (r for kind in terminalreporter.stats.values() for r in kind):
             if getattr(report, "when", "") == "teardown" and (retried := _retried(report)):
                 terminalreporter.write_line(f"{report.nodeid}: {retried}")
-        if self._recorded or self._stale:
+        if self._changed or self._stale:
             counts = Counter(result.outcome for result in results.read(self._file).values())
             totals = ", ".join(f"{count} {outcome}" for outcome, count in sorted(counts.items()))
             terminalreporter.write_line(f"{self._file.name} now has {totals}")
@@ -126,6 +129,7 @@ def _result(phases: list[pytest.TestReport], commit: str) -> Result:
     )
 
 
+@cache
 def _commit() -> str:
     """Return the commit under test, with a `+` if any file but the record differs from it."""
 

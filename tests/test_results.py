@@ -53,7 +53,9 @@ class Project:
         for pattern in ("conftest.py", "groups.*", "plans.py", "results*.py"):
             for file in (groups.ROOT / "tests").glob(pattern):
                 shutil.copy(file, root / "tests")
-        (root / "pytest.ini").write_text("[pytest]\ntestpaths=tests\nmarkers=\n e2e\n long\n")
+        (root / "pytest.ini").write_text(
+            "[pytest]\ntestpaths=tests\nmarkers=\n e2e\n long\n covers_only\n"
+        )
         (root / "tests/test_sample.py").write_text(SUITE)
 
     def run(self, *arguments):
@@ -92,6 +94,29 @@ def test_stale_records_each_outcome_and_then_runs_only_tests_without_a_current_p
     (project.root / "roles/etcd").mkdir(parents=True)
     (project.root / "roles/etcd/main.yml").touch()
     assert len(project.run("stale")[1]) == 4
+
+
+@pytest.mark.parametrize(
+    ("edited", "stale"),
+    [
+        ("scenarios/mine/setup.sh", True),
+        ("scenarios/words.sh", True),
+        ("scenarios/mine-too/setup.sh", False),
+        ("tests/helper.py", True),
+        ("tests/unused.py", False),
+    ],
+)
+def test_result_depends_on_the_tests_helpers_and_only_on_its_own_scenario(project, edited, stale):
+    (project.root / "tests/helper.py").touch()
+    (project.root / "tests/test_sample.py").write_text(
+        "import helper\nimport pytest\n"
+        "pytestmark = [pytest.mark.learn, pytest.mark.covers_only('scenarios/mine')]\n"
+        "def test_passes(): open('order', 'w').write('ran')\n"
+    )
+    assert project.run("stale")[1] == ["ran"]
+    (project.root / edited).parent.mkdir(parents=True, exist_ok=True)
+    (project.root / edited).write_text("# edited")
+    assert bool(project.run("stale")[1]) == stale
 
 
 def test_stale_keeps_finished_results_when_it_is_interrupted(project, monkeypatch):

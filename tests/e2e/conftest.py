@@ -290,6 +290,9 @@ def _manage_shared_labs(
     checks for the summary.
     """
     used: dict[str, Lab] = {n: request.getfixturevalue(n) for n in shared_labs_of(request.node)}
+    for lab in used.values():
+        if lab.needs_repair:  # the previous test failed in its teardown
+            lab.heal()
     if "ha_lab" in used:
         record_property("built", request.getfixturevalue("built"))
         record_property("created", used["ha_lab"].created.seconds)

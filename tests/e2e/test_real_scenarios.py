@@ -41,15 +41,22 @@ def self_test(lab: Lab, name: str) -> None:
     assert result.out.count("fails as expected") == len(library.find(name).mistakes)
 
 
+def each_of(scenarios):
+    """Parametrize a test by scenario ID. Editing one scenario keeps the others' results current."""
+    only = pytest.mark.covers_only
+    params = [pytest.param(s.id, marks=only(f"scenarios/{s.id}")) for s in scenarios]
+    return pytest.mark.parametrize("name", params)
+
+
 PLAIN = [scenario for scenario in ALL if scenario.balancers == 1 and not scenario.addons]
 
 
-@pytest.mark.parametrize("name", [s.id for s in PLAIN if s.topology == "1-node"])
+@each_of(s for s in PLAIN if s.topology == "1-node")
 def test_single_node_scenario_passes_its_self_test(node_lab: Lab, name: str) -> None:
     self_test(node_lab, name)
 
 
-@pytest.mark.parametrize("name", [s.id for s in PLAIN if s.topology == "3-master"])
+@each_of(s for s in PLAIN if s.topology == "3-master")
 def test_ha_scenario_passes_its_self_test(ha_lab: Lab, name: str) -> None:
     self_test(ha_lab, name)
 
@@ -66,18 +73,16 @@ def test_scenarios_for_two_load_balancers_pass_their_self_tests(labs: Labs) -> N
     lab.delete()
 
 
-@pytest.mark.parametrize("name", [s.id for s in ALL if s.addons])
+@each_of(s for s in ALL if s.addons)
 def test_addon_scenario_passes_its_self_test(addons_lab: Lab, name: str) -> None:
     self_test(addons_lab, name)
 
 
-@pytest.mark.parametrize(
-    "scenario", [s for s in library.all_scenarios() if s.blank], ids=lambda s: s.id
-)
-def test_kubeadm_scenario_passes_its_self_test_on_a_minimal_lab(labs, scenario):
-    lab = labs.create(scenario.topology, "blank", "--blank")
+@each_of(s for s in library.all_scenarios() if s.blank)
+def test_kubeadm_scenario_passes_its_self_test_on_a_minimal_lab(labs, name):
+    lab = labs.create(library.find(name).topology, "blank", "--blank")
     try:
-        self_test(lab, scenario.id)
+        self_test(lab, name)
     finally:
         lab.delete()
 
