@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from labtool.errors import LabtoolError
 
 __all__ = ["Lab", "LabtoolError"]
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 
 if TYPE_CHECKING:
     from labtool.api.lab import Lab
