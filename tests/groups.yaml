@@ -57,6 +57,9 @@ compatibility:
   tests: labs, saves and bundles from earlier releases
   labtool: [artifacts, collections, commands/bundle, lifecycle, machines, plan, saves, spec, state]
   paths: [tests/released]
+packaging:
+  tests: installations from a wheel and from a git URL
+  labtool: [__init__, __main__, cli, paths, ui]
 upgrade:
   tests: upgrading Kubernetes
   labtool: [artifacts, collections, commands/upgrade, restart, upgrade]

@@ -65,6 +65,7 @@ jobs:
           - addons
           - learn
           - observe
+          - packaging
           - engines
           - stock-host
     steps:

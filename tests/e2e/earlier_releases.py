@@ -7,7 +7,9 @@ import sysconfig
 from pathlib import Path
 
 import pytest
-from harness import ROOT, execute
+from harness import ROOT, CommandLine, Lab, execute
+
+from labtool.host.host_facts import free_port
 
 # The packages that a release needs, and that the current one does not.
 _REQUIREMENTS = {"1b655f1": ["tenacity>=9"]}
@@ -28,3 +30,20 @@ def install(commit: str, directory: Path) -> tuple[str, ...]:
     command = ("env", "-C", str(directory), str(environment / "bin/python"), "-m", "labtool")
     execute(*command, "--version")
     return command
+
+
+def offline_with_bundle(old_lab: Lab, cli: CommandLine, directory: Path) -> CommandLine:
+    """Bundle an earlier release's lab with its save `first`, and delete the lab.
+
+    Returns:
+        The current labtool with no network access, and with only that bundle in its cache.
+    """
+    bundle, save = str(directory / "bundle"), f"{old_lab.name}/first"
+    old_lab.cli.run("bundle", "create", bundle, "--save", save, timeout=1800)
+    cli.run("delete", old_lab.name, "--yes")
+    closed = f"http://127.0.0.1:{free_port()}"
+    proxies = (f"http_proxy={closed}", f"https_proxy={closed}", "no_proxy=", "GOPROXY=off")
+    offline = CommandLine(cli.home, directory / "cache", ("env", *proxies, *cli.command))
+    assert "warning" not in offline.run("bundle", "load", bundle, timeout=1800).err
+    Path(bundle).unlink()
+    return offline

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import etcd_releases
 import pytest
+from browsers import chromium
 from playwright.sync_api import sync_playwright
-from test_real_ui import chromium
 
 from labtool.etcd.drill import deployment
 
@@ -66,7 +66,7 @@ def test_drill_with_a_long_election_timeout_passes_and_forces_elections(drill, t
         assert [(f["limit"], f["elections"] > 0) for f in run["faults"]] == [(limit, True)] * 2
     assert all(fault["seen"]["etcd"]["without_writes"] > 4.5 for fault in result["faults"])
     with sync_playwright() as playwright:
-        page = playwright.chromium.launch(executable_path=chromium()).new_page()
+        page = chromium(playwright).new_page()
         page.goto((tmp_path / "drill.html").as_uri())
         page.screenshot(path=tmp_path / "drill.png", full_page=True)
         assert page.inner_text("h1") == "Passes X3, X4"

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 import httpx2
 import pace
 import pytest
+from browsers import chromium, click, screenshot, type_command
 from harness import (
     AGNHOST,
     CommandLine,
@@ -27,7 +28,6 @@ from harness import (
     until,
 )
 from playwright.sync_api import expect, sync_playwright
-from test_real_ui import chromium, click, screenshot, type_command
 
 pytestmark = [pytest.mark.e2e, pytest.mark.observe]
 
@@ -144,7 +144,7 @@ def pages(course, server):
     timeout, problems, links = pace.scaled(90) * 1000, [], course.run("links", "--json").data
     expect.set_options(timeout=timeout)
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=chromium(), args=["--disable-gpu"])
+        browser = chromium(playwright)
         opened = []
         for link in (links["trainer"], *(student["link"] for student in links["students"])):
             size = {"width": 1440, "height": 800}

@@ -3,9 +3,9 @@
 import re
 
 import pytest
+from browsers import chromium
 from harness import until
 from playwright.sync_api import expect, sync_playwright
-from test_real_ui import chromium
 
 from labtool.artifacts.container_images import imported_images
 from labtool.plan.addons.dashboard import DASHBOARD
@@ -64,7 +64,7 @@ def test_headlamp_shows_the_pods_after_a_login_with_a_token(labs, log, tmp_path)
             address = until(
                 lambda: re.search(r"127\S+", output.read_text()), 60, "kubectl listens"
             )[0]
-            page = playwright.chromium.launch(executable_path=chromium()).new_page()
+            page = chromium(playwright).new_page()
             # Headlamp would fetch icons from the internet.
             page.route(re.compile(r"^https://"), lambda route: route.abort())
             page.set_default_timeout(120_000)

@@ -6,8 +6,6 @@ import earlier_releases
 import pytest
 from harness import CommandLine, Lab
 
-from labtool.host.host_facts import free_port
-
 pytestmark = [pytest.mark.e2e, pytest.mark.compatibility]
 
 COMMIT = "007a6692"
@@ -31,16 +29,7 @@ def old_lab(labs, old_cli):
 
 @pytest.fixture(scope="module")
 def offline(old_lab, cli, tmp_path_factory):
-    """The current labtool with an empty cache, the old bundle, and no Debian mirror."""
-    home = tmp_path_factory.mktemp("offline")
-    bundle, save = str(home / "bundle"), f"{old_lab.name}/first"
-    old_lab.cli.run("bundle", "create", bundle, "--save", save, timeout=1800)
-    cli.run("delete", old_lab.name, "--yes")
-    closed = f"http://127.0.0.1:{free_port()}"
-    proxies = (f"http_proxy={closed}", f"https_proxy={closed}", "no_proxy=", "GOPROXY=off")
-    offline = CommandLine(cli.home, home / "cache", ("env", *proxies, *cli.command))
-    assert "warning" not in offline.run("bundle", "load", bundle, timeout=1800).err
-    return offline
+    return earlier_releases.offline_with_bundle(old_lab, cli, tmp_path_factory.mktemp("offline"))
 
 
 def assert_isolated_and_intact(lab):

@@ -14,10 +14,9 @@ import shutil
 import pace
 import pytest
 import ui_course
-from harness import ROOT, execute, press_ctrl_c, until
+from browsers import chromium, click, screenshot, type_command
+from harness import ROOT, press_ctrl_c, until
 from playwright.sync_api import expect, sync_playwright
-
-from labtool.host import packages
 
 pytestmark = [pytest.mark.e2e, pytest.mark.observe]
 
@@ -26,22 +25,10 @@ MARKUP = "<img id=injected src=logo.svg>"
 FLAG = "<img><b>bold</b>"
 
 
-def chromium():
-    """Return the browser's path. Like `./lab`, install a missing package only as root."""
-    for name in ("chromium", "chromium-browser", "google-chrome"):
-        if path := shutil.which(name):
-            return path
-    if os.geteuid() or not packages.is_apt():
-        pytest.fail(f"these tests require Chromium: {packages.how_to_install(['chromium'])}")
-    execute("apt-get", "update", "-qq")
-    execute("apt-get", "install", "-y", "--no-install-recommends", "chromium", "fonts-inter")
-    return shutil.which("chromium")
-
-
 @pytest.fixture(scope="module")
 def browser():
     with sync_playwright() as playwright:
-        yield playwright.chromium.launch(executable_path=chromium(), args=["--disable-gpu"])
+        yield chromium(playwright)
 
 
 @pytest.fixture
@@ -94,23 +81,6 @@ def page(browser, server):
     yield page
     page.close()
     assert problems == []
-
-
-def click(page, name, role="button"):
-    page.get_by_role(role, name=name, exact=True).click()
-
-
-def screenshot(page, name):
-    path = ROOT / "reports" / "ui" / f"{name}.png"
-    page.screenshot(path=path)
-    return path
-
-
-def type_command(page, line):
-    expect(page.locator(".xterm-rows")).to_contain_text("#")
-    page.locator(".xterm").click()
-    page.keyboard.insert_text(line)
-    page.keyboard.press("Enter")
 
 
 def expect_healthy(page):

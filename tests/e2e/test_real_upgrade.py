@@ -16,6 +16,8 @@ import pytest
 from harness import ROOT, Lab, Labs, docker_cli, press_ctrl_c, until
 from writer import Writer
 
+from labtool.spec.versions import RELEASES
+
 sys.path.insert(0, str(ROOT / "molecule" / "ssh"))
 import machines as stock
 
@@ -160,3 +162,32 @@ def test_upgrade_works_on_ssh_hosts(labs: Labs, tmp_path: Path) -> None:
     finally:
         cli.run("delete", name, "--yes")
         stock.down(name)
+
+
+def test_upgrade_with_external_etcd_keeps_manual_edits(labs: Labs) -> None:
+    labs.cli.run("artifacts", "build", "--kubernetes", BEFORE, timeout=BUILD_SECONDS)
+    lab = labs.create("1-master-1-etcd", "edited", "--kubernetes", BEFORE)
+    scheduler = "/etc/kubernetes/manifests/kube-scheduler.yaml"
+    lab.script("m1", f"sed -i 's/^    - kube-scheduler$/&\\n    - --v=3/' {scheduler}")
+    lab.script("m1", "echo 'maxPods: 77' >>/var/lib/kubelet/config.yaml")
+    lab.kubectl("-n", "kube-system", "set", "env", "deploy/coredns", "MINE=1")
+    assert "overwrote" not in lab.run("upgrade", "--to", AFTER, timeout=UPGRADE_SECONDS).err
+    assert set(component_versions(lab, "m1").values()) == {AFTER}
+    etcd = lab.etcdctl("e1", "endpoint", "status", "-w", "json").data[0]["Status"]
+    assert f"v{etcd['version']}" == lab.topology["versions"]["etcd"]
+    assert "--v=3" in lab.on("m1", "pgrep", "-a", "kube-scheduler").out
+    assert lab.kubectl("get", "node", "m1", "-o=jsonpath={.status.capacity.pods}").out == "77"
+    coredns = ("-n", "kube-system", "get", "deploy/coredns", "-o=jsonpath={..env[*].name}")
+    assert lab.kubectl(*coredns).out == "MINE"
+    lab.delete()
+
+
+@pytest.mark.parametrize("release", [name for name in RELEASES if name not in {BEFORE, AFTER}])
+def test_lab_with_an_earlier_pinned_release_passes_verify(labs: Labs, release: str) -> None:
+    labs.cli.run("artifacts", "build", "--kubernetes", release, timeout=BUILD_SECONDS)
+    lab = labs.create("1-node", "earlier", "--kubernetes", release)
+    try:
+        assert set(component_versions(lab, "m1").values()) == {release}
+        lab.verified()
+    finally:
+        lab.delete()

@@ -5,6 +5,7 @@ Without host isolation these commands damage the Docker host: run them only in t
 
 from __future__ import annotations
 
+import json
 import platform
 import re
 import shutil
@@ -180,9 +181,10 @@ def test_early_docker_exec_does_not_block_cgroup_delegation(host, node):
     assert "memory" in node("cat /sys/fs/cgroup/cgroup.subtree_control")
 
 
-@pytest.mark.usefixtures("unchanged")
-def test_create_builds_a_working_lab_on_a_stock_host(host):
-    """The host has cgroup v2, Btrfs, systemd-resolved and a bind-mounted kubeconfig."""
+@pytest.fixture(scope="module")
+def lab(host):
+    """A lab on a host with cgroup v2, Btrfs, systemd-resolved and a bind-mounted kubeconfig."""
+    before = host.run(HOST_STATE)
     host.run("mkdir -p .kube; touch outer .kube/config; sudo mount --bind outer .kube/config")
     # With `patience`, the API server requests a whole CPU, and the guest has only one.
     manifests = "control_plane/etc/kubernetes/manifests"
@@ -191,7 +193,19 @@ def test_create_builds_a_working_lab_on_a_stock_host(host):
     host.run(f"sed 's/cpu: .*/cpu: 200m/' {guests.CLONE}/templates/{template} >small/{template}")
     output = host.labtool("create 1-node --set patience=10 --set overrides=$PWD/small")
     assert "the host has 1 CPU" in output
-    assert "labtool-1-node" in host.run("cat outer")
+    assert host.run(HOST_STATE) == before
+    return "1-node"
+
+
+def test_create_builds_a_working_lab_on_a_stock_host(host, lab):
+    assert f"labtool-{lab}" in host.run("cat outer")
     for protocol in ("+notcp", "+tcp"):
         dig = f"dig +short {protocol} @10.96.0.10 intranet.example"
-        host.wait_for(f"docker exec 1-node-m1 {dig} | grep -x 192.0.2.77")
+        host.wait_for(f"docker exec {lab}-m1 {dig} | grep -x 192.0.2.77")
+
+
+@pytest.mark.usefixtures("unchanged")
+def test_lab_on_a_stock_host_passes_verify(host, lab):
+    report = json.loads(host.labtool(f"verify {lab} --json 2>/dev/null", code=None))
+    assert report["results"]
+    assert [row for row in report["results"] if row["failure"]] == []
