@@ -35,8 +35,9 @@ PAGE = "docs/scenarios.md"
 NAMESPACE = "shop"
 # Lab requirements other than size. labtool.scenarios.stage tests them.
 Trait = Literal[
-    "3 masters", "etcd on masters", "flannel", "network policies", "containerd", "cri-o"
-]
+    "3 masters", "etcd on masters", "flannel", "network policies", "containerd", "cri-o",
+    "not stock",
+]  # fmt: skip
 Line: TypeAlias = Annotated[str, StringConstraints(strip_whitespace=True, min_length=1)]
 
 

@@ -43,6 +43,7 @@ _TRAITS: dict[Trait, tuple[Callable[[Topology], bool], str]] = {
     "flannel": (lambda lab: lab.cni.name == "flannel", "a CNI plugin other than Flannel"),
     "containerd": (lambda lab: lab.masters[0] not in lab.cri_o_nodes, "CRI-O on m1"),
     "cri-o": (lambda lab: lab.masters[0] in lab.cri_o_nodes, "containerd on m1"),
+    "not stock": (lambda lab: not lab.spec.get("stock"), "kubeadm's default settings"),
     "network policies": (
         lambda lab: bool(lab.policy_enforcer),
         "no NetworkPolicy enforcement",

@@ -9,6 +9,7 @@ story:
     Все приложения в кластере сообщают «Could not resolve host». Поды CoreDNS готовы, в их логах чисто. Восстановите
     разрешение имён.
 topology: 3-master
+only: [not stock]
 domain: networking
 competencies: [coredns, network-debugging]
 minutes: 6

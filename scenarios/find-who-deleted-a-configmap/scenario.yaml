@@ -11,6 +11,7 @@ story:
     Выясните, какое из них это сделало и с какого адреса. Запишите полное имя пользователя и IP-адрес: `kubectl -n
     $NS create configmap answer --from-literal=user=... --from-literal=address=...`
 topology: 3-master
+only: [not stock]
 domain: troubleshooting
 competencies: [components]
 minutes: 8

@@ -11,7 +11,7 @@ story:
     $NS, записанный через m3, не читается через другие API-серверы. `kubectl get secrets` не работает во всём
     пространстве имён. Любой API-сервер должен снова читать любой Secret, и ни один не должен пропасть.
 topology: 3-master
-only: [etcd on masters]
+only: [etcd on masters, not stock]
 domain: architecture
 competencies: [high-availability]
 minutes: 15

@@ -104,6 +104,9 @@ def test_scenario_reports_too_small_lab_as_unsupported() -> None:
         ("service-refuses", "3-master", {"network": {"family": "ipv6"}},
          "IPv6 as its primary IP family"),
         ("service-refuses", "3-master", {"network": {"family": "dual"}}, ""),
+        ("service-refuses", "3-master", {"stock": True}, ""),
+        ("secret-unreadable", "3-master", {"stock": True}, "kubeadm's default settings"),
+        ("find-who-deleted-a-configmap", "3-master", {"stock": True}, "kubeadm's default settings"),
     ],
 )  # fmt: skip
 def test_scenario_reports_incompatible_lab_configuration_as_unsupported(
