@@ -73,3 +73,16 @@ def test_grown_lab_accepts_both_its_original_and_its_current_topology_name():
     grown = replace(plan(), nodes=plan("3-master-1-worker", name="3-master").nodes)
     for topology in ("3-master", "3-master-1-worker"):
         assert apply(grown, name="3-master", topology=topology) == grown
+
+
+@pytest.mark.parametrize(
+    ("change", "cause"),
+    [
+        ({"kube_proxy_config": {"ipvs": {"scheduler": "bogus"}}}, "unknown scheduler"),
+        ({"feature_gates": {"KubeProxyIPVS": False}}, "requires feature_gates"),
+    ],
+)
+def test_settings_are_validated_for_the_proxy_mode_that_the_lab_keeps(change, cause):
+    existing = plan("1-node", proxy_mode="ipvs")
+    with pytest.raises(UsageError, match=cause):
+        apply(existing, topology="1-node", name=existing.name, **change)

@@ -17,7 +17,7 @@ from labtool.state import lab
 def command(console: Console, name: str | None, as_json: bool) -> None:  # noqa: FBT001
     """List each port with its node, component, bind address and TLS settings.
 
-    `labtool verify PORTS` checks that exactly these ports are open.
+    `labtool verify PORTS` checks that these ports are open.
     """
     topology = lab.find(name)
     rows = [

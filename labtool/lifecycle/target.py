@@ -30,7 +30,7 @@ from labtool.plan.planning import keep_node_names, plan, with_spec, with_version
 from labtool.plan.topology import Topology
 from labtool.preflight import image_access, inspection, proxy_mode
 from labtool.saves import catalog
-from labtool.spec import networks, runtime_names, settings
+from labtool.spec import ipvs, networks, runtime_names, settings
 from labtool.spec.lab_spec import LabSpec, Ssh
 from labtool.spec.topology_name import parse_topology
 from labtool.spec.versions import is_later, satisfies
@@ -203,12 +203,26 @@ def apply_changes(
             cause="\n".join(differing[key] for key in immutable),
             next_step=f"{advice}{', '.join(settings.CHANGEABLE)} can be changed",
         )
+    if requested["proxy_mode"] == "ipvs":
+        _require_ipvs_settings(spec, existing)
     updated = with_spec(existing, spec)
     _require_same_runtimes(existing, updated)
     lab.require_keys(existing)
     if differing:
         console.info(f"Updating lab {existing.name}:\n" + "\n".join(differing.values()))
     return replace(updated, spec=updated.spec | unchanged)
+
+
+def _require_ipvs_settings(spec: LabSpec, existing: Topology) -> None:
+    """Validate a request that omits the proxy mode or the version, and so keeps the lab's."""
+    try:
+        ipvs.validate(existing.versions.kubernetes, spec.kube_proxy_config, spec.feature_gates)
+    except ValueError as error:
+        raise UsageError(
+            f"lab {existing.name} uses ipvs mode, which these settings would break",
+            cause=str(error),
+            next_step="correct the setting, and run the command again",
+        ) from error
 
 
 def _require_same_runtimes(existing: Topology, updated: Topology) -> None:
