@@ -8,8 +8,10 @@ change a role variable there. tests/test_docs.py fails if a generated file is ou
 
 from __future__ import annotations
 
+import importlib
 import inspect
 import re
+import sys
 from pathlib import Path
 from typing import Any, get_args
 
@@ -177,6 +179,12 @@ def competencies() -> str:
     return "\n".join(lines)
 
 
+def support_matrix() -> str:
+    """Return the support matrix, which the test suite computes."""
+    sys.path.append(str(_HERE.parent / "tests"))
+    return str(importlib.import_module("support").table())
+
+
 # -- roles -------------------------------------------------------------------------------------
 
 _ROLES = _HERE.parent / "roles"
@@ -272,6 +280,7 @@ PAGES = {
     "addons.md": add_ons,
     "cka.md": competencies,
     "roles.md": role_variables,
+    "support.md": support_matrix,
 }
 
 

@@ -37,7 +37,7 @@ USUAL_SECONDS = 6
 USUAL_SECONDS_PER_NODE = 3
 # The checks that passed only on retry during the current test, with their first errors.
 RETRIED_CHECKS: list[str] = []
-_ETCDCTL = (
+ETCDCTL = (
     "etcdctl",
     f"--cacert={ETCD_PKI}/ca.crt",
     f"--cert={ETCD_PKI}/healthcheck-client.crt",
@@ -322,7 +322,7 @@ class Lab:
     def etcdctl(self, node: str, *args: str, code: int | None = 0) -> CommandResult:
         """Run etcdctl on a node against its local etcd member."""
         # Use the name, because the loopback address depends on the lab's primary IP family.
-        return self.on(node, *_ETCDCTL, "--endpoints=https://localhost:2379", *args, code=code)
+        return self.on(node, *ETCDCTL, "--endpoints=https://localhost:2379", *args, code=code)
 
     def is_etcd_leader(self, node: str) -> bool:
         """Return whether the node's etcd member reports itself as the leader."""

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import json
+import sys
 
 import earlier_releases
 import pytest
-from harness import ROOT, CommandLine, Lab
+from harness import ETCDCTL, ROOT, CommandLine, Lab, docker_cli, execute
+
+sys.path.insert(0, str(ROOT / "molecule" / "ssh"))
+import machines
 
 pytestmark = [pytest.mark.e2e, pytest.mark.compatibility]
 
@@ -15,10 +19,14 @@ SCHEDULER = "/etc/kubernetes/manifests/kube-scheduler.yaml"
 
 
 @pytest.fixture(scope="module")
-def old_lab(labs, cli, tmp_path_factory):
-    """A lab with a user's object and a save."""
+def old_cli(cli, tmp_path_factory):
     command = earlier_releases.install(COMMIT, tmp_path_factory.mktemp("previous"))
-    old_cli = CommandLine(cli.home, cli.cache, command)
+    return CommandLine(cli.home, cli.cache, command)
+
+
+@pytest.fixture(scope="module")
+def old_lab(labs, old_cli):
+    """A lab with a user's object and a save."""
     lab = labs.create("1-node", "previous", cli=old_cli, timeout=1800)
     lab.kubectl("create", "configmap", "mine")
     lab.run("save", "first")
@@ -78,3 +86,31 @@ def test_bundle_from_the_previous_release_creates_a_new_lab_offline(labs, offlin
     lab = labs.create("1-node", "bundled", cli=offline, timeout=1800)
     lab.verified("RUNTIME", "DNS")
     lab.delete()
+
+
+def test_playbook_keeps_a_standalone_etcd_from_the_previous_release(labs, old_cli, tmp_path):
+    name = labs.name("standalone")
+    paths = {"ANSIBLE_COLLECTIONS_PATH": "labtool/collections", "ANSIBLE_ROLES_PATH": "roles"}
+    options = ("playbooks/etcd.yml", "-i", str(tmp_path / "hosts.ini"), "-e", f"lab_name={name}")
+
+    def play(cli):
+        argv = (*cli.command[:-1], "ansible", "playbook", *options)
+        return execute(*argv, env=cli.env | paths, cwd=ROOT, timeout=900).out
+
+    def etcdctl(*args):
+        return docker_cli(
+            "exec", f"{name}-e1", *ETCDCTL, "--endpoints=https://localhost:2379", *args
+        ).out
+
+    try:
+        machines.up(name, tmp_path, {"e": 1}, prepared=True)
+        play(old_cli)
+        etcdctl("put", "mine", "kept")
+        members = etcdctl("member", "list")
+        ca_file = labs.cli.home / "state/etcd-clusters" / name / "pki/etcd/ca.crt"
+        ca = ca_file.read_bytes()
+        play(labs.cli)
+        assert etcdctl("get", "mine").split() == ["mine", "kept"]
+        assert (etcdctl("member", "list"), ca_file.read_bytes()) == (members, ca)
+    finally:
+        machines.down(name)

@@ -1,0 +1,218 @@
+---
+# The rows of docs/support.md, by area. `python docs/generate.py` computes each status.
+#
+#   tests       regular expressions that select live tests in results.tsv
+#   unit        a file of unit tests, which every run includes, for a row without live tests
+#   substitute  what replaces the actual software
+#   limits      what the tests do not cover, or how they run
+Host:
+  Debian 12:
+    tests: [test_real_lifecycle, test_field_cases, test_small_labs, test_node_image_e2e, test_containment_e2e]
+  Debian 13, cgroup v2, AppArmor, Docker 26:
+    tests: [test_stock_host]
+    limits: An emulated QEMU guest, a non-root user and volumes on Btrfs
+  Docker snap:
+    unit: preflight/test_setup_script.py
+    substitute: A stub `snap` command
+  macOS, also on Intel:
+    unit: test_launcher.py
+    substitute: Linux with only the tools that macOS has
+  Ubuntu, Fedora, RHEL, SELinux, ZFS; Windows (WSL 2); arm64: {}
+Engine:
+  Docker 20.10 as a non-root user:
+    tests: [test_non_root_user]
+  Docker Desktop, Colima:
+    tests: ['test_real_engines.*\[dockerd']
+    substitute: A dockerd in its own namespaces
+    limits: "Not covered: a real VM's kernel, file sharing and port proxy, and the default controller base image"
+  Docker Desktop's MTU and kernel:
+    tests: [test_real_docker_desktop]
+    substitute: An MTU of 65535, and a simulated lack of nftables features
+  Rootful Podman 4.3:
+    tests: ['test_real_engines.*\[podman']
+    limits: "Debian's package and a non-root user. Not covered: the systemd socket"
+  Docker 29 with the containerd image store; Podman 5, `podman machine`: {}
+Installation:
+  A wheel and a git URL:
+    tests: [test_real_installations, test_installed_wheel]
+    limits: Includes `verify` and the web UI
+  Labs, saves and bundles from labtool 0.2 and earlier:
+    tests: [test_real_earlier_release, test_real_old_bundle, test_real_release_0_2, test_migration_e2e]
+Binaries:
+  Release downloads, mirrors and proxies:
+    tests: [test_real_releases]
+    substitute: Local HTTP servers and registries
+    limits: Upstream's hosts were never contacted
+  Root file system built in a container:
+    tests: [test_node_root_file_system_builds]
+    substitute: A local Debian 12 image instead of Docker Hub's
+  Workload images, also in bundles:
+    tests: [test_real_images]
+    limits: Pulls use a local registry
+Kubernetes:
+  "[Conformance specs](verify.md#conformance) on 1.37":
+    tests: [test_conformance]
+  1.36, and the upgrade to 1.37:
+    tests: [test_interrupted_upgrade, test_downgrade]
+    limits: "`3-master`, interrupted and resumed under writes"
+  Upgrade with external etcd and manual edits:
+    tests: [test_upgrade_with_external_etcd]
+  Upgrade over SSH:
+    tests: [test_upgrade_works_on_ssh_hosts]
+    substitute: Containers that run sshd
+  The pinned 1.34 and 1.35:
+    tests: [test_lab_with_an_earlier_pinned_release]
+  An unpinned patch release:
+    tests: [test_real_patch_releases]
+    substitute: conda-forge's 1.34.0 and 1.34.3 on a local mirror, with the other components of 1.36
+Topology:
+  "`1-node`, `3-master`: commands, failover and removed containers":
+    tests: [test_real_commands, test_failover, test_real_removed_containers]
+  External etcd:
+    tests: ['test_real_etcd\.py', faults_on_external_etcd]
+  Two load balancers:
+    tests: [test_real_balancers, faults_on_two_load_balancers]
+  Adding, removing, replacing and naming nodes:
+    tests: [test_real_nodes, test_real_node_names]
+Operations:
+  Certificates and CA rotation:
+    tests: [test_real_certs]
+  Saves:
+    tests: [test_real_saves]
+  etcd backup and recovery:
+    tests: [test_real_etcd_backup, test_real_etcd_failures]
+  Drills on a lab:
+    tests: [test_real_drill]
+    limits: Stacked and external etcd, IPv4
+  Python API and pytest fixture:
+    tests: [test_real_api]
+  Tutorials:
+    tests: [test_tutorials]
+Your own etcd:
+  "`--endpoints`, 3.4 to 3.7":
+    tests: [test_local_etcd]
+  Local drills, 3.4 to 3.7:
+    tests: [test_local_drill, test_local_rehearsal, test_judge]
+  Audit of a kubeadm cluster:
+    tests: [test_real_audit]
+  Kubespray, k3s, RKE2:
+    tests: [test_local_etcd_setups]
+    substitute: etcd configured as they configure it
+CRI-O:
+  "`3-master`; beside containerd; a blank lab":
+    tests: [test_real_cri_o]
+    limits: "Needs CRI-O's binaries. Not covered: upstream's release bundle"
+  Other minor versions, `upgrade`, offline bundles; VM nodes, SSH hosts and stock labs: {}
+Network:
+  Flannel with NetworkPolicies:
+    tests: [test_real_policies]
+  Flannel with IPv6 and dual-stack:
+    tests: [test_real_families, detects_ipv4, detects_ipv6, test_ipv6_lab_accepts]
+  IPVS mode:
+    tests: [test_cluster_on_a_vm, detects_ipvs]
+    limits: "`1-node --vm all`. Not covered: several nodes, container nodes, SSH hosts and IPv6"
+  NodePorts on all node addresses; the host's DNS name; the `registry` add-on:
+    tests: [test_real_host_network]
+    limits: Flannel, IPv4, Docker on Linux
+  Calico with VXLAN, BGP, IPv6 and dual-stack:
+    tests: [test_real_calico, detects_calico]
+    limits: Needs Calico's images. The official ones have never been tested
+  Cilium with IPv4:
+    tests: [test_real_cilium, detects_cilium]
+    limits: Images built from source, not the official ones
+  Cilium with IPv6 or dual-stack: {}
+Add-ons:
+  Use, removal and faults:
+    tests: [test_real_addons, test_real_load_balancer_addon, test_real_tools, detects_addon_faults]
+    limits: Built from source
+  "`cloud-controller`":
+    tests: ['test_real_cloud.*cloud_controller', 'dashboard_faults\[cloud-controller']
+  "`dashboard`":
+    tests: [test_headlamp, 'dashboard_faults\[dashboard']
+    limits: The login test needs Headlamp's image. The official one has never been tested
+Configuration:
+  kind configurations:
+    tests: [test_real_kind]
+    limits: "Not covered: pulls through a translated mirror"
+  Changed settings, `ports` and `mounts`; dry runs; user namespaces:
+    tests: [test_real_changed_settings, test_real_host_access, test_real_dry_run]
+Manual changes:
+  "`diff`, repair, replaced CAs and added keys; edits during other commands":
+    tests: [test_manual_changes, test_manual_keys, test_real_kubernetes_edits]
+    limits: "Replaced CAs: only with one control-plane node"
+  SSH labs, Calico, Cilium: {}
+"`verify`":
+  Injected faults:
+    tests: [faults_on_an_ha_lab, faults_on_a_worker, after_all_faults]
+  Customized clusters; plain pytest with the docker, paramiko and ansible backends:
+    tests: [test_real_verify]
+  As the Molecule verifier:
+    tests: [test_molecule]
+Diagnosis:
+  "`status`, `verify`, `diff` and `etcd status` with Flannel and IPv4":
+    unit: diagnosis/test_accidents.py
+    substitute: Recordings of accidents on real labs
+  "`explain KIND/NAME`":
+    tests: [test_real_workloads]
+    limits: "Not covered: external IPs and the Gateway API"
+  SSH and blank labs, external etcd, IPv6, Calico, Cilium, add-ons: {}
+Trace, diagram, web UI:
+  "`1-node` and `3-master` with Flannel; Chromium; `logs --export`":
+    tests: [test_real_observe, 'test_real_ui\.py', test_real_log_export]
+  Diagrams of up to 20 nodes:
+    unit: observe/test_diagram.py
+    substitute: Generated samples
+  Firefox; iptables mode; IPv6:
+    tests: [work_in_firefox, work_on_an_ipv6_lab]
+    limits: "Not covered in Firefox: terminals and practice"
+  SSH hosts:
+    tests: [trace_work_on_ssh_hosts]
+    substitute: Containers that run sshd
+  Calico:
+    tests: [work_on_a_calico_lab]
+  Blank labs, Cilium; Safari: {}
+Practice:
+  Scenarios and exams:
+    tests: [test_real_scenarios]
+    limits: Every solution and mistake, on the declared topology
+  Courses in Killercoda's format:
+    tests: [test_real_courses]
+    limits: As root on Linux. See also the [sample of public scenarios](courses.md#compatibility)
+  A class of three labs:
+    tests: [test_real_class]
+    limits: "TLS on 127.0.0.1. Not covered: published ports"
+kubeadm:
+  Blank labs, and `kubeadm upgrade apply` with offline apt:
+    tests: [test_real_kubeadm]
+  Stock labs:
+    tests: [test_real_stock]
+    limits: Flannel, IPv4
+  The tasks of kubernetes.io:
+    tests: [test_kubernetes_io, test_real_tasks]
+  Stock labs with Calico, Cilium or IPv6; `kubeadm upgrade` to another version in a stock or managed lab: {}
+VM nodes:
+  Console, `reboot`, swap, modules and clock:
+    tests: [test_real_vm_guest]
+    limits: Emulated
+  "`--vm etcd`, and the drill's X23 to X27":
+    tests: [test_real_power_loss]
+    limits: Emulated
+  "`1-node --vm all`":
+    tests: [test_real_vm_cluster]
+    limits: Emulated
+  KVM; several Kubernetes nodes; X1 to X13; faults from the web UI; upgrades; IPv6; Podman: {}
+SSH hosts:
+  Debian hosts, Kubespray inventories and `ssh.api`:
+    tests: [test_real_ssh, test_real_connections, 'test_real_forwarded.*\[container']
+    substitute: Containers that run sshd
+    limits: Flannel, and no reboot
+  One virtual machine with cgroup v2:
+    tests: ['test_real_forwarded.*\[guest']
+    limits: An emulated QEMU guest
+  The collection's `cluster` and `etcd` playbooks:
+    tests: ['test_molecule.*\[(cluster|etcd)']
+    substitute: Containers that run sshd, with preinstalled packages
+  Ubuntu hosts, bare metal, cloud VMs; a kernel that lacks nftables features: {}
+CI:
+  The workflows in `.github/workflows/`:
+    limits: Checked only with actionlint
