@@ -152,7 +152,7 @@ def test_etcd_commands_work_on_a_grpc_only_client_port(cluster, version, etcd_bi
 @pytest.mark.parametrize(
     "certificates", [True, False], ids=["client certificates", "password only"]
 )
-def test_etcd_commands_authenticate_as_an_etcd_user(cluster, certificates, tmp_path):
+def test_etcd_commands_authenticate_as_an_etcd_user(cluster, certificates, etcd_binaries, tmp_path):
     args = access(cluster) if certificates else access(cluster)[:4]
     if not certificates:
         restart(cluster, "--client-cert-auth=false", "--trusted-ca-file=")
@@ -163,7 +163,13 @@ def test_etcd_commands_authenticate_as_an_etcd_user(cluster, certificates, tmp_p
         client.call("auth/user/grant", {"user": "root", "role": "root"})
         client.call("auth/enable")
     assert levels(*args, env=root)["S6"] == {"ok"}
-    assert etcd("snapshot", tmp_path / "s.db", *args, "--user", "root:s3:cret")[0] == 0
+    code, out = etcd("snapshot", tmp_path / "s.db", *args, "--user", "root:s3:cret", "--json")
+    assert (code, json.loads(out)["unproven"]) == (0, "")
+    with (
+        pytest.raises(LabtoolError, match="requires a password"),
+        snapshot_check.serve_snapshot(etcd_binaries, tmp_path / "s.db"),
+    ):
+        pass
     code, out = etcd("status", *args, "--user", "root:mistyped")
     assert code == 1
     assert "quorum is unknown" in out

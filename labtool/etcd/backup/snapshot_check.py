@@ -24,6 +24,7 @@ from labtool.etcd.quantities import format_size
 from labtool.etcd.target import Target
 from labtool.etcd_client import standalone
 from labtool.etcd_client.client import Client
+from labtool.etcd_client.credentials import Session
 from labtool.etcd_client.etcd_errors import EtcdError
 from labtool.etcd_client.responses import Hash
 
@@ -185,7 +186,10 @@ def compare(binaries: Binaries, target: Target, member: MemberStatus, file: Path
     """
     start_time = time.monotonic()
     status = file_status(binaries, file)
-    with serve_snapshot(binaries, file) as copy, target.client(member.url) as source:
+    with (
+        serve_snapshot(binaries, file, login=target.session) as copy,
+        target.client(member.url) as source,
+    ):
         revision = copy.status().revision
         source_hash, copy_hash = source.hash_kv(revision), copy.hash_kv(revision)
         if source_hash.compacted > copy_hash.compacted:
@@ -237,13 +241,16 @@ def file_status(binaries: Binaries, file: Path) -> FileStatus:
 
 
 @contextmanager
-def serve_snapshot(binaries: Binaries, file: Path, bump: int = 0) -> Iterator[Client]:
+def serve_snapshot(
+    binaries: Binaries, file: Path, bump: int = 0, login: Session | None = None
+) -> Iterator[Client]:
     """Serve a snapshot's data from a temporary etcd, and yield a client for it.
 
     Args:
         binaries: the etcd binaries.
         file: the snapshot.
         bump: how much to add to the revision. Earlier revisions are then marked as compacted.
+        login: the source's credentials, which the copy requires too.
 
     Raises:
         WrongSnapshotError: the snapshot cannot be restored, or etcd exits on the restored data.
@@ -263,7 +270,8 @@ def serve_snapshot(binaries: Binaries, file: Path, bump: int = 0) -> Iterator[Cl
         stack.callback(shutil.rmtree, directory, ignore_errors=True)
         try:
             process.run(argv, timeout=600)
-            client = stack.enter_context(standalone.serving(binaries.etcd, directory, data))
+            server = standalone.serving(binaries.etcd, directory, data, login=login)
+            client = stack.enter_context(server)
         except CommandError as error:
             raise _classify_failure(f"{file} cannot be restored", error) from error
         yield client
