@@ -32,6 +32,8 @@ from labtool.verify import check_registry
 from labtool.wait import poll
 
 KUBELET_SECONDS = 180
+# After an API server restarts, clients such as kube-proxy back off for up to a minute.
+SETTLE_SECONDS = 90
 _POLL_SECONDS = 0.5
 # The prefixes of the check IDs to run on a node after each kind of step.
 _ETCD_CHECKS = ("ETCD",)
@@ -163,7 +165,7 @@ def verify_node(
     """Run a node's checks that have these ID prefixes, except those that create objects.
 
     Raises:
-        LabtoolError: a check failed.
+        LabtoolError: a check still fails after SETTLE_SECONDS.
     """
     progress("verify")
     # A row is one check applied to one target, and its label names that target.
@@ -174,13 +176,16 @@ def verify_node(
         and row.check.name.split("-")[0] in prefixes
         and not row.check.uses
     ]
-    report = verify.run(context.after, check_ids, Console(quiet=True))
-    if not report.passed:
-        raise LabtoolError(
-            f"checks failed on {node.name} after this step",
-            cause="\n".join(f"{r.id}: {r.failure.what}" for r in report.failed if r.failure),
-            next_step=f"fix it, then: labtool upgrade {context.before.name}",
-        )
+    for _ in poll(SETTLE_SECONDS * context.after.patience, every=_POLL_SECONDS):
+        report = verify.run(context.after, check_ids, Console(quiet=True))
+        if report.passed:
+            return
+        progress(f"verify: waiting for {', '.join(row.id for row in report.failed)}")
+    raise LabtoolError(
+        f"checks failed on {node.name} after this step",
+        cause="\n".join(f"{r.id}: {r.failure.what}" for r in report.failed if r.failure),
+        next_step=f"fix it, then: labtool upgrade {context.before.name}",
+    )
 
 
 def unschedulable(topology: Topology) -> list[str]:

@@ -10,7 +10,6 @@ import pytest
 from plans import plan
 
 from labtool import verify
-from labtool.ansible import inventory
 from labtool.artifacts.node.node_archive import Bundle
 from labtool.errors import LabtoolError, WaitTimeoutError
 from labtool.kube import api_client, drain
@@ -59,12 +58,8 @@ def actions(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     def recorder(action: str) -> Callable[..., Any]:
         return lambda *_, **__: log.append(action)
 
-    def write_inventory(topology: Topology, _state: Path) -> None:
-        assert topology.versions.kubernetes == DEFAULT
-
     FakePlaybook.actions = log
     monkeypatch.setattr(node_steps, "Playbook", FakePlaybook)
-    monkeypatch.setattr(inventory, "write", write_inventory)
     monkeypatch.setattr(leader, "transfer_leadership", recorder("move leader"))
     monkeypatch.setattr(pods_and_units, "wait_for_balancers", recorder("balancers"))
     monkeypatch.setattr(after_kubelet, "wait", recorder("static pods"))
@@ -154,6 +149,7 @@ def test_failed_check_stops_the_upgrade_and_is_named(
 ) -> None:
     failure = type("F", (), {"what": "etcd is silent"})
     row = type("R", (), {"id": "V-ETCD-HEALTH[m1]", "failure": failure})
+    monkeypatch.setattr(node_steps, "SETTLE_SECONDS", 0)
     monkeypatch.setattr(FakeReport, "passed", False)
     monkeypatch.setattr(FakeReport, "failed", (row,))
     with pytest.raises(LabtoolError) as caught:
@@ -161,6 +157,14 @@ def test_failed_check_stops_the_upgrade_and_is_named(
     assert "V-ETCD-HEALTH[m1]: etcd is silent" in str(caught.value)
     assert "next: fix it, then: labtool upgrade lab" in str(caught.value)
     assert actions
+
+
+def test_upgrade_continues_if_a_failed_check_recovers(actions, tmp_path, monkeypatch):
+    """kube-proxy restores the Service `kubernetes` some time after its only API server returns."""
+    outcomes = iter([False, False, True])
+    monkeypatch.setattr(FakeReport, "passed", property(lambda _: next(outcomes)))
+    run_step(node_steps.upgrade_etcd, upgrade_context("1-node", tmp_path), "m1")
+    assert actions.count("verify ETCD") == 3
 
 
 def test_upgrade_reports_the_last_node_status_if_the_kubelet_times_out(
