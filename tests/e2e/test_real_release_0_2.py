@@ -107,7 +107,7 @@ def test_playbook_keeps_a_standalone_etcd_from_the_previous_release(labs, old_cl
         play(old_cli)
         etcdctl("put", "mine", "kept")
         members = etcdctl("member", "list")
-        ca_file = labs.cli.home / "state/etcd-clusters" / name / "pki/etcd/ca.crt"
+        ca_file = labs.cli.home / "state/etcd-clusters" / name / "pki/etcd-ca.crt"
         ca = ca_file.read_bytes()
         play(labs.cli)
         assert etcdctl("get", "mine").split() == ["mine", "kept"]
