@@ -102,7 +102,7 @@ def state_of(lab: Lab) -> tuple[dict[str, str], dict[str, str], str, str]:
 @pytest.mark.nodes
 def test_ansible_modules_run_through_a_persistent_session(small_lab: Lab) -> None:
     """A session returns a module's output, is dropped once it exits, and is never left running."""
-    count_sessions = "pgrep -fc '^/usr/bin/python3 -c .*Runs Ansible.s modules' || true"
+    count_sessions = "pgrep -fc '^/usr/bin/python3 -c .*the labtool authors' || true"
     small_lab.create()
     until(
         lambda: small_lab.script("m1", count_sessions) == "0\n",
@@ -116,7 +116,7 @@ def test_ansible_modules_run_through_a_persistent_session(small_lab: Lab) -> Non
     module = b"import socket, sys\nprint(socket.gethostname() * 30000)\nsys.exit('no')"
     assert session.run(module) == (1, b"m1" * 30000 + b"\n", b"no\n")
     assert small_lab.script("m1", count_sessions).strip() == "1"
-    small_lab.script("m1", "pkill -f '^/usr/bin/python3 -c .*Runs Ansible.s modules'")
+    small_lab.script("m1", "pkill -f '^/usr/bin/python3 -c .*the labtool authors'")
     until(lambda: sessions.get(machine) is None, 10, "the session is dropped")
     with pytest.raises(OSError, match=r"session ended|Broken pipe"):
         session.run(module)
