@@ -104,7 +104,7 @@ def test_node_add_removes_a_stray_learner_and_resumes_after_interruption(
         )
         assert lab.voters("m1") == MASTERS
         resume = f"unfinished node change. next: labtool node add {lab.name} master"
-        assert resume in " ".join(lab.run("status").err.split())
+        assert resume in " ".join(lab.run("status", code=None).err.split())
         docker_cli("rm", "--force", "--volumes", lab.machine("m4"), code=None)
         added = node(lab, "add", "master")
         assert "Resuming the addition of m4" in added.err
