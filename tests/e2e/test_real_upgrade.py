@@ -62,7 +62,7 @@ def test_downgrade_and_version_change_through_create_are_rejected(ha_lab: Lab) -
         "create", "3-master", "--name", ha_lab.name, "--kubernetes", "1.36", code=2
     ).err
     assert "differs in kubernetes" in stderr
-    assert "labtool upgrade" in stderr
+    assert "labtool upgrade" not in stderr
 
 
 def test_interrupted_upgrade_resumes_while_the_lab_serves_writes(labs: Labs, log: Path) -> None:
