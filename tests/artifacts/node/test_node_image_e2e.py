@@ -136,7 +136,8 @@ def test_node_runs_no_unexpected_services_timers_or_listeners(bare_nodes: list[B
         assert set(timers) <= {"systemd-tmpfiles-clean.timer"}
         # Docker's embedded resolver listens on 127.0.0.11, with no process in the node.
         sockets = node.run("ss -Hltnp").splitlines()
-        assert [s for s in sockets if "127.0.0.11:" not in s and "containerd" not in s] == []
+        others = [s for s in sockets if "127.0.0.11:" not in s and "containerd" not in s]
+        assert [s.split()[3] for s in others] == ["*:22"]  # ssh.socket
 
 
 def test_nodes_have_unique_machine_ids(bare_nodes: list[BareNode]) -> None:
