@@ -20,7 +20,7 @@ from dataclasses import replace
 from labtool import parallel, render
 from labtool.diagnosis.model import API, BALANCER, DNS, ETCD, KUBELET, PROXY
 from labtool.diagnosis.observation import RUNNING, ApiFacts, Json, NodeFacts, Observation
-from labtool.diagnosis.parts import kubeconfigs, pod_pattern
+from labtool.diagnosis.parts import HOME_CERTIFICATE, kubeconfigs, pod_pattern
 from labtool.diagnosis.probes import components, files, network
 from labtool.drift import node_probe
 from labtool.drift.reports import installed_files
@@ -174,7 +174,10 @@ def _request(topology: Topology, node: Node, timeout: float, *, detailed: bool) 
         "haproxy": f"http://{host_port(topology.loopback, STATS_PORT)}/stats;csv"
         if BALANCER in installed
         else "",
-        "kubeconfigs": {path: config.resource for path, config in kubeconfigs(node).items()},
+        "kubeconfigs": {
+            path: config.resource for path, config in kubeconfigs(topology, node).items()
+        },
+        "paths": [HOME_CERTIFICATE],
         "image_files": list(installed_files(topology, node)),
         "families": ["-4" if family == IPV4 else "-6" for family in topology.families],
         "own_chains": [*_OWN_CHAINS, *leftovers.get("chains", ())],

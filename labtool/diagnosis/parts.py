@@ -71,6 +71,11 @@ def namespaces(topology: Topology) -> list[str]:
     return sorted({"kube-system", *(c.where.partition("/")[0] for c in workloads)})
 
 
+HOME_KUBECONFIG = "/root/.kube/config"
+# labtool installs this client certificate together with HOME_KUBECONFIG (labtool.pki.user_access).
+HOME_CERTIFICATE = "/var/lib/labtool/shell-admin.pem"
+
+
 @dataclass(frozen=True, slots=True)
 class Kubeconfig:
     """A kubeconfig's component, and a resource that its user must be able to read."""
@@ -79,7 +84,7 @@ class Kubeconfig:
     resource: str
 
 
-def kubeconfigs(node: Node) -> dict[str, Kubeconfig]:
+def kubeconfigs(topology: Topology, node: Node) -> dict[str, Kubeconfig]:
     """Return the kubeconfigs that a node needs, by path."""
     leases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
     paths = {}
@@ -88,8 +93,9 @@ def kubeconfigs(node: Node) -> dict[str, Kubeconfig]:
     if node.role is Role.MASTER:
         for name, file in ((SCHEDULER, "scheduler"), (CONTROLLER_MANAGER, "controller-manager")):
             paths[f"/etc/kubernetes/{file}.conf"] = Kubeconfig(name, f"{leases}/{name}")
-        for path in ("/etc/kubernetes/admin.conf", "/root/.kube/config"):
-            paths[path] = Kubeconfig(KUBECTL, "/api/v1/nodes?limit=1")
+        paths["/etc/kubernetes/admin.conf"] = admin = Kubeconfig(KUBECTL, "/api/v1/nodes?limit=1")
+        if not topology.over_ssh:  # there, it is the owner's, and may be for another cluster
+            paths[HOME_KUBECONFIG] = admin
     return paths
 
 

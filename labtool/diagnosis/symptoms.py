@@ -163,7 +163,7 @@ def exited(instance: Instance, now: float) -> str:
 
 
 def _kubeconfigs(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[Symptom]:
-    for path, kubeconfig in kubeconfigs(node).items():
+    for path, kubeconfig in kubeconfigs(topology, node).items():
         test, user = facts.kubeconfigs.get(path, {}), kubeconfig.component
         # An administrator may have switched to a less privileged context on purpose.
         if upstream_errors.is_forbidden(test.get("error") or "") and not (

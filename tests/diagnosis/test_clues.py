@@ -15,6 +15,7 @@ from labtool.diagnosis.clues.parsing import edits, parse
 from labtool.diagnosis.diagnose import diagnose
 from labtool.diagnosis.model import Confidence, Diagnosis
 from labtool.diagnosis.observation import ApiFacts, NodeFacts, Observation
+from labtool.diagnosis.parts import HOME_CERTIFICATE, HOME_KUBECONFIG
 
 TOPOLOGY, HEALTHY = recordings.load("healthy")
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -508,3 +509,22 @@ def test_unit_that_exits_after_an_ordinary_error_is_quoted():
     cause = diagnose(*recordings.load("cpu-manager-policy-static")).causes[0]
     assert cause.what.startswith("kubelet on w1 exits with code 1. Cause: cpuManagerPolicy")
     assert "could not restore state from checkpoint" in cause.evidence[0]
+
+
+@pytest.mark.parametrize(
+    ("spec", "certificate", "reported"),
+    [
+        ({}, "file", True),
+        ({"stock": True}, "absent", True),
+        ({}, "absent", False),  # a lab from labtool 0.1
+        ({"provider": "ssh"}, "file", False),
+    ],
+)
+def test_roots_kubeconfig_is_missing_only_where_labtool_installs_it(
+    lab, spec, certificate, reported
+):
+    del lab.m2["kubeconfigs"][HOME_KUBECONFIG]
+    lab.m2["paths"] |= {HOME_KUBECONFIG: "absent", HOME_CERTIFICATE: certificate}
+    topology = replace(TOPOLOGY, spec=TOPOLOGY.spec | spec)
+    causes = diagnose(topology, Observation.from_dict(lab.data)).causes
+    assert (f"{HOME_KUBECONFIG} on m2 is missing" in [c.what for c in causes]) == reported

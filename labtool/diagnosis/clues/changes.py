@@ -79,7 +79,8 @@ def _deployed_file(view: NodeView, row: Json) -> Iterator[Clue]:
             view.readers(path) and not path.endswith(("/default/kubelet", ".env"))
         )
         weight = Weight.DEFECT if is_required else Weight.CHANGE
-        if not is_manifest and path not in {*kubeconfigs(view.node), _BOOTSTRAP_KUBECONFIG}:
+        credentials = {*kubeconfigs(view.topology, view.node), _BOOTSTRAP_KUBECONFIG}
+        if not is_manifest and path not in credentials:
             yield view.clue(weight, f"{where} is missing", affects, f"ls -l {path}", terms=terms)
     elif not row["edited"]:
         what = f"{where} was changed: {row['detail']}"

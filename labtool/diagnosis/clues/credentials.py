@@ -24,7 +24,7 @@ from labtool.diagnosis.model import (
     Weight,
 )
 from labtool.diagnosis.observation import Json, Observation
-from labtool.diagnosis.parts import kubeconfigs
+from labtool.diagnosis.parts import HOME_CERTIFICATE, HOME_KUBECONFIG, kubeconfigs
 from labtool.machines import join_names
 from labtool.pki import x509_info
 from labtool.plan.node import API_PORT
@@ -170,13 +170,13 @@ def _issuer_problem(view: NodeView, chain: list[x509.Certificate], ca_path: str)
 
 def _kubeconfigs(view: NodeView, observation: Observation) -> Iterator[Clue]:
     api_works = observation.api is not None and not observation.api.error
-    for path, kubeconfig in kubeconfigs(view.node).items():
+    for path, kubeconfig in kubeconfigs(view.topology, view.node).items():
         facts, user = view.facts.kubeconfigs.get(path), kubeconfig.component
         # Nothing else shows that an administrator's kubeconfig is broken.
         weight = Weight.FAULT if user == KUBECTL else Weight.DEFECT
         command = f"kubectl --kubeconfig {path} get --raw {kubeconfig.resource}"
         if facts is None:
-            if view.facts.paths.get(path) == "absent" and not view.topology.blank:
+            if view.facts.paths.get(path) == "absent" and _was_installed(view, path):
                 yield view.clue(
                     weight,
                     f"{path} on {view.name} is missing",
@@ -202,6 +202,13 @@ def _kubeconfigs(view: NodeView, observation: Observation) -> Iterator[Clue]:
             terms=(path, *facts["servers"]),
             active=bool(error) and _has_loaded(view, user, facts),
         )
+
+
+def _was_installed(view: NodeView, path: str) -> bool:
+    """Return whether the node should have a kubeconfig. labtool 0.1 gave root none."""
+    if path == HOME_KUBECONFIG and view.facts.paths.get(HOME_CERTIFICATE) == "absent":
+        return bool(view.topology.spec.get("stock"))
+    return not view.topology.blank
 
 
 def _has_loaded(view: NodeView, component: str, kubeconfig: Json) -> bool:

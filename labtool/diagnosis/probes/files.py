@@ -205,7 +205,8 @@ def collect(request: dict[str, Any]) -> dict[str, Any]:
             if file["modified"] > _last_deployed():
                 file["error"] = _kubelet_flags_error(file["text"], request["timeout"])
         paths = {path for file in files.values() for path in _referenced_paths(file["text"])}
-        paths |= {*request["kubeconfigs"], *map(str, Path("/opt/cni/bin").glob("*"))}
+        paths |= {*request["kubeconfigs"], *request["paths"]}
+        paths |= {*map(str, Path("/opt/cni/bin").glob("*"))}
         facts = {
             "files": files,
             "paths": {path: _path_type(Path(path)) for path in sorted(paths)},
