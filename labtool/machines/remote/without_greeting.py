@@ -7,9 +7,10 @@ Otherwise, a greeting from .bashrc would corrupt an archive that is streamed ove
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 import sys
+from io import BufferedReader
+from typing import cast
 
 from labtool.machines.remote.connection import START_MARKER
 
@@ -21,7 +22,10 @@ def main(argv: list[str]) -> int:
         for line in ssh.stdout:
             if line.rstrip(b"\r\n").endswith(START_MARKER.encode()):
                 break
-        shutil.copyfileobj(ssh.stdout, sys.stdout.buffer, 1 << 16)
+        # Pass on whatever has arrived, because the caller may wait for it before it writes more.
+        while data := cast("BufferedReader", ssh.stdout).read1(1 << 16):
+            sys.stdout.buffer.write(data)
+            sys.stdout.buffer.flush()
     return ssh.returncode
 
 
