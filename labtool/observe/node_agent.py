@@ -40,6 +40,8 @@ AUDIT_LOG = "/var/log/kubernetes/audit/audit.log"
 _ETCD_PKI = "/etc/kubernetes/pki/etcd"
 # Clients renew a watch within ten minutes, so the end of the log has all that are open.
 _AUDIT_TAIL_BYTES = 16 << 20
+_PROXY_TIME = r"(?m)^kubeproxy_sync_proxy_rules_{}_timestamp_seconds\S* (\S+)"
+_SYNC_POLLS = 20
 _TIMEOUT_SECONDS = 4
 _POD_UID = re.compile(r"pod([0-9a-f_-]{32,36})")
 _FAILURES = (OSError, ValueError, http.client.HTTPException)
@@ -289,14 +291,27 @@ class NodeAgent:
         for line in map(str.strip, rules.splitlines()):
             chain = line if line.startswith("chain ") else chain
             if service in chain + line and target.search(line):
-                return {"rule": line, "metrics": self._get(10249, "/metrics")}
+                return {"rule": line, "metrics": self._proxy_metrics()}
         # In ipvs mode, the pod is a real server. Virtual servers do not have the Service's name.
         real_server = rf"(?m)^-a .* -r \[?{re.escape(address)}\]?:.*"
         if Path("/sys/class/net/kube-ipvs0").exists() and (
             match := re.search(real_server, _run("ipvsadm", "--save", "--numeric"))
         ):
-            return {"rule": match[0], "metrics": self._get(10249, "/metrics")}
+            return {"rule": match[0], "metrics": self._proxy_metrics()}
         return None
+
+    def _proxy_metrics(self) -> str:
+        """Return kube-proxy's metrics. It records a sync only after the new rules are visible."""
+        for _ in range(_SYNC_POLLS):
+            text = self._get(10249, "/metrics")
+            queued, synced = (
+                max(map(float, re.findall(_PROXY_TIME.format(name), text)), default=0)
+                for name in ("last_queued", "last")
+            )
+            if synced >= queued:
+                break
+            time.sleep(0.05)
+        return text
 
     def _connect_etcd(self) -> http.client.HTTPConnection:
         context = ssl.create_default_context(cafile=f"{_ETCD_PKI}/ca.crt")

@@ -55,3 +55,16 @@ def test_node_agent_returns_certificates_without_private_keys(tmp_path):
         (tmp_path / name).write_text(text)
     certificates = NodeAgent("").certificates([str(tmp_path / name) for name in (*files, "absent")])
     assert certificates == {str(tmp_path / "pem"): certificate, str(tmp_path / "conf"): certificate}
+
+
+def test_proxy_metrics_are_read_again_until_the_queued_sync_is_recorded(monkeypatch):
+    def page(synced):
+        prefix = "kubeproxy_sync_proxy_rules_last"
+        return (
+            f'{prefix}_queued_timestamp_seconds{{ip_family="IPv4"}} 1.5e+09\n'
+            f'{prefix}_timestamp_seconds{{ip_family="IPv4"}} {synced}\n'
+        )
+
+    pages = iter([page("1.4e+09"), page("1.6e+09")])
+    monkeypatch.setattr(NodeAgent, "_get", lambda *_: next(pages))
+    assert NodeAgent("127.0.0.1")._proxy_metrics() == page("1.6e+09")
