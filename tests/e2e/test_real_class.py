@@ -150,7 +150,7 @@ def pages(course, server):
             size = {"width": 1440, "height": 800}
             page = browser.new_context(viewport=size, ignore_https_errors=True).new_page()
             page.set_default_timeout(timeout)
-            page.on("pageerror", problems.append)
+            page.on("pageerror", lambda event: problems.append(event))  # noqa: PLW0108
             page.on("dialog", lambda dialog: dialog.accept())
             page.goto(link)
             if opened:

@@ -74,7 +74,7 @@ def page(browser, server):
     )
     page.set_default_timeout(timeout)
     home = server[1].partition("#")[0]
-    page.on("pageerror", problems.append)
+    page.on("pageerror", lambda event: problems.append(event))  # noqa: PLW0108
     page.on("request", lambda request: request.url.startswith(home) or problems.append(request))
     page.on("dialog", lambda dialog: dialog.accept())
     page.goto(server[1])
