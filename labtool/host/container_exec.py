@@ -236,8 +236,12 @@ def _raw_terminal(execution: Exec) -> Iterator[None]:
     """Forward all keys, including Ctrl-C, and terminal size changes to the container."""
 
     def resize(*_: Any) -> None:
+        # A signal can interrupt this function, whose outdated size would then arrive last.
+        sent = None
         with suppress(OSError):
-            execution.resize(*shutil.get_terminal_size())
+            while (size := shutil.get_terminal_size()) != sent:
+                execution.resize(*size)
+                sent = size
 
     saved_attributes = termios.tcgetattr(0)
     signal.signal(signal.SIGWINCH, resize)

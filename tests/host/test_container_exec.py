@@ -7,6 +7,7 @@ import pty
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -96,3 +97,20 @@ def test_docker_client_proxies_are_not_passed_to_containers(
         assert "proxy" not in str(api.inspect_container(created)["Config"]["Env"]).lower()
     finally:
         api.remove_container(created)
+
+
+def test_terminal_gets_the_latest_size_if_a_resize_interrupts_another(monkeypatch):
+    sizes, sent, handlers = [(80, 24)], [], []
+
+    def resize(*size):
+        if len(sizes) == 1:
+            sizes.append((120, 42))
+            handlers[0]()
+        sent.append(size)
+
+    monkeypatch.setattr("shutil.get_terminal_size", lambda: sizes[-1])
+    monkeypatch.setattr("signal.signal", lambda _, handler: handlers.append(handler))
+    for name in ("termios", "tty"):
+        monkeypatch.setattr(container_exec, name, MagicMock())
+    with container_exec._raw_terminal(MagicMock(resize=resize)):
+        assert sent[-1] == (120, 42)
