@@ -411,6 +411,8 @@ class Lab:
 
     def heal(self) -> None:
         """Repair the lab with `create`. If that fails, recreate it for later tests, and fail."""
+        if (self.state / "scenario.json").exists():  # it would block later scenarios
+            self.cli.run("scenario", "reset", self.name, code=None)
         repair = self.create(code=None)
         if repair.code != 0:
             self.run("delete", "--yes")
