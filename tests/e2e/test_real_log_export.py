@@ -15,7 +15,9 @@ PASSWORD = "pr0xy-s3cret/+"
 # Writes the node's real secrets to its journal and to a pod's log.
 LEAK = """
 kubectl="kubectl --kubeconfig /etc/kubernetes/admin.conf"
-mkdir -p /var/log/pods/default_leak_1/app
+# The kubelet deletes the log directories of unknown pods every minute, so use a real pod's.
+logs=$(echo /var/log/pods/kube-system_etcd-m1_*)/leak
+mkdir -p $logs
 {
   cd /etc/kubernetes
   cat pki/*.key pki/encryption-config.yaml admin.conf
@@ -23,8 +25,8 @@ mkdir -p /var/log/pods/default_leak_1/app
   tr '\\0' '\\n' </proc/$(systemctl show containerd --property=MainPID --value)/environ
   $kubectl -n kube-system get secrets -o yaml
   echo "$1"
-} | tee /var/log/pods/default_leak_1/app/0.log | systemd-cat -t leak
-gzip -c /var/log/pods/default_leak_1/app/0.log >/var/log/pods/default_leak_1/app/0.log.1.gz
+} | tee $logs/0.log | systemd-cat -t leak
+gzip -c $logs/0.log >$logs/0.log.1.gz
 """
 
 
@@ -33,7 +35,8 @@ def export(lab, path, secrets):
     with tarfile.open(path) as tar:
         files = {m.name.partition("/")[2]: tar.extractfile(m).read().decode() for m in tar}
     assert [(name, s) for name, text in files.items() for s in secrets if s in text] == []
-    assert "[REDACTED]" in files["nodes/m1/pods/default_leak_1/app/0.log.1"]
+    (rotated,) = (text for name, text in files.items() if name.endswith("/leak/0.log.1"))
+    assert "[REDACTED]" in rotated
     assert any("kube-apiserver" in name and text for name, text in files.items())
     assert '"kind":"Event"' in files["nodes/m1/kubernetes/audit/audit.log"]
     return files, result.err
