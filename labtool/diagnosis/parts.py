@@ -25,6 +25,7 @@ from labtool.diagnosis.model import (
     SCHEDULER,
     Part,
 )
+from labtool.pki.user_access import SHELL_ADMIN
 from labtool.plan import runtimes
 from labtool.plan.cni import NETWORKS
 from labtool.plan.components import CLUSTER, Component, Role, RunsAs
@@ -72,8 +73,8 @@ def namespaces(topology: Topology) -> list[str]:
 
 
 HOME_KUBECONFIG = "/root/.kube/config"
-# labtool installs this client certificate together with HOME_KUBECONFIG (labtool.pki.user_access).
-HOME_CERTIFICATE = "/var/lib/labtool/shell-admin.pem"
+# labtool installs this client certificate together with HOME_KUBECONFIG.
+HOME_CERTIFICATE = f"{SHELL_ADMIN.path}.pem"
 
 
 @dataclass(frozen=True, slots=True)

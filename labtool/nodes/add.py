@@ -163,7 +163,8 @@ def _start_change(context: ChangeContext, topology: Topology, nodes: Sequence[No
 def _ensure_containers(context: ChangeContext, topology: Topology, nodes: Sequence[Node]) -> None:
     with context.console.step(f"Create {', '.join(n.name for n in nodes)}") as step:
         created = context.provider.ensure(topology, step, nodes)
-        step.update(f"{len(created)} {context.provider.ensure_verb}" if created else "runs")
+        verb = context.provider.ensure_verb
+        step.update(f"{len(created)} {verb}" if created else "already running")
 
 
 def _join_etcd(context: ChangeContext, topology: Topology, node: Node) -> None:
