@@ -55,7 +55,10 @@ def address_problem(address: str) -> str:
 def suggest_fix(address: str, reason: str) -> str:
     """Suggest a fix for the daemon at `address`, which was rejected because of `reason`."""
     if reason == _IN_VM:
-        return "use the labtool command with the daemon's Unix socket (docs/engines.md)"
+        return (
+            "use the labtool command with the daemon's Unix socket and LABTOOL_CONTROLLER=always, "
+            "or set LABTOOL_CONTROLLER=never if you have a route to the nodes (docs/engines.md)"
+        )
     if "podman" in address:
         return (
             "use rootful Podman, with a socket that your user can access (docs/engines.md#podman)"

@@ -378,6 +378,8 @@ def test_create_succeeds_without_network_access(labs: Labs) -> None:
     with isolated_network() as pid:
         enter = ("nsenter", "--target", str(pid), "--net", *labs.cli.command)
         cli = CommandLine(labs.cli.home, labs.cli.cache, enter)
+        assert "LABTOOL_CONTROLLER=never" in cli.run("create", "1-node", "--name", name, code=1).err
+        cli.env["LABTOOL_CONTROLLER"] = "never"  # the namespace gets a route to the nodes
         cable = threading.Thread(target=connect_to_lab, args=(pid, name, port, stop))
         cable.start()
         try:
