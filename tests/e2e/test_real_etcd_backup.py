@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 from pathlib import Path
 from typing import Any
 
@@ -283,3 +284,15 @@ def test_etcd_restore_accepts_a_copied_database_after_confirmation(etcd_lab, tmp
         etcd(etcd_lab, "restore", file, "--yes")
         assert has_marker(etcd_lab, "before-the-copy")
         assert not has_marker(etcd_lab, "after-the-copy")
+
+
+def test_etcd_restore_publishes_the_current_ca_after_a_rotation(labs, tmp_path):
+    lab, file = labs.create("1-node", "rotated"), str(tmp_path / "snapshot.db")
+    etcd(lab, "snapshot", file)
+    lab.cli.run("certs", "renew", lab.name, "--ca", "all", timeout=500)
+    etcd(lab, "restore", file, "--yes")
+    published = lab.kubectl("get", "-n", "kube-public", "configmap/cluster-info", "-ojson").data
+    current = base64.b64encode((lab.state / "pki/ca.crt").read_bytes()).decode()
+    assert current in published["data"]["kubeconfig"]
+    lab.verified("PKI", "DNS", "KUBEADM", "PROXY", "CNI")
+    lab.delete()

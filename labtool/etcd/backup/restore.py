@@ -179,6 +179,7 @@ def prepare(  # noqa: PLR0913 - the inputs of a RestoreState
             revision = client.status().revision
             expected = client.hash_kv(revision)
             snapshot_keys.require(topology, client, file, saved_copy, encryption_configs)
+            has_other_ca = snapshot_keys.has_other_ca(topology, client)
         step.update(f"{status.keys} keys, revision {status.revision}")
     return RestoreState(
         id=plans.new_id(),
@@ -190,6 +191,7 @@ def prepare(  # noqa: PLR0913 - the inputs of a RestoreState
         keys=status.keys,
         keep=keep,
         bump=bump,
+        has_other_ca=has_other_ca,
     )
 
 
@@ -253,10 +255,11 @@ def execute(etcd: Target, plan: RestoreState, console: Console) -> RestoreResult
         plan.write(topology)
     writable = restore_proof.clear_restored_alarms(etcd, console)
     with console.step("Start the control plane") as step:
-        _start_control_plane(topology, steps, step.update)
+        pods_restarted = _start_control_plane(steps, plan, step.update, writable=writable)
         downtime = time.monotonic() - start_time
         step.update(f"unavailable for {format_duration(downtime)}")
-    if writable:  # Without a restart, these pods still refresh their caches, only later.
+    # Without a restart, these pods still refresh their caches, only later.
+    if writable and not pods_restarted:
         with console.step("Restart kube-proxy, the pod network and CoreDNS") as step:
             _restart_caching_pods(topology, step.update)
     steps.clean_up(plan)
@@ -290,23 +293,43 @@ def _restart_caching_pods(topology: Topology, progress: Callable[[str], None]) -
 
 
 def _start_control_plane(
-    topology: Topology, steps: RestoreSteps, progress: Callable[[str], None]
-) -> None:
-    """Start the control plane, and wait until the API reports fresh node and pod status."""
-    from labtool.kube import readiness  # noqa: PLC0415 - the Kubernetes client is slow to import
-    from labtool.nodes import node_objects  # noqa: PLC0415 - as above
+    steps: RestoreSteps, plan: RestoreState, progress: Callable[[str], None], *, writable: bool
+) -> bool:
+    """Start the control plane, and wait until the API reports fresh node and pod status.
 
+    Returns:
+        Whether that required a restart of the system pods.
+    """
+    from labtool.kube import readiness  # noqa: PLC0415 - the Kubernetes client is slow to import
+
+    topology = steps.topology
     since = Restarted.now([n.name for n in topology.cluster_nodes])
     has_new_keys = snapshot_keys.adopt(topology, plans.snapshot_path(topology))
+    if has_new_keys or plan.has_other_ca:
+        inventory.write(topology, lab.state(topology))
     if has_new_keys:
         progress("installing the snapshot's keys")
-        inventory.write(topology, lab.state(topology))
         masters = [n.machine for n in topology.masters]
         playbook = Playbook("rotation", lab.state(topology), limit=masters)
         playbook.start(overwrite=True).follow(lambda _: None)
     steps.start_control_plane()
-    if has_new_keys:
-        progress("reapplying this lab's objects")
-        Playbook("trust", lab.state(topology)).start(overwrite=True).follow(lambda _: None)
-        node_objects.delete_unknown_nodes(topology)
+    reapply = writable and (has_new_keys or plan.has_other_ca)
+    if reapply:
+        _reapply_objects(topology, progress)
     readiness.wait_ready(topology, progress, replace(since, pods=False))
+    return reapply
+
+
+def _reapply_objects(topology: Topology, progress: Callable[[str], None]) -> None:
+    """Replace the snapshot's managed objects, Nodes and CAs with those of this lab."""
+    from labtool.kube import restart_workloads  # noqa: PLC0415 - the client is slow to import
+    from labtool.nodes import node_objects  # noqa: PLC0415 - as above
+
+    progress("reapplying this lab's objects")
+    Playbook("trust", lab.state(topology)).start(overwrite=True).follow(lambda _: None)
+    node_objects.delete_unknown_nodes(topology)
+    store = snapshot_keys.key_store(topology)
+    restart_workloads.wait_for_root_ca(topology, store, progress)
+    restart_workloads.remove_old_cas(topology, store)
+    # A pod that has already started with the snapshot's CA would never become ready.
+    restart_workloads.restart(topology, progress)

@@ -41,6 +41,7 @@ class RestoreState:
         keep: whether to leave the old data on the nodes afterwards.
         bump: how much is added to the snapshot's revision; a multiple of BUMP.
         proven: whether the restored data has been verified. Clients may have written to it since.
+        has_other_ca: whether the snapshot's ConfigMaps lack the lab's current CA.
     """
 
     id: str
@@ -56,6 +57,7 @@ class RestoreState:
     keep: bool = False
     proven: bool = False
     bump: int = BUMP
+    has_other_ca: bool = False
 
     @property
     def expected_hash(self) -> Hash:

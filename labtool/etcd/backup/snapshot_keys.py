@@ -28,6 +28,8 @@ from labtool.state import lab
 _CIPHERTEXT_PREFIX = b"k8s:enc:secretbox:v1:key1:"
 # The range of all Secrets' keys: "0" is the character after "/".
 _SECRETS, _SECRETS_END = "/registry/secrets/", "/registry/secrets0"
+# The CA that pods trust. Protobuf stores its PEM text unchanged.
+_ROOT_CA = "/registry/configmaps/kube-system/kube-root-ca.crt"
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +54,7 @@ def key_file(snapshot: Path) -> Path:
 
 def write(topology: Topology, snapshot: Path, nodes: encryption.OnNodes) -> Path:
     """Write a lab's keys to a snapshot's key file, and return the file's path."""
-    store = _store(topology)
+    store = key_store(topology)
     account_keys = store.service_account().certificate.decode()
     lab_key = store.secrets["encryption_key"]
     added = encryption.combined(lab_key, (encryption.load(store.directory), *nodes.added))
@@ -95,7 +97,7 @@ def require(
     Raises:
         LabtoolError: no available key decrypts the Secrets. Nothing was changed.
     """
-    store = _store(topology)
+    store = key_store(topology)
     lab_keys = store.encryption_keys()
     supplied = read(source) or Keys(lab_keys[0])
     key_file(saved_copy).unlink(missing_ok=True)  # left by an earlier restore
@@ -134,10 +136,17 @@ def adopt(topology: Topology, saved_copy: Path) -> bool:
     """Install the keys saved with a snapshot's copy in the lab. Return whether there were any."""
     keys = read(saved_copy)
     if keys:
-        store = _store(topology)
+        store = key_store(topology)
         store.adopt(keys.encryption_key, keys.service_account_keys.encode())
         encryption.retain(store.directory, keys.encryption_key, [keys.added], None)
     return keys is not None
+
+
+def has_other_ca(topology: Topology, client: Client) -> bool:
+    """Return whether a snapshot's pods would not trust the lab's CA, as after a CA rotation."""
+    published = client.get(_ROOT_CA) or b""
+    current = key_store(topology).authority("ca").certificate.strip()
+    return b"BEGIN CERTIFICATE" in published and current not in published
 
 
 def _encrypted_secrets(client: Client) -> list[bytes]:
@@ -158,7 +167,8 @@ def _decrypts(key: str, ciphertexts: Iterable[bytes]) -> bool:
     return True
 
 
-def _store(topology: Topology) -> Store:
+def key_store(topology: Topology) -> Store:
+    """Return the lab's keys and certificates."""
     return Store(lab.state(topology) / "pki", topology.spec["pki"]["algorithm"])
 
 
