@@ -26,8 +26,6 @@ helm template rendered "$chart"
 # Simulates tab completion by calling the completion function that Bash would call. The sed
 # command extracts that function's name from the output of `complete -p`.
 _TAB = """
-shopt -s expand_aliases
-. ~/.bashrc
 tab() {
   complete -p "$1" >/dev/null 2>&1 || _completion_loader "$1"
   COMP_WORDS=("$@") COMP_CWORD=1 COMP_LINE="$*" COMPREPLY=()
@@ -50,5 +48,6 @@ def tools_jobs(topology: Topology) -> Jobs:
     return {
         "tools:helm": command("sh", "-c", _CHART),
         "tools:yq": command("sh", "-c", "echo '{a: {b: 3}}' | yq .a.b"),
-        "tools:tab": command("bash", "-c", _TAB),
+        # Only an interactive shell loads completion. It has no terminal for job control.
+        "tools:tab": command("bash", "+m", "-ic", _TAB),
     }
