@@ -20,6 +20,8 @@ STEP = 0.2
 SHORT = 1.0
 # The longest wait when a failed check is retried.
 RETRY_SECONDS = 6.0
+# How long a container may take to listen after it starts.
+LISTEN_SECONDS = 10.0
 
 Value = TypeVar("Value")
 

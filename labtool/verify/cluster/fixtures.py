@@ -28,12 +28,11 @@ from labtool.verify.model import POD_NETWORK, RUNTIME, CheckFailed
 from labtool.verify.node.node_view import ProbeRun
 from labtool.verify.resources import manifests
 from labtool.verify.resources.objects import CORE, HTTP, NAMESPACE, pod_on
-from labtool.verify.waits import BUDGET, STEP, CheckTimeout, Value, wait
+from labtool.verify.waits import BUDGET, LISTEN_SECONDS, STEP, CheckTimeout, Value, wait
 
 READY_SECONDS = 40.0
 # Waits are extended until no pod has become ready for this long. A large lab takes minutes.
 QUIET_SECONDS = 15.0
-LISTEN_SECONDS = 10.0
 # Boilerplate to strip from event messages: gRPC prefixes, container IDs and the "combined" note.
 _NOISE = re.compile(
     r'rpc error: code = \w+ desc = | "[0-9a-f]{64}"|\(combined from similar events\): '

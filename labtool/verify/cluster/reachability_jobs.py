@@ -9,12 +9,13 @@ from labtool.plan.topology import Topology
 from labtool.spec.networks import host_port
 from labtool.verify.probing.probe_job import Jobs, web
 from labtool.verify.resources.objects import NAMESPACE, pod_on
+from labtool.verify.waits import LISTEN_SECONDS
 
 
 def jobs(topology: Topology, targets: dict[str, tuple[str, int]]) -> Jobs:
     """Return the jobs for one node, given the addresses of the test pods and Services."""
-    # Retry for 6 s until the status is 200, with a timeout of 2 s per attempt.
-    retry = {"until": 200, "seconds": 6, "timeout": 2}
+    # A pod is Ready shortly before its server listens.
+    retry = {"until": 200, "seconds": LISTEN_SECONDS, "timeout": 2}
     first = topology.cluster_nodes[0].name
     return {
         **{

@@ -16,12 +16,11 @@ from typing import TYPE_CHECKING, Any
 from labtool.diagnosis.model import Kind
 from labtool.diagnosis.upstream_errors import error_kind
 from labtool.verify.check_registry import check
-from labtool.verify.cluster.fixtures import LISTEN_SECONDS
 from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import cluster, expect, once, with_pods
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import CORE, HTTP, READY_FILE, pod_on
-from labtool.verify.waits import STEP, wait
+from labtool.verify.waits import LISTEN_SECONDS, STEP, wait
 
 if TYPE_CHECKING:
     from labtool.verify.cluster.fixtures import Cluster
