@@ -58,6 +58,8 @@ def command(console: Console, name: str | None, as_json: bool, watch: bool) -> N
     from labtool.diagnosis import examine, summary  # noqa: PLC0415 - slow to import
 
     observation, diagnosis = examine.examine(topology, provider)
+    if observation.api and observation.api.error:
+        lab.require_keys(topology)
     api = _api_state(topology, observation)
     if api == _NO_CLUSTER:
         console.info(f"next: {blank.init_command(topology)}")
