@@ -11,7 +11,7 @@ from labtool.observe.node_agent import parse_etcd_servers
 from labtool.observe.trace import attribution
 from labtool.observe.trace.follow import Progress
 from labtool.observe.trace.recorder import Evidence
-from labtool.observe.trace.timeline import Timeline
+from labtool.observe.trace.timeline import Timeline, milliseconds
 
 LOCAL = ["https://127.0.0.1:2379"]
 
@@ -136,3 +136,8 @@ def test_etcd_writes_stand_in_for_requests_without_an_audit_log():
 def test_binding_is_not_guessed_if_the_pods_versions_are_unavailable():
     steps = steps_without_audit_log(versions=1)
     assert steps["binding"].state == steps["kubelet"].state == "missing"
+
+
+@pytest.mark.parametrize(("seconds", "text"), [(-0.00001, "0.0"), (-0.002, "-2.0"), (1, "1000.0")])
+def test_trace_times_have_no_negative_zero(seconds, text):
+    assert f"{milliseconds(seconds):.1f}" == text

@@ -18,7 +18,7 @@ from labtool.observe.monitor import lease_holders
 from labtool.observe.trace import history
 from labtool.observe.trace.follow import Follower, Obstacle, Progress
 from labtool.observe.trace.recorder import Recorder
-from labtool.observe.trace.timeline import Step, Timeline
+from labtool.observe.trace.timeline import Step, Timeline, milliseconds
 from labtool.observe.trace.workload import Workload
 from labtool.observe.workloads.reader import LabReader
 from labtool.plan.topology import Topology
@@ -99,7 +99,7 @@ def trace(topology: Topology, provider: Provider, request: Request, console: Con
         stuck_at=progress.obstacle.step if progress.obstacle else "",
         total_ms=max(item.end_ms or item.start_ms or 0 for item in steps),
         steps=steps,
-        clock_offsets_ms={name: round(s * 1000, 1) for name, s in evidence.offsets.items()},
+        clock_offsets_ms={name: milliseconds(s) for name, s in evidence.offsets.items()},
     )
 
 

@@ -138,7 +138,7 @@ class Timeline:
         """Return milliseconds since the request. Pass `node` for a time on that node's clock."""
         time -= self._evidence.offsets.get(node, 0)
         self._zero = self._zero or time
-        return round((time - self._zero) * 1000, 1)
+        return milliseconds(time - self._zero)
 
     def _write(self, obj: Json, revision: int = 0) -> Json:
         """Return the object's etcd write with this revision, or its first write by default."""
@@ -278,7 +278,7 @@ class Timeline:
         # seconds. It sends the binding as soon as it has chosen a node.
         return replace(
             step,
-            start_ms=round(binding.start_ms - seconds * 1000, 1),
+            start_ms=milliseconds(binding.start_ms / 1000 - seconds),
             end_ms=binding.start_ms,
             evidence=(line, f"{ATTEMPT_METRIC} increased by {seconds:.4f}"),
         )
@@ -343,6 +343,11 @@ class Timeline:
             start_ms=self._ms(synced, self._node) if synced else None,
             evidence=(f"rule: {rule['rule']}",),
         )
+
+
+def milliseconds(seconds: float) -> float:
+    """Convert seconds to milliseconds with one decimal. The result is never negative zero."""
+    return round(seconds * 1000, 1) or 0.0
 
 
 def _stuck(step: Step, obstacle: Obstacle) -> Step:
