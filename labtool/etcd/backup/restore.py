@@ -255,7 +255,7 @@ def execute(etcd: Target, plan: RestoreState, console: Console) -> RestoreResult
         plan.write(topology)
     writable = restore_proof.clear_restored_alarms(etcd, console)
     with console.step("Start the control plane") as step:
-        pods_restarted = _start_control_plane(steps, plan, step.update, writable=writable)
+        pods_restarted = _start_control_plane(steps, plan, step.update)
         downtime = time.monotonic() - start_time
         step.update(f"unavailable for {format_duration(downtime)}")
     # Without a restart, these pods still refresh their caches, only later.
@@ -293,7 +293,7 @@ def _restart_caching_pods(topology: Topology, progress: Callable[[str], None]) -
 
 
 def _start_control_plane(
-    steps: RestoreSteps, plan: RestoreState, progress: Callable[[str], None], *, writable: bool
+    steps: RestoreSteps, plan: RestoreState, progress: Callable[[str], None]
 ) -> bool:
     """Start the control plane, and wait until the API reports fresh node and pod status.
 
@@ -305,7 +305,8 @@ def _start_control_plane(
     topology = steps.topology
     since = Restarted.now([n.name for n in topology.cluster_nodes])
     has_new_keys = snapshot_keys.adopt(topology, plans.snapshot_path(topology))
-    if has_new_keys or plan.has_other_ca:
+    reapply = has_new_keys or plan.has_other_ca
+    if reapply:
         inventory.write(topology, lab.state(topology))
     if has_new_keys:
         progress("installing the snapshot's keys")
@@ -313,7 +314,6 @@ def _start_control_plane(
         playbook = Playbook("rotation", lab.state(topology), limit=masters)
         playbook.start(overwrite=True).follow(lambda _: None)
     steps.start_control_plane()
-    reapply = writable and (has_new_keys or plan.has_other_ca)
     if reapply:
         _reapply_objects(topology, progress)
     readiness.wait_ready(topology, progress, replace(since, pods=False))
