@@ -104,6 +104,12 @@ def test_etcd_audit_reports_each_injected_misconfiguration(kubeadm_lab, tmp_path
         command = lab.script("m3", "sleep 1; cat /proc/$(pidof -s kube-apiserver)/cmdline || true")
         return "kube-apiserver" in command and ("encryption" in command) is encrypting
 
+    def is_ready():
+        pod = "pod/kube-apiserver-m3 -n kube-system -ojsonpath={.status.containerStatuses}"
+        readyz = f"-s https://{lab.addresses['m3']}:6443 get --raw=/readyz"
+        status = lab.script("m3", f"kubectl {readyz} && kubectl get {pod} || true")
+        return '"ready":true' in status
+
     with ExitStack() as undo:
 
         def plant(node, file, command):
@@ -113,6 +119,7 @@ def test_etcd_audit_reports_each_injected_misconfiguration(kubeadm_lab, tmp_path
             lab.script(node, f"cat /root/new >{file}; rm /root/new")
 
         undo.callback(lab.script, "m3", f"rm {PKI}/encryption.yaml")
+        undo.callback(until, is_ready, 180, "the API server is ready")
         undo.callback(until, lambda: restarted(encrypting=False), 180, "the API server restarts")
         lab.script("m3", f"echo '{encryption}' >{PKI}/encryption.yaml")
         lab.kubectl("label", "nodes", "--all", "--overwrite", f"{zone}=a")
