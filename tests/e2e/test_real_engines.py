@@ -122,11 +122,7 @@ def user(request, home):
     shutil.rmtree(directory)
 
 
-@pytest.fixture
-def vm_user(user):
-    if user.local:
-        pytest.skip("applies only to the controller container")
-    return user
+in_docker_vm = pytest.mark.parametrize("user", ["dockerd"], indirect=True)
 
 
 def get(port):
@@ -174,25 +170,28 @@ def test_ha_lab_passes_verify_on_each_docker_daemon(user):
             assert statuses(local=True) == results
 
 
-def test_kernel_settings_are_applied_in_the_docker_vm(vm_user, monkeypatch):
+@in_docker_vm
+def test_kernel_settings_are_applied_in_the_docker_vm(user, monkeypatch):
     """Uses a per-namespace setting, because the simulated VM shares the host's kernel."""
-    monkeypatch.setenv("DOCKER_HOST", vm_user.daemon.url)
+    monkeypatch.setenv("DOCKER_HOST", user.daemon.url)
     vm.run_as_root(["sysctl", "-w", "net.ipv4.ip_default_ttl=77"])
-    assert execute(*vm_user.daemon.enter, "sysctl", "-n", "net.ipv4.ip_default_ttl").out == "77\n"
+    assert execute(*user.daemon.enter, "sysctl", "-n", "net.ipv4.ip_default_ttl").out == "77\n"
 
 
-def test_a_port_in_use_outside_the_docker_vm_is_reported(vm_user):
+@in_docker_vm
+def test_a_port_in_use_outside_the_docker_vm_is_reported(user):
     with socket.create_server(("127.0.0.1", 0)) as server:
         setting = f"ports={server.getsockname()[1]}:80"
-        assert "already in use" in vm_user.run("create", "--set", setting, code=1).err
+        assert "already in use" in user.run("create", "--set", setting, code=1).err
 
 
-def test_output_directory_not_shared_with_the_docker_vm_is_rejected(vm_user):
+@in_docker_vm
+def test_output_directory_not_shared_with_the_docker_vm_is_rejected(user):
     """The VM has its own /tmp, where the output would be lost."""
     with tempfile.TemporaryDirectory(dir="/tmp") as directory:
         for path in ("/tmp/labtool.bundle", f"{directory}/labtool.bundle"):
-            assert "not shared with the VM" in vm_user.run("bundle", "create", path, code=1).err
-    assert not vm_user.daemon.api.containers(all=True, filters={"label": session.LABEL})
+            assert "not shared with the VM" in user.run("bundle", "create", path, code=1).err
+    assert not user.daemon.api.containers(all=True, filters={"label": session.LABEL})
 
 
 @pytest.fixture(scope="class")
@@ -240,12 +239,13 @@ class TestOneNode:
         assert "31 97" in execute(*argv, stdin=typed, env=user.env, cwd=user.home, code=5).out
 
     @pytest.mark.parametrize("stop", [signal.SIGTERM, signal.SIGKILL])
+    @in_docker_vm
     def test_kubectl_port_forward_from_a_docker_vm_reaches_the_host_and_stops_with_client(
-        self, vm_user, stop
+        self, user, stop
     ):
-        port, api = host_facts.free_port(), vm_user.daemon.api
-        argv = vm_user.argv("kubectl", "--", "port-forward", "deployment/web", f"{port}:8080")
-        with subprocess.Popen(argv, env=vm_user.env, cwd=vm_user.home) as client:
+        port, api = host_facts.free_port(), user.daemon.api
+        argv = user.argv("kubectl", "--", "port-forward", "deployment/web", f"{port}:8080")
+        with subprocess.Popen(argv, env=user.env, cwd=user.home) as client:
             try:
                 until(lambda: get(port) == "hi", 90, "the forwarded port")
             finally:
