@@ -253,8 +253,9 @@ def test_etcd_restore_completes_if_data_fills_the_quota(
     assert "delete ConfigMaps" in capsys.readouterr().err
 
 
-def test_etcd_restore_installs_foreign_keys_before_starting_api_servers(
-    world: World, file: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("has_new_keys", [True, False])
+def test_etcd_restore_installs_foreign_keys_and_publishes_the_ca_before_pods_restart(
+    world: World, file: Path, monkeypatch: pytest.MonkeyPatch, *, has_new_keys: bool
 ) -> None:
     """The lab's own objects are then reapplied, and the copy of the keys is deleted."""
 
@@ -270,17 +271,26 @@ def test_etcd_restore_installs_foreign_keys_before_starting_api_servers(
 
     key_file = snapshot_keys.key_file(restore_state.snapshot_path(world.topology))
     key_file.touch()
-    monkeypatch.setattr(restore.snapshot_keys, "adopt", lambda *_: True)
+    monkeypatch.setattr(restore.snapshot_keys, "adopt", lambda *_: has_new_keys)
+    prepare = restore.prepare
+    monkeypatch.setattr(
+        restore,
+        "prepare",
+        lambda *args, **options: replace(prepare(*args, **options), has_other_ca=not has_new_keys),
+    )
+    for name in ("wait_for_root_ca", "remove_old_cas", "restart"):
+        monkeypatch.setattr(restart_workloads, name, lambda *_, name=name: world.record(name))
     monkeypatch.setattr(restore.inventory, "write", lambda *_: None)
     monkeypatch.setattr(restore, "Playbook", FakePlaybook)
     monkeypatch.setattr(
-        node_objects, "delete_unknown_nodes", lambda _: world.record("forget strangers")
+        node_objects, "delete_unknown_nodes", lambda _: world.record("delete Nodes")
     )
     run_restore(world, file)
-    first = world.actions.index("playbook rotation")
-    assert world.actions[first:first + 5] == [
-        "playbook rotation", "start control plane", "playbook trust", "forget strangers",
-        "cluster ready",
+    first = world.actions.index("start control plane")
+    assert (world.actions[first - 1] == "playbook rotation") is has_new_keys
+    assert world.actions[first + 1:] == [
+        "playbook trust", "delete Nodes", "wait_for_root_ca", "remove_old_cas", "restart",
+        "cluster ready", "clean up",
     ]  # fmt: skip
     assert not key_file.exists()
 
