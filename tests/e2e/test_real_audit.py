@@ -82,6 +82,8 @@ def state(lab):
 
 
 def test_etcd_audit_passes_a_healthy_kubeadm_cluster_and_changes_nothing(kubeadm_lab, tmp_path):
+    # The status of a pod that is still starting would count as a change.
+    kubeadm_lab.kubectl("wait", "--for=condition=Ready", "pods", "--all", "-A", "--timeout=120s")
     before = state(kubeadm_lab)
     groups = {"control_plane": ["m1 zone=a", "m2 zone=b", "m3 zone=c"], "workers": ["w1"]}
     findings = audit(kubeadm_lab, tmp_path, groups)
