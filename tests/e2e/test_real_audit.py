@@ -109,7 +109,7 @@ def test_etcd_audit_reports_each_injected_misconfiguration(kubeadm_lab, tmp_path
     def is_ready():
         pod = "pod/kube-apiserver-m3 -n kube-system -ojsonpath={.status.containerStatuses}"
         readyz = f"-s https://{lab.addresses['m3']}:6443 get --raw=/readyz"
-        status = lab.script("m3", f"kubectl {readyz} && kubectl get {pod} || true")
+        status = lab.script("m1", f"kubectl {readyz} && kubectl get {pod} || true")
         return '"ready":true' in status
 
     with ExitStack() as undo:
