@@ -93,6 +93,23 @@ def api_servers_ready(topology: Topology) -> bool:
         return all(_is_server_ready(direct, _api_server_url(topology, n)) for n in topology.masters)
 
 
+def wait_for_api_servers(topology: Topology, on_progress: Callable[[str], None]) -> None:
+    """Wait until every API server is ready, regardless of nodes and pods.
+
+    Raises:
+        WaitTimeoutError: the deadline passed.
+    """
+    timeout_seconds = READY_SECONDS * topology.patience
+    on_progress("the API servers")
+    for _ in poll(timeout_seconds, every=_POLL_SECONDS * topology.patience):
+        if api_servers_ready(topology):
+            return
+    raise WaitTimeoutError(
+        f"an API server in lab {topology.name} was not ready within {timeout_seconds} s",
+        next_step=f"labtool verify {topology.name} APISERVER",
+    )
+
+
 def wait_for_member(topology: Topology, node: Node) -> None:
     """Wait up to MEMBER_SECONDS until a node's etcd member responds to its peers.
 

@@ -6,6 +6,7 @@ import subprocess
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, Self, cast
 
 import etcd_fakes
@@ -285,12 +286,19 @@ def test_etcd_restore_installs_foreign_keys_and_publishes_the_ca_before_pods_res
     monkeypatch.setattr(
         node_objects, "delete_unknown_nodes", lambda _: world.record("delete Nodes")
     )
-    run_restore(world, file)
+    monkeypatch.setattr(readiness, "wait_for_api_servers", lambda *_: world.record("API ready"))
+    # A clock that advances by one second per action.
+    clock = SimpleNamespace(monotonic=lambda: len(world.actions))
+    monkeypatch.setattr(restore, "time", clock)
+    downtime = run_restore(world, file).downtime
+    assert downtime == world.actions.index("playbook trust") - world.actions.index(
+        "stop control plane"
+    )
     first = world.actions.index("start control plane")
     assert (world.actions[first - 1] == "playbook rotation") is has_new_keys
     assert world.actions[first + 1:] == [
-        "playbook trust", "delete Nodes", "wait_for_root_ca", "remove_old_cas", "restart",
-        "cluster ready", "clean up",
+        "API ready", "playbook trust", "delete Nodes", "wait_for_root_ca", "remove_old_cas",
+        "restart", "cluster ready", "clean up",
     ]  # fmt: skip
     assert not key_file.exists()
 

@@ -255,11 +255,15 @@ def execute(etcd: Target, plan: RestoreState, console: Console) -> RestoreResult
         plan.write(topology)
     writable = restore_proof.clear_restored_alarms(etcd, console)
     with console.step("Start the control plane") as step:
-        pods_restarted = _start_control_plane(steps, plan, step.update)
+        since = Restarted.now([n.name for n in topology.cluster_nodes])
+        is_foreign = _start_control_plane(steps, plan, since, step.update)
         downtime = time.monotonic() - start_time
         step.update(f"unavailable for {format_duration(downtime)}")
-    # Without a restart, these pods still refresh their caches, only later.
-    if writable and not pods_restarted:
+    if is_foreign:
+        with console.step("Reapply this lab's objects and restart system pods") as step:
+            _reapply_objects(topology, since, step.update)
+    elif writable:
+        # Without a restart, these pods still refresh their caches, only later.
         with console.step("Restart kube-proxy, the pod network and CoreDNS") as step:
             _restart_caching_pods(topology, step.update)
     steps.clean_up(plan)
@@ -293,20 +297,20 @@ def _restart_caching_pods(topology: Topology, progress: Callable[[str], None]) -
 
 
 def _start_control_plane(
-    steps: RestoreSteps, plan: RestoreState, progress: Callable[[str], None]
+    steps: RestoreSteps, plan: RestoreState, since: Restarted, progress: Callable[[str], None]
 ) -> bool:
-    """Start the control plane, and wait until the API reports fresh node and pod status.
+    """Start the control plane, and wait until the API is available.
 
     Returns:
-        Whether that required a restart of the system pods.
+        Whether the snapshot has other keys or CAs than the lab. The lab then cannot become ready
+        until its objects are reapplied, so only the API servers are waited for.
     """
     from labtool.kube import readiness  # noqa: PLC0415 - the Kubernetes client is slow to import
 
     topology = steps.topology
-    since = Restarted.now([n.name for n in topology.cluster_nodes])
     has_new_keys = snapshot_keys.adopt(topology, plans.snapshot_path(topology))
-    reapply = has_new_keys or plan.has_other_ca
-    if reapply:
+    is_foreign = has_new_keys or plan.has_other_ca
+    if is_foreign:
         inventory.write(topology, lab.state(topology))
     if has_new_keys:
         progress("installing the snapshot's keys")
@@ -314,18 +318,18 @@ def _start_control_plane(
         playbook = Playbook("rotation", lab.state(topology), limit=masters)
         playbook.start(overwrite=True).follow(lambda _: None)
     steps.start_control_plane()
-    if reapply:
-        _reapply_objects(topology, progress)
-    readiness.wait_ready(topology, progress, replace(since, pods=False))
-    return reapply
+    if is_foreign:
+        readiness.wait_for_api_servers(topology, progress)
+    else:
+        readiness.wait_ready(topology, progress, replace(since, pods=False))
+    return is_foreign
 
 
-def _reapply_objects(topology: Topology, progress: Callable[[str], None]) -> None:
+def _reapply_objects(topology: Topology, since: Restarted, progress: Callable[[str], None]) -> None:
     """Replace the snapshot's managed objects, Nodes and CAs with those of this lab."""
-    from labtool.kube import restart_workloads  # noqa: PLC0415 - the client is slow to import
+    from labtool.kube import readiness, restart_workloads  # noqa: PLC0415 - slow to import
     from labtool.nodes import node_objects  # noqa: PLC0415 - as above
 
-    progress("reapplying this lab's objects")
     Playbook("trust", lab.state(topology)).start(overwrite=True).follow(lambda _: None)
     node_objects.delete_unknown_nodes(topology)
     store = snapshot_keys.key_store(topology)
@@ -333,3 +337,4 @@ def _reapply_objects(topology: Topology, progress: Callable[[str], None]) -> Non
     restart_workloads.remove_old_cas(topology, store)
     # A pod that has already started with the snapshot's CA would never become ready.
     restart_workloads.restart(topology, progress)
+    readiness.wait_ready(topology, progress, replace(since, pods=False))
