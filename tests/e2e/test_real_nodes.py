@@ -16,6 +16,7 @@ from writer import Writer
 pytestmark = [pytest.mark.e2e, pytest.mark.nodes]
 
 MASTERS = {"m1", "m2", "m3"}
+ROLES_DONE = "✓ Run Ansible roles:"
 
 
 def node(lab: Lab, verb: str, *args: str, **options: Any) -> CommandResult:
@@ -177,11 +178,11 @@ def interrupt_after(lab: Lab, log: Path, moment: str, *args: str) -> None:
 def test_node_add_and_remove_resume_after_interruption_at_each_step(lab: Lab, log: Path) -> None:
     """Each run gets one step further than the previous one, and the last run completes."""
     with writing(lab, 6):
-        for moment in ("Create m4", "Configure m4", "promote etcd member m4", "✓ Roles:"):
+        for moment in ("Create m4", "Configure m4", "promote etcd member m4", ROLES_DONE):
             interrupt_after(lab, log, moment, "add", "master")
         node(lab, "add", "master")
         assert_control_plane(lab, MASTERS | {"m4"})
-        for moment in ("Drain m4", "Remove m4", "✓ Roles:"):
+        for moment in ("Drain m4", "Remove m4", ROLES_DONE):
             interrupt_after(lab, log, moment, "remove", "m4", "--yes")
         node(lab, "remove", "m4")
         assert_control_plane(lab, MASTERS)
