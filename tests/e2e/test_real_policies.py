@@ -37,7 +37,8 @@ def enforcer_frozen(lab: Lab) -> Iterator[None]:
     try:
         yield
     finally:
-        lab.script("m1", "kill -CONT $(pidof netpol)")
+        # Its liveness probe may have ended it in the meantime.
+        lab.script("m1", "for pid in $(pidof netpol); do kill -CONT $pid; done")
 
 
 def test_new_connections_are_blocked_while_the_network_policy_enforcer_is_frozen(

@@ -155,6 +155,9 @@ def test_explain_blames_the_cluster_if_dns_is_down(lab):
     scale = ("-n", "kube-system", "scale", "deployment/coredns")
     lab.kubectl(*scale, "--replicas=0")
     try:
+        # Until then, DNS can stop responding while its pod is still listed as ready.
+        pods = ("-n", "kube-system", "get", "pods", "-l", "k8s-app=kube-dns", "-o", "name")
+        until(lambda: not lab.kubectl(*pods).out, 60, "the CoreDNS pods to be deleted")
         last = until(
             lambda: next((x for x in explain(lab, "svc/web", "-n", "shop") if x["cluster"]), None),
             60,

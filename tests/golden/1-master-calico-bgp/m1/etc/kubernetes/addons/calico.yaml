@@ -336,8 +336,17 @@ spec:
               - /bin/sh
               - -c
               - >-
+                rm -f /dev/shm/cni-configured;
                 until [ -s /var/lib/calico/mtu ]; do sleep 0.1; done;
-                cd /host/etc/cni/net.d && cp 10-calico.waiting 10-calico.conflist
+                cd /host/etc/cni/net.d && cp 10-calico.waiting 10-calico.conflist &&
+                : >/dev/shm/cni-configured
+        # If the kubelet restarts during the hook, it leaves the container running and never runs the
+        # hook again. This probe then restarts the container. /dev/shm is writable in every pod.
+        startupProbe:
+          exec:
+            command: ["/bin/sh", "-c", "[ -e /dev/shm/cni-configured ]"]
+          periodSeconds: 1
+          timeoutSeconds: 10
         livenessProbe:
           exec:
             command: ["/bin/calico-node", "-felix-live", "-bird-live"]

@@ -157,9 +157,17 @@ spec:
               - /bin/sh
               - -c
               - >-
+                rm -f /dev/shm/cni-configured;
                 until [ -s /run/flannel/subnet.env ]; do sleep 0.1; done;
-                exec /opt/bin/install-conf /etc/kube-flannel/cni-conf.json
-                /etc/cni/net.d/10-flannel.conflist
+                /opt/bin/install-conf /etc/kube-flannel/cni-conf.json
+                /etc/cni/net.d/10-flannel.conflist && : >/dev/shm/cni-configured
+        # If the kubelet restarts during the hook, it leaves the container running and never runs the
+        # hook again. This probe then restarts the container. /dev/shm is writable in every pod.
+        startupProbe:
+          exec:
+            command: ["/bin/sh", "-c", "[ -e /dev/shm/cni-configured ]"]
+          periodSeconds: 10
+          timeoutSeconds: 100
         ports:
         - name: healthz
           containerPort: 8081
