@@ -105,7 +105,7 @@ CRI-O:
   Other minor versions, `upgrade`, offline bundles; VM nodes, SSH hosts and stock labs: {}
 Network:
   Flannel with NetworkPolicies:
-    tests: [test_real_policies]
+    tests: [test_real_flannel, test_real_policies]
   Flannel with IPv6 and dual-stack:
     tests: [test_real_families, detects_ipv4, detects_ipv6, test_ipv6_lab_accepts]
   IPVS mode:
