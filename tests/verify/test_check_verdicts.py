@@ -7,6 +7,8 @@ import time
 from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import replace
+from itertools import count
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -29,6 +31,7 @@ from labtool.verify.suite import (
     test_host,
     test_kubeadm,
     test_load_balancer,
+    test_metallb,
     test_pki,
     test_ports,
 )
@@ -649,3 +652,23 @@ def test_nslookup_parser_reads_ipv6_addresses() -> None:
 def test_nslookup_parser_returns_nothing_for_nxdomain() -> None:
     text = "Server:\t\t10.96.0.10\nAddress:\t10.96.0.10:53\n\n** can't find x: NXDOMAIN\n"
     assert test_dns.parse_nslookup(text) == []
+
+
+# --- MetalLB ------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("silent_queries", range(4))
+@pytest.mark.parametrize("speakers", [["m1"], ["m2"], ["m1", "m2"]], ids="+".join)
+def test_metallb_check_counts_all_speakers_whenever_they_start_to_announce(
+    speakers, silent_queries, monkeypatch
+):
+    queries = count()
+
+    def arping(node, *_):
+        others = set(speakers) - {node.name} if next(queries) >= silent_queries else ()
+        return command_result("".join(f"reply from 10.0.0.1 [02:0{name[1]}]" for name in others))
+
+    monkeypatch.setattr(test_metallb, "_external_ips", lambda *_: ["10.0.0.1"])
+    failure = pytest.raises(CheckFailed, match="2 nodes announce")
+    with failure if len(speakers) > 1 else nullcontext():
+        test_metallb.test_one_node(SimpleNamespace(topology=plan(), probe_from=arping))

@@ -124,6 +124,8 @@ def test_one_node(cluster: Cluster) -> None:
         return {mac.lower() for result in results for mac in _REPLY.findall(str(result))}
 
     macs = wait(f"a node announces {address}", responders, seconds=SECONDS)
+    # Speakers start to announce when a backend becomes ready, which may be between the two queries.
+    macs |= responders()
     expect(
         len(macs) == 1,
         f"{len(macs)} nodes announce {address}",
