@@ -2,12 +2,16 @@
 
 import re
 import sys
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 
 import pytest
 from breaks import customizations
 from breaks.injection import failure_messages, inject
 from harness import execute
+
+from labtool.plan.topology import Topology
+from labtool.verify.cluster.api import Api
+from labtool.verify.cluster.fixtures import Cluster, NoResponse
 
 pytestmark = [pytest.mark.e2e, pytest.mark.verify]
 
@@ -124,6 +128,25 @@ def test_verify_suite_runs_under_plain_pytest(worker_lab, backend, tmp_path):
         out = execute(*argv, "-k", selected, code=1, env=env, cwd=tmp_path).out
     assert "1 failed, 2 passed" in out
     assert "/var/lib/etcd on m1 has mode 0755" in out
+
+
+def test_udp_request_waits_for_a_pod_that_listens_late(worker_lab, monkeypatch):
+    """The kernel refuses only the first few requests to a closed port, and drops the others."""
+    monkeypatch.setenv("LABTOOL_HOME", str(worker_lab.cli.home))
+    topology = Topology.from_dict(worker_lab.topology)
+    with closing(Api.for_lab(topology)) as api:
+        cluster = Cluster(topology, api, ["probes"])
+        cluster.start()
+        try:
+            request = ("probe-m1", cluster.address("probe-w1"))
+            cluster.dial(*request, 8080)
+            server = "/agnhost netexec --http-port=9080 --udp-port=9081"
+            cluster.shell("probe-w1", f"(sleep 4; {server}) >/dev/null 2>&1 &")
+            assert cluster.dial(*request, 9081, protocol="udp") == ["probe-w1"]
+            with pytest.raises(NoResponse):
+                cluster.dial(*request, 9082, protocol="udp")
+        finally:
+            cluster.clean_up()
 
 
 def test_verify_checks_ports_that_extra_args_moved(labs):

@@ -276,6 +276,7 @@ class Cluster:
         }
         tried = f"{params['protocol']} from pod {pod} to {host}:{port}"
         deadline = time.monotonic() + (0 if once else self.listen_seconds)
+        was_refused = False
         while True:
             try:
                 result = json.loads(self.request(pod, "dial", host=host, port=port, **params))
@@ -285,7 +286,10 @@ class Cluster:
             if not result.get("errors") and result.get("responses"):
                 return list(result["responses"])
             reason = (result.get("errors") or ["empty response"])[0]
-            if "connection refused" not in reason or time.monotonic() > deadline:
+            was_refused |= "connection refused" in reason
+            # The kernel rate-limits ICMP errors, so later requests to a closed UDP port time out.
+            is_closed = "connection refused" in reason or (was_refused and "i/o timeout" in reason)
+            if not is_closed or time.monotonic() > deadline:
                 raise self._no_response(pod, tried, reason)
             time.sleep(STEP)
 
