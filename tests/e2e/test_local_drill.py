@@ -12,7 +12,7 @@ from typing import Self
 
 import etcd_releases
 import pytest
-from harness import CommandLine, execute
+from harness import CommandLine, execute, until
 
 from labtool.console import Console
 from labtool.etcd import known_bugs
@@ -20,6 +20,8 @@ from labtool.etcd.backup import snapshot_check
 from labtool.etcd.drill import deployment, local, report, runner
 from labtool.etcd.drill.drill_result import DrillResult
 from labtool.etcd.drill.faults import FAULTS, Fault
+from labtool.etcd.drill.injector import wait_until_ready
+from labtool.etcd.drill.ledger import Ledger
 from labtool.etcd.drill.linearizability import Verdict
 from labtool.etcd.drill.local import LocalCluster
 from labtool.etcd.drill.local_injector import LocalInjector
@@ -309,3 +311,30 @@ def test_power_failure_fails_the_drill_only_without_fsync(
     if verdict is Verdict.NO:
         assert result.data_loss, problems
         assert result.data_loss.lost[0].key in problems[0][1][0]
+
+
+def test_keys_of_an_earlier_ledger_do_not_hide_lost_writes(etcd_binaries, tmp_path):
+    """A power loss can also undo the deletion of those keys."""
+
+    def write(count):
+        with Ledger(injector.target) as ledger:
+            until(lambda: len(ledger.acknowledged) >= count, 30, "the ledger's writes")
+        return ledger
+
+    with local.cluster(etcd_binaries.etcd, tmp_path / "c") as cluster:
+        injector = LocalInjector(cluster)
+        url, earlier = injector.target.urls[0], write(20)
+        with injector.kill(injector.names):
+            for member in cluster.members:
+                shutil.copytree(member.data, tmp_path / member.name)
+        wait_until_ready(injector.target, 60)
+        earlier.clear(url)
+        later = write(3)
+        assert later.missing(url) == []
+        with injector.kill(injector.names):
+            for member in cluster.members:
+                shutil.rmtree(member.data)
+                (tmp_path / member.name).rename(member.data)
+        wait_until_ready(injector.target, 60)
+        assert earlier.missing(url) == []
+        assert later.missing(url) == later.acknowledged

@@ -56,8 +56,9 @@ class Ledger(Background):
             LabtoolError: the member did not respond.
         """
         rows = self._call(url, "kv/range", keys_only=True).get("kvs", ())
-        present = {decode(row["key"]) for row in rows}
-        return [write for write in self.acknowledged if write.key not in present]
+        # If `clear` was lost too, the keys of an earlier ledger are back, with older revisions.
+        revisions = {decode(row["key"]): int(row["mod_revision"]) for row in rows}
+        return [w for w in self.acknowledged if revisions.get(w.key, -1) < (w.revision or 0)]
 
     def clear(self, url: str) -> None:
         """Delete the keys, including any left by an earlier drill.
