@@ -322,7 +322,17 @@ class Lab:
     def etcdctl(self, node: str, *args: str, code: int | None = 0) -> CommandResult:
         """Run etcdctl on a node against its local etcd member."""
         # Use the name, because the loopback address depends on the lab's primary IP family.
-        return self.on(node, *ETCDCTL, "--endpoints=https://localhost:2379", *args, code=code)
+        argv = (*ETCDCTL, "--endpoints=https://localhost:2379", *args)
+        deadline = time.monotonic() + pace.scaled(15)
+        while True:
+            result = self.on(node, *argv, code=None)
+            # etcd rejects membership changes until its members have been connected for 5 s.
+            is_early = code == 0 and result.code and "unhealthy cluster" in result.err
+            if not is_early or time.monotonic() > deadline:
+                break
+            time.sleep(0.5)
+        assert code is None or result.code == code, str(result)
+        return result
 
     def is_etcd_leader(self, node: str) -> bool:
         """Return whether the node's etcd member reports itself as the leader."""
