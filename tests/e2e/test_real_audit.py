@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import json
 import os
 import shutil
 from contextlib import ExitStack
@@ -21,8 +22,8 @@ FILES = """
 find / /tmp /var -xdev \\( -path /var/log -o -path /var/lib/etcd -o -path /var/lib/kubelet \
 -o -path /var/lib/containerd -o -path /run -o -path /proc -o -path /sys -o -path /dev \\) -prune \
 -o -printf '%p %s %m %C@\\n'"""
-# Kubernetes updates these continuously.
-VOLATILE = ("leases/", "/events/", "/minions/", "compact_rev_key")
+# Kubernetes updates these continuously. A kubelet also updates the status of pods that are Ready.
+VOLATILE = ("leases/", "/events/", "/minions/", "/registry/pods/", "compact_rev_key")
 AS_KUBESPRAY = f"""
 ssl=/etc/ssl/etcd/ssl
 mkdir -p $ssl /run/systemd/system/etcd.service.d
@@ -74,15 +75,23 @@ def by_check(findings, *levels):
 
 
 def state(lab):
-    """Return the files of all nodes and the revisions of etcd's keys."""
+    """Return the files of all nodes, the pods, and the revisions of etcd's other keys."""
     rows = lab.etcdctl("m1", "get", "", "--prefix", "--keys-only", "-w", "json").data["kvs"]
     keys = {(base64.b64decode(row["key"]).decode(), row["mod_revision"]) for row in rows}
     files = {(n, line) for n in lab.cluster_nodes for line in lab.script(n, FILES).splitlines()}
-    return files | {key for key in keys if not any(part in key[0] for part in VOLATILE)}
+    pods = set(map(pod_state, lab.kubectl("get", "pods", "-A", "-o", "json").data["items"]))
+    return files | pods | {key for key in keys if not any(part in key[0] for part in VOLATILE)}
+
+
+def pod_state(pod):
+    """Return a pod's metadata, spec and container IDs, which change if it is edited or restarts."""
+    containers = [status["containerID"] for status in pod["status"]["containerStatuses"]]
+    metadata = pod["metadata"] | {"resourceVersion": None}
+    return json.dumps([metadata, pod["spec"], containers], sort_keys=True)
 
 
 def test_etcd_audit_passes_a_healthy_kubeadm_cluster_and_changes_nothing(kubeadm_lab, tmp_path):
-    # The status of a pod that is still starting would count as a change.
+    # A container that is still starting would count as a change.
     kubeadm_lab.kubectl("wait", "--for=condition=Ready", "pods", "--all", "-A", "--timeout=120s")
     before = state(kubeadm_lab)
     groups = {"control_plane": ["m1 zone=a", "m2 zone=b", "m3 zone=c"], "workers": ["w1"]}
