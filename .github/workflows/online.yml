@@ -78,7 +78,7 @@ jobs:
       - name: Save and load
         run: |
           ./lab save healthy
-          ./lab load healthy
+          ./lab load healthy --yes
           ./lab verify
       - name: Print diagnostics
         if: failure()
