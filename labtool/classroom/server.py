@@ -60,14 +60,14 @@ class ClassServer(Router):
         xterm: the directory of xterm.js, if it is available.
 
     Attributes:
-        deleted: is set when the class no longer exists.
+        stop: stops the server. It is set by a signal, or when the class no longer exists.
     """
 
     def __init__(
         self, name: str, site: Site, provider: Provider, language: str, xterm: Path | None
     ) -> None:
         self._site, self._provider, self._language, self._xterm = site, provider, language, xterm
-        self.deleted = asyncio.Event()
+        self.stop = asyncio.Event()
         self._classroom: Classroom = record.read(name)
         self._revision: tuple[int, int] | None = None
         self._students: dict[str, Student] = {}
@@ -119,7 +119,7 @@ class ClassServer(Router):
         except (OSError, UsageError) as error:
             self._revision, self._students, self._trainer = None, {}, {}
             if isinstance(error, FileNotFoundError):
-                self.deleted.set()
+                self.stop.set()
         for name, seat in list(self._seats.items()):
             if seat.student not in self._students.values():
                 del self._seats[name]

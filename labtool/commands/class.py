@@ -232,8 +232,8 @@ def serve(  # noqa: PLR0913 - one per option
         sys.stdout.flush()
         console.warn(_NO_BOUNDARY)
         console.info(f"Serving class {name}. Press Ctrl-C to stop.")
-        asyncio.run(server.run(router, address, sockets, router, router.deleted))
-    if router.deleted.is_set():
+        asyncio.run(server.run(router, address, sockets, router, router.stop))
+    if not record.file(name).exists():
         console.info(f"Class {name} was deleted.")
 
 

@@ -128,6 +128,7 @@ def server(course, directory):
 
     job, links = start("--port=0")
     assert press_ctrl_c(job) == 0, log.read_text()
+    assert "was deleted" not in log.read_text()
     job, same_links = start("--lang=en")
     try:
         assert same_links == links == course.run("links").out
@@ -245,9 +246,10 @@ def test_class_reset_replaces_one_lab_while_the_others_keep_running(course, page
         expect(page.locator(".xterm-rows")).to_contain_text(text)
 
 
-def test_class_delete_removes_the_labs_and_stops_the_server(course, server, pages):
+def test_class_delete_removes_the_labs_and_stops_the_server(course, server, pages, directory):
     course.run("delete", "--yes")
     assert server.wait(pace.scaled(60)) == 0
+    assert f"Class {course.name} was deleted." in (directory / "serve.log").read_text()
     expect(pages[1].locator("#offline")).not_to_be_empty()
     for lab in course.labs:
         assert_no_trace(course.cli, lab)
