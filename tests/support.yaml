@@ -215,4 +215,4 @@ SSH hosts:
   Ubuntu hosts, bare metal, cloud VMs; a kernel that lacks nftables features: {}
 CI:
   The workflows in `.github/workflows/`:
-    limits: Checked only with actionlint
+    limits: Checked with actionlint. The Docker Desktop job's commands ran locally, without registry pulls
