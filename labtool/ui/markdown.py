@@ -29,10 +29,17 @@ _CLOSING_FENCE = re.compile(r"(`{3,}|~{3,})[ \t]*(?:(\{\{[^{}]*\}\})(.*))?")
 _HIGHLIGHT = re.compile(r"\{([\d, -]+)\}")
 _LINE_RANGE = re.compile(r"(\d{1,6})(?: *- *(\d{1,6}))?")
 _HINT_TAG = re.compile(r"</?(?:details|summary)[ >]|(?:<br ?/?> *)+$", re.IGNORECASE)
-# Control and format characters, and line separators. Terminals act on some; others reorder text.
-_INVISIBLE_CATEGORIES = frozenset({"Cc", "Cf", "Cs", "Zl", "Zp"})
-# A variation selector or a Hangul filler is invisible too. U+FE0F, which is part of emoji, is safe.
-_INVISIBLE_LETTERS = re.compile("[\u115f\u1160\u3164\uffa0\U000e0100-\U000e01ef]")
+# Letters, marks, numbers, punctuation and symbols have glyphs. Other characters act on a terminal,
+# reorder text, or look like a space although a shell treats them as part of a word.
+_GLYPH_CATEGORIES = "LMNPS"
+_BLANK_GLYPHS = re.compile(
+    # These categories' part of Default_Ignorable_Code_Point, a property that `unicodedata` lacks.
+    r"[\u034f\u115f\u1160\u17b4\u17b5\u180b-\u180f\u3164\ufe00-\ufe0f\uffa0\U000e0100-\U000e01ef"
+    # Blanks, fillers and joiners, which no property identifies.
+    r"\u2800\u2d7f\u303f\ufffc\U0001107f\U00013441\U00013442\U00016fe4\U0001d159]"
+)
+# Matches each character other than visible ASCII, with the selector that makes it an emoji, if any.
+_NOT_PLAIN = re.compile(r"(?:[^\w\x00-\x7f]|\u2139|[0-9](?=.\u20e3))\ufe0f|[^ -~\n\t]")
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +100,7 @@ def _parser() -> MarkdownIt:
 
 
 def _snippet(text: str, marker: re.Match[str] | None, info: str, *, block: bool) -> Snippet:
-    visible = "".join(f"<U+{ord(c):04X}>" if _is_invisible(c) else c for c in text)
+    visible = _NOT_PLAIN.sub(_escape_if_invisible, text)
     highlight = _highlighted_lines(info, text.count("\n") + 1)
     if visible != text:
         return Snippet(visible, block, "unsafe", highlight=highlight)
@@ -114,11 +121,11 @@ def _snippet(text: str, marker: re.Match[str] | None, info: str, *, block: bool)
     )
 
 
-def _is_invisible(character: str) -> bool:
-    return character not in "\n\t" and (
-        unicodedata.category(character) in _INVISIBLE_CATEGORIES
-        or bool(_INVISIBLE_LETTERS.match(character))
-    )
+def _escape_if_invisible(match: re.Match[str]) -> str:
+    base = match[0][0]
+    if unicodedata.category(base)[0] in _GLYPH_CATEGORIES and not _BLANK_GLYPHS.match(base):
+        return match[0]
+    return "".join(f"<U+{ord(character):04X}>" for character in match[0])
 
 
 def _highlighted_lines(info: str, count: int) -> tuple[int, ...]:

@@ -109,10 +109,34 @@ def test_fence_info_highlights_existing_lines(info, lines):
     assert snippets(f"```{info}\na\nb\nc\nd\n```")[0]["highlight"] == lines
 
 
-@pytest.mark.parametrize("character", "\x03\x08\x1b\x7f\x9b\u200b\u202e\u2028\u3164\U000e0041")
+@pytest.mark.parametrize(
+    "character",
+    "\x03\x08\x1b\x7f\x9b\u200b\u202e\u2028\U000e0041"  # control and format characters
+    "\u034f\u17b4\u180b\u3164\ufe00\ufe0f\U000e0100"  # letters and marks that fonts ignore
+    "\xa0\u200a\u3000\u2800\U0001d159"  # blanks that a shell does not treat as a space
+    "\ue000\u2065\U000e0fff",  # private use and unassigned
+)
 def test_code_with_an_invisible_character_shows_it_and_cannot_be_run(character):
     source = f"```\nls{character}x\n```{{{{exec}}}}"
     assert actions(source) == [(f"ls<U+{ord(character):04X}>x", "unsafe")]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "«Привет», ёж — №1 и\u0306",
+        "你好。 नमस्ते สวัสดี café",
+        "✅ ⚠\ufe0f \u2139\ufe0f 1\ufe0f\u20e3 🚀 ├─ ⠋",
+    ],
+)
+def test_code_with_visible_text_of_any_script_can_be_run(text):
+    assert actions(f"`echo {text}`{{{{exec}}}}") == [(f"echo {text}", "run")]
+
+
+def test_emoji_selector_is_accepted_only_once_and_only_in_an_emoji():
+    assert actions("`⚠\ufe0f\ufe0f я\ufe0f #\ufe0f`") == [
+        ("⚠\ufe0f<U+FE0F> я<U+FE0F> #<U+FE0F>", "unsafe")
+    ]
 
 
 @pytest.mark.parametrize(
