@@ -59,6 +59,9 @@ class Guarded(RequestHandler):
         same_origin = origin == f"{site.scheme}://{request.host}" or (origin is None and read_only)
         if not (site.is_named(request.host_name) and same_origin and self.authorized()):
             raise HTTPError(HTTPStatus.FORBIDDEN)
+        # The link may have been replaced between the request's headers and the end of its body.
+        if (session := self.settings.get("session")) and session.closed:
+            raise HTTPError(HTTPStatus.SERVICE_UNAVAILABLE)
 
     def authorized(self) -> bool:
         """Return whether the request has the token. A WebSocket sends it as a subprotocol."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Collection
 from pathlib import Path
 
@@ -39,7 +40,12 @@ class Parameters(dict[str, str]):
 
 
 class Session:
-    """A lab, and what is running for the pages that show it."""
+    """A lab, and what is running for the pages that show it.
+
+    Attributes:
+        closed: whether the session has ended. It then accepts no request or terminal.
+        terminals: the task of each open terminal. Cancelling it ends the terminal.
+    """
 
     def __init__(
         self,
@@ -55,6 +61,8 @@ class Session:
         self.diagnoser = Diagnoser(lambda: diagnose(self.topology, provider))
         self.jobs = Jobs()
         self.course = course
+        self.closed = False
+        self.terminals: set[asyncio.Task[None]] = set()
         self.node_ports = NodePorts(lambda node, argv: provider.argv(self.topology, node, argv))
 
     @property
@@ -67,7 +75,10 @@ class Session:
         self.live.close_if_unused()
 
     def close(self) -> None:
-        """Stop sampling, and wait for interrupted jobs to clean up."""
+        """End terminals and relays, stop sampling, and wait for interrupted jobs to clean up."""
+        self.closed = True
+        for terminal in list(self.terminals):
+            terminal.get_loop().call_soon_threadsafe(terminal.cancel)
         self.node_ports.close()
         self.live.close()
         self.jobs.close()

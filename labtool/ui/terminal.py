@@ -31,7 +31,7 @@ _HANG_UP = 'kill -HUP "$(cat "$0")"; rm -f "$0"'
 
 
 class Terminal(Guarded, WebSocketHandler):
-    """One shell, which ends with its connection."""
+    """One shell, which ends with its connection or its session."""
 
     _pty: PipeIOStream | None = None
 
@@ -66,16 +66,21 @@ class Terminal(Guarded, WebSocketHandler):
         self.set_nodelay(True)
         self._pty = PipeIOStream(primary)
         self._forwarding = asyncio.create_task(self._forward(self._pty))
+        session.terminals.add(self._forwarding)
+        if session.closed:  # another thread closed it during the handshake
+            self._pty.close()
 
     async def _forward(self, pty: PipeIOStream) -> None:
         try:
             with suppress(OSError, WebSocketClosedError):
                 while True:
                     await self.write_message(await pty.read_bytes(65536, partial=True), binary=True)
-        finally:  # also when the server exits, which cancels this task
+        finally:  # also when the session ends, which cancels this task
+            self._session.terminals.discard(self._forwarding)
             self.close()
             pty.close()
-            await asyncio.to_thread(self._hang_up)
+            # The server's exit cancels this task again.
+            await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, self._hang_up))
 
     def _hang_up(self) -> None:
         process.terminate_group(self._child)

@@ -7,6 +7,7 @@ import datetime as dt
 import ipaddress
 import json
 import re
+import socket
 import ssl
 import threading
 from contextlib import contextmanager
@@ -16,7 +17,9 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
+from tornado.httpclient import HTTPRequest
 from tornado.httpserver import HTTPServer
+from tornado.websocket import websocket_connect
 
 from labtool.classroom import record
 from labtool.classroom.server import STATIC, TRAINER_ENDPOINTS, ClassServer
@@ -139,6 +142,54 @@ def test_class_server_follows_resets_new_students_and_deletion(ask, tokens, run)
         assert ask(student.token, "api/lab").json()["name"] == student.lab
     run("delete", "--yes")
     assert {ask(token, "").status_code for token in (trainer, second)} == {403}
+
+
+def test_new_link_ends_the_old_links_terminal_even_if_the_reset_fails(ask, tokens, run, host):
+    _, first, second = tokens
+    hang_ups = []
+    host.provider.argv = lambda *_, **__: ["cat"]
+    host.provider.execute = lambda topology, *_: hang_ups.append(topology.name)
+    host.fail_at = "k8s-1"
+
+    async def terminal(token):
+        url = f"ws{ask.origin[4:]}{path_prefix(token)}/terminal?node=m1"
+        headers = {"Origin": ask.origin, "Authorization": f"Bearer {token}"}
+        return await websocket_connect(HTTPRequest(url, headers=headers))
+
+    async def check():
+        old, other = await terminal(first), await terminal(second)
+        await asyncio.to_thread(run, "reset", "k8s-1", "--yes", "--new-link", code=130)
+        assert ask(first, "api/lab").status_code == 403
+        try:
+            assert await asyncio.wait_for(old.read_message(), 20) is None
+            await other.write_message(b"a", binary=True)
+            assert await other.read_message() == b"a"
+        finally:
+            old.close()
+            other.close()
+        assert await other.read_message() is None
+        async with asyncio.timeout(20):
+            while "k8s-1" not in hang_ups:  # noqa: ASYNC110
+                await asyncio.sleep(0.02)
+
+    asyncio.run(check())
+
+
+def test_request_that_started_before_its_link_was_replaced_is_not_run(ask, tokens):
+    first, address = tokens[1], httpx2.URL(ask.origin)
+    head = (
+        f"POST {path_prefix(first)}/api/port?node=m1&port=80 HTTP/1.1\r\n"
+        f"Host: {address.netloc.decode()}\r\nOrigin: {ask.origin}\r\n"
+        f"Authorization: Bearer {first}\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n"
+    )
+    with socket.create_connection((address.host, address.port), 20) as connection:
+        connection.sendall(head.encode())
+        assert connection.recv(100).startswith(b"HTTP/1.1 100")
+        record.update_student("k8s", "k8s-1", token="n" * 32)
+        assert ask(first, "api/lab").status_code == 403
+        assert ask("n" * 32, "api/lab").status_code == 200
+        connection.sendall(b"x")
+        assert connection.recv(100).startswith(b"HTTP/1.1 503")
 
 
 def test_student_link_does_not_open_another_lab_that_took_the_name(ask, tokens):
