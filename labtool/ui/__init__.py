@@ -3,6 +3,7 @@
 server.py      the routes
 site.py        the address, host name and certificate
 security.py    the checks that every request passes
+connections.py the limit on open connections
 session.py     the state of one `labtool ui`
 live.py        the latest snapshot, sampled only while a page asks for it
 diagnoser.py   the latest diagnosis, and when to repeat it

@@ -23,6 +23,7 @@ from subprocess import PIPE
 
 from labtool.errors import LabtoolError
 from labtool.plan.node import Node
+from labtool.ui.connections import Connection
 from labtool.ui.site import Site
 
 # The oldest listener closes when a lab needs more.
@@ -137,7 +138,7 @@ class NodePorts:
     def __init__(self, remote: Remote) -> None:
         self._remote = remote
         self._listeners: dict[tuple[str, int], tuple[Listener, asyncio.Server]] = {}
-        self._connections: dict[asyncio.StreamWriter, Listener] = {}
+        self._connections: dict[Connection, Listener] = {}
         self._relays = 0
         self._lock = asyncio.Lock()
 
@@ -152,7 +153,7 @@ class NodePorts:
                 (sock,) = _bind_after(site, ui_port)
                 listener = Listener(node, port, sock.getsockname()[1], site)
                 server = await asyncio.start_server(
-                    lambda *streams: self._serve(listener, *streams), sock=sock, ssl=site.tls
+                    lambda *streams: self._serve(listener, *streams), sock=sock
                 )
                 self._listeners[node.name, port] = listener, server
                 if len(self._listeners) > MAX_LISTENERS:
@@ -169,23 +170,29 @@ class NodePorts:
         if target in self._listeners:
             listener, server = self._listeners.pop(target)
             server.close()
-            for writer in [w for w, owner in self._connections.items() if owner is listener]:
-                writer.transport.abort()
+            for connection in [c for c, owner in self._connections.items() if owner is listener]:
+                connection.close()
 
     async def _serve(
         self, listener: Listener, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
-        self._connections[writer] = listener
+        site, connection = listener.site, _connection(writer.transport)
+        self._connections[connection] = listener
+        site.connections.count(connection)
         try:
-            # The server's exit cancels this task, and Python 3.11 would log that as an error.
+            # Python 3.11 would log the cancellation of this task as an error.
             with suppress(OSError, EOFError, asyncio.CancelledError):
-                request = await asyncio.wait_for(_Request.read(reader), _REQUEST_SECONDS)
+                async with asyncio.timeout(_REQUEST_SECONDS):
+                    if site.tls:  # it starts here, so that unfinished handshakes count too
+                        await writer.start_tls(site.tls)
+                    request = await _Request.read(reader)
                 listener.admit(request)
+                site.connections.count(connection, listener.key)
                 await self._relay(listener, request, reader, writer)
         except _RejectedError as rejection:
             writer.write(rejection.response)
         finally:
-            del self._connections[writer]
+            del self._connections[connection]
             writer.close()
 
     async def _relay(
@@ -225,6 +232,19 @@ class NodePorts:
                 "The application must serve plain HTTP and listen on 0.0.0.0. Start it, and reload "
                 "this page.",
             )
+
+
+def _connection(transport: asyncio.WriteTransport) -> Connection:
+    """Return the connection that the current task serves."""
+    task = asyncio.current_task()
+
+    def close() -> None:
+        if task:  # without this, `start_tls` reports an aborted handshake as a success
+            task.cancel()
+        transport.abort()
+
+    peer = transport.get_extra_info("peername") or ("",)  # none if it was already reset
+    return Connection(peer[0], transport.is_closing, close)
 
 
 def _bind_after(site: Site, ui_port: int) -> list[socket]:

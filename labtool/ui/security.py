@@ -12,6 +12,7 @@ import secrets
 from http import HTTPStatus
 from typing import Any
 
+from tornado.httputil import HTTPServerRequest
 from tornado.web import HTTPError, RequestHandler
 
 from labtool.ui.site import Site
@@ -43,6 +44,13 @@ def path_prefix(token: str) -> str:
     return "/" + hashlib.sha256(token.encode()).hexdigest()[:12]
 
 
+def has_token(request: HTTPServerRequest, token: str) -> bool:
+    """Return whether a request has the token. A WebSocket sends it as a subprotocol."""
+    headers = request.headers
+    offered = headers.get("Authorization") or headers.get("Sec-WebSocket-Protocol", "")
+    return hmac.compare_digest(offered.rpartition(" ")[2].encode(), token.encode())
+
+
 class Guarded(RequestHandler):
     """The base of every handler."""
 
@@ -64,11 +72,8 @@ class Guarded(RequestHandler):
             raise HTTPError(HTTPStatus.SERVICE_UNAVAILABLE)
 
     def authorized(self) -> bool:
-        """Return whether the request has the token. A WebSocket sends it as a subprotocol."""
-        headers = self.request.headers
-        offered = headers.get("Authorization") or headers.get("Sec-WebSocket-Protocol", "")
-        token: str = self.settings["token"]
-        return hmac.compare_digest(offered.rpartition(" ")[2].encode(), token.encode())
+        """Return whether the request has the token."""
+        return has_token(self.request, self.settings["token"])
 
     def write_error(self, status_code: int, **_: Any) -> None:
         """Respond with JSON, as for every other error."""

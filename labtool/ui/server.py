@@ -19,17 +19,20 @@ from socket import socket
 from typing import Any, Protocol
 
 from tornado.httpserver import HTTPServer
+from tornado.httputil import HTTPServerRequest
 from tornado.ioloop import PeriodicCallback
+from tornado.iostream import IOStream
 from tornado.routing import Router
-from tornado.web import Application, HTTPError, StaticFileHandler
+from tornado.web import Application, HTTPError, StaticFileHandler, stream_request_body
 
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.observe.api import Json
 from labtool.observe.translations import RUSSIAN
 from labtool.ui import actions, cluster, courses, dashboard, practice
+from labtool.ui.connections import Connection
 from labtool.ui.open_port import OpenPort
-from labtool.ui.security import Guarded, link, new_token, path_prefix
+from labtool.ui.security import Guarded, has_token, link, new_token, path_prefix
 from labtool.ui.session import Parameters, Session
 from labtool.ui.site import Site
 from labtool.ui.terminal import Terminal
@@ -143,14 +146,41 @@ class Static(Guarded, StaticFileHandler):
         return "text/javascript" if is_script else super().get_content_type()
 
 
+@stream_request_body
 class _Denied(Guarded):
+    """Responds as soon as the headers arrive. Tornado then closes the connection."""
+
+    def set_default_headers(self) -> None:
+        super().set_default_headers()
+        self.set_header("Connection", "close")
+
     def authorized(self) -> bool:
         return False
 
 
+class _Application(Application):
+    """Checks the token before Tornado buffers a request's body."""
+
+    def find_handler(self, request: HTTPServerRequest, **kwargs: Any) -> Any:
+        token, site, headers = self.settings["token"], self.settings["site"], request.headers
+        http: Any = request.connection
+        connection = _connection(http.stream, http.context.address)
+        if token and has_token(request, token):
+            site.connections.count(connection, token)
+        elif headers.get("Content-Length", "0") != "0" or "Transfer-Encoding" in headers:
+            return self.get_handler_delegate(request, _Denied)
+        elif token and request.path.startswith(prefix := path_prefix(token)):
+            site.connections.count(connection, prefix)
+        return super().find_handler(request, **kwargs)
+
+
+def _connection(stream: IOStream, address: tuple[Any, ...]) -> Connection:
+    return Connection(address[0], stream.closed, stream.close)
+
+
 def guarded_application(routes: list[Any], site: Site, **settings: Any) -> Application:
     """Return a Tornado application that denies all other paths, and logs no requests."""
-    return Application(
+    return _Application(
         routes,
         default_handler_class=_Denied,
         log_function=lambda _: None,
@@ -168,9 +198,7 @@ def shared_files(prefix: str) -> list[Any]:
     ]
 
 
-def application(
-    session: Session, token: str, site: Site | None = None, **settings: Any
-) -> Application:
+def application(session: Session, token: str, site: Site, **settings: Any) -> Application:
     """Return the Tornado application for one lab. Its handlers see no other lab or token."""
     prefix = path_prefix(token)
     routes = [
@@ -183,7 +211,7 @@ def application(
     if session.xterm:
         routes.append((rf"{prefix}/xterm/([\w.-]+)", Static, {"path": str(session.xterm)}))
     return guarded_application(
-        routes, site or Site(), session=session, lab=session.topology.name, token=token, **settings
+        routes, site, session=session, lab=session.topology.name, token=token, **settings
     )
 
 
@@ -206,7 +234,7 @@ def serve(session: Session, port: int, console: Console, *, browser: bool) -> No
             redirect.flush()
             page = Path(redirect.name).as_uri()
             threading.Thread(target=webbrowser.open, args=(page,), daemon=True).start()
-        asyncio.run(run(application(session, token), site, sockets, session))
+        asyncio.run(run(application(session, token, site), site, sockets, session))
 
 
 def _has_desktop() -> bool:
@@ -224,6 +252,25 @@ class Served(Protocol):
         """Release everything. The server calls this in a thread, after its last request."""
 
 
+def listen(router: Router, site: Site, sockets: list[socket]) -> HTTPServer:
+    """Accept connections in the running event loop, within the limits on their number and size."""
+
+    class Server(HTTPServer):
+        def handle_stream(self, stream: IOStream, address: tuple[Any, ...]) -> None:
+            site.connections.count(_connection(stream, address))
+            super().handle_stream(stream, address)
+
+    server = Server(
+        router,
+        ssl_options=site.tls,
+        max_body_size=_MAX_REQUEST_BYTES,
+        idle_connection_timeout=_SILENCE_SECONDS,
+        body_timeout=_SILENCE_SECONDS,
+    )
+    server.add_sockets(sockets)
+    return server
+
+
 async def run(
     router: Router,
     site: Site,
@@ -239,14 +286,7 @@ async def run(
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:
             loop.add_signal_handler(number, interrupted.set)
-    server = HTTPServer(
-        router,
-        ssl_options=site.tls,
-        max_body_size=_MAX_REQUEST_BYTES,
-        idle_connection_timeout=_SILENCE_SECONDS,
-        body_timeout=_SILENCE_SECONDS,
-    )
-    server.add_sockets(sockets)
+    server = listen(router, site, sockets)
     PeriodicCallback(served.tidy, 2000).start()
     await interrupted.wait()
     server.stop()

@@ -9,7 +9,7 @@ import datetime as dt
 import ipaddress
 import re
 import ssl
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from socket import socket
 from typing import NoReturn
@@ -19,6 +19,7 @@ from tornado.netutil import bind_sockets
 
 from labtool.errors import LabtoolError, UsageError
 from labtool.spec import names
+from labtool.ui.connections import Connections
 
 LOOPBACK = "127.0.0.1"
 _LOCAL_HOSTS = frozenset({LOOPBACK, "localhost", "[::1]"})
@@ -32,11 +33,13 @@ class Site:
     Attributes:
         address: the IP address to listen on.
         host: the name or address in URLs, as a browser sends it in the Host header.
+        connections: the open connections to all of the server's ports.
     """
 
     address: str = LOOPBACK
     host: str = LOOPBACK
     tls: ssl.SSLContext | None = None
+    connections: Connections = field(default_factory=Connections, compare=False, repr=False)
 
     @property
     def scheme(self) -> str:

@@ -18,7 +18,6 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from tornado.httpclient import HTTPRequest
-from tornado.httpserver import HTTPServer
 from tornado.websocket import websocket_connect
 
 from labtool.classroom import record
@@ -29,7 +28,7 @@ from labtool.scenarios import progress
 from labtool.state import lab
 from labtool.ui import site
 from labtool.ui.security import path_prefix
-from labtool.ui.server import ENDPOINTS
+from labtool.ui.server import ENDPOINTS, listen
 
 WEBSOCKET = {
     "Connection": "Upgrade",
@@ -50,8 +49,7 @@ def serving(host, address, trust=None):
 
     async def serve():
         router = ClassServer("k8s", address, host.provider, "en", None)
-        server = HTTPServer(router, ssl_options=address.tls)
-        server.add_sockets(sockets)
+        server = listen(router, address, sockets)
         await asyncio.to_thread(done.wait)
         server.stop()
         await server.close_all_connections()
@@ -190,6 +188,17 @@ def test_request_that_started_before_its_link_was_replaced_is_not_run(ask, token
         assert ask("n" * 32, "api/lab").status_code == 200
         connection.sendall(b"x")
         assert connection.recv(100).startswith(b"HTTP/1.1 503")
+
+
+def test_class_server_reads_no_body_without_the_token_of_the_link(ask, tokens):
+    trainer, first, second = tokens
+    for page, token in [("unknown", ""), (trainer, first), (first, second)]:
+        with socket.create_connection(("127.0.0.1", httpx2.URL(ask.origin).port), 20) as connection:
+            connection.sendall(
+                f"POST {path_prefix(page)}/api/reset HTTP/1.1\r\nHost: localhost\r\n"
+                f"Authorization: Bearer {token}\r\nContent-Length: 9\r\n\r\n".encode()
+            )
+            assert connection.recv(100).startswith(b"HTTP/1.1 403")
 
 
 def test_student_link_does_not_open_another_lab_that_took_the_name(ask, tokens):

@@ -19,6 +19,7 @@ from tornado.websocket import WebSocketHandler, websocket_connect
 
 from labtool.plan.component_types import Role
 from labtool.plan.node import Node
+from labtool.ui import connections
 from labtool.ui.node_ports import MAX_LISTENERS, NodePorts
 from labtool.ui.site import Site, configure
 
@@ -160,14 +161,21 @@ async def test_listener_is_reused_and_the_oldest_closes_at_the_limit(scene):
     assert not server.is_serving()
 
 
-@pytest.mark.skipif(not shutil.which("openssl"), reason="needs openssl")
-def test_node_port_of_a_site_with_tls_uses_its_certificate(tmp_path):
+@pytest.fixture
+def tls(tmp_path):
+    """A site with TLS, and a client context that trusts it."""
+    if not shutil.which("openssl"):
+        pytest.skip("needs openssl")
     certificate, key = tmp_path / "crt", tmp_path / "key"
     request = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=class"
     options = ["-addext", "subjectAltName=IP:127.0.0.1", "-out", certificate, "-keyout", key]
     subprocess.run([*request.split(), *options], check=True, capture_output=True)
     site = configure("127.0.0.1", None, certificate, key)
-    trust = ssl.create_default_context(cafile=certificate)
+    return site, ssl.create_default_context(cafile=certificate)
+
+
+def test_node_port_of_a_site_with_tls_uses_its_certificate(tls):
+    site, trust = tls
 
     async def visit(scene):
         listener = await scene.ports.open(NODE, scene.port, site, 65535)
@@ -178,3 +186,27 @@ def test_node_port_of_a_site_with_tls_uses_its_certificate(tmp_path):
         assert response.history[0].headers["Set-Cookie"].endswith("; Secure")
 
     in_scene(visit)()
+
+
+@pytest.mark.parametrize("secure", [False, True])
+def test_node_port_closes_idle_connections_but_not_admitted_ones(tls, secure, monkeypatch, caplog):
+    monkeypatch.setattr(connections, "MAX_PER_SECRET", 4)
+    site, trust = tls if secure else (Site(), True)
+
+    async def flood(scene):
+        listener = await scene.ports.open(NODE, scene.port, site, 65535)
+        origin = site.origin(listener.local_port)
+        async with httpx2.AsyncClient(verify=trust, trust_env=False, timeout=60) as browser:
+            await browser.get(f"{origin}{listener.entry}/", follow_redirects=True)
+            idle = [await asyncio.open_connection(site.host, listener.local_port) for _ in range(9)]
+            try:
+                for reader, _ in idle[:5]:
+                    assert await asyncio.wait_for(reader.read(), 20) == b""
+                assert (await browser.get(origin)).status_code == 200
+            finally:
+                for _, writer in idle:
+                    writer.close()
+        assert len(scene.relays) == 1
+
+    in_scene(flood)()
+    assert not [record for record in caplog.records if record.levelname == "ERROR"]

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 import threading
+from contextlib import ExitStack
 from dataclasses import replace
 from unittest.mock import Mock
 
@@ -11,8 +13,6 @@ import httpx2
 import pytest
 import ui_course
 from plans import plan
-from tornado.httpserver import HTTPServer
-from tornado.netutil import bind_sockets
 
 from labtool import paths
 from labtool.artifacts.releases import xterm
@@ -21,10 +21,11 @@ from labtool.courses import attempts, lab_config, loader
 from labtool.scenarios import exam
 from labtool.scenarios.attempts import Attempt
 from labtool.state import lab
-from labtool.ui import actions
+from labtool.ui import actions, connections
 from labtool.ui.security import path_prefix
-from labtool.ui.server import ENDPOINTS, STATIC, application
+from labtool.ui.server import ENDPOINTS, STATIC, application, listen
 from labtool.ui.session import Parameters, Session
+from labtool.ui.site import Site
 
 TOKEN = "test-token"
 SCENARIO = str(paths.asset("scenarios") / "service-refuses")
@@ -48,12 +49,12 @@ def session():
 @pytest.fixture
 def client(session):
     """An authorized client. No request of these tests may reach a node or start a command."""
-    sockets, done = bind_sockets(0, "127.0.0.1"), threading.Event()
+    site, done = Site(), threading.Event()
+    sockets = site.bind(0)
     origin = f"http://127.0.0.1:{sockets[0].getsockname()[1]}"
 
     async def serve():
-        server = HTTPServer(application(session, TOKEN))
-        server.add_sockets(sockets)
+        server = listen(application(session, TOKEN, site), site, sockets)
         await asyncio.to_thread(done.wait)
         session.node_ports.close()
         server.stop()
@@ -109,6 +110,58 @@ def test_web_ui_static_files_require_the_secret_prefix_and_a_local_host(client):
         assert client.get(f"{origin}/{name}").status_code == 403
         assert client.get(name, headers={"Host": "other.example"}).status_code == 403
     assert client.get("..%2Fserver.py").status_code == 403
+
+
+@pytest.fixture
+def connect(client, monkeypatch):
+    """A function that opens a connection to the server, whose limit is 4."""
+    monkeypatch.setattr(connections, "MAX_PER_SECRET", 4)
+    address = ("127.0.0.1", client.base_url.port)
+    with ExitStack() as stack:
+        yield lambda: stack.enter_context(socket.create_connection(address, 20))
+
+
+def send_head(connection, verb, path, *headers):
+    """Send only the head of a request, and return the status of the response."""
+    lines = [f"{verb} {path_prefix(TOKEN)}/{path} HTTP/1.1", "Host: localhost", *headers, "", ""]
+    connection.sendall("\r\n".join(lines).encode())
+    return int(connection.recv(65536).split()[1])
+
+
+@pytest.mark.parametrize("header", ["Content-Length: 2000000", "Transfer-Encoding: chunked"])
+@pytest.mark.parametrize(
+    "route", ["POST api/practice/job", "GET app.js", "GET terminal", "PUT a/b"]
+)
+def test_web_ui_rejects_a_request_without_the_token_before_its_body(connect, route, header):
+    connection = connect()
+    assert send_head(connection, *route.split(), header) == 403
+    assert connection.recv(1) == b""
+
+
+def test_idle_connections_close_oldest_first_and_do_not_affect_the_user(client, connect):
+    with_token, with_prefix = connect(), connect()
+    assert send_head(with_token, "HEAD", "app.js", f"Authorization: Bearer {TOKEN}") == 200
+    assert send_head(with_prefix, "HEAD", "app.js") == 200
+    idle = [connect() for _ in range(12)]
+    assert [connection.recv(1) for connection in idle[:8]] == [b""] * 8
+    assert client.get("api/lab").status_code == 200
+    for connection in (with_token, with_prefix, idle[-1]):
+        assert send_head(connection, "HEAD", "app.js") == 200
+
+
+def test_connections_with_the_token_are_limited_too(connect):
+    opened = []
+    for _ in range(5):
+        opened.append(connect())
+        assert send_head(opened[-1], "HEAD", "app.js", f"Authorization: Bearer {TOKEN}") == 200
+    assert opened[0].recv(1) == b""
+
+
+def test_connection_limit_closes_those_of_the_address_that_has_the_most():
+    limit, closed = connections.Connections(), []
+    for peer in ["user", *["flood"] * (connections.MAX_PER_SECRET + 1)]:
+        limit.count(connections.Connection(peer, lambda: False, lambda p=peer: closed.append(p)))
+    assert closed == ["flood", "flood"]
 
 
 def test_web_ui_api_rejects_unknown_parameter_values(client):
