@@ -19,6 +19,7 @@ from labtool import paths
 from labtool.classroom import roster
 from labtool.errors import LabBusyError, UsageError
 from labtool.spec import names
+from labtool.spec.untrusted import Rule
 from labtool.ui.security import new_token
 
 SCHEMA = 1
@@ -59,7 +60,7 @@ class Classroom(BaseModel):
 
     name: str
     spec: dict[str, Any]
-    course: str = ""
+    course: Annotated[str, Field(pattern=r"^(/[^\x00]*)?$")] = ""
     save: str = ""
     students: tuple[Student, ...] = ()
     token: _Token = Field(default_factory=new_token)
@@ -148,15 +149,27 @@ def read(name: str) -> Classroom:
                 f"class {name} is stored in format {schema!r}, but this labtool reads {SCHEMA}",
                 next_step="use the labtool version that created it",
             )
-        return Classroom.model_validate(data)
+        return _validated(name, Classroom.model_validate(data))
     except FileNotFoundError as error:
         raise UsageError(f"class {name} no longer exists") from error
-    except (ValueError, KeyError, TypeError) as error:
+    except (ValueError, KeyError, TypeError, RecursionError) as error:
         # The cause is omitted, because it may quote a token.
         raise UsageError(
             f"the state of class {name} is damaged: {file(name)}",
             next_step="restore the file; or remove it, and delete the labs with labtool delete",
         ) from error
+
+
+def _validated(name: str, classroom: Classroom) -> Classroom:
+    """Return a stored class, or raise ValueError if it names files that are not its own."""
+    labs = [student.lab for student in classroom.students]
+    Rule.LAB.require(classroom.name, *labs)
+    own_labs = {lab for lab in labs if lab.rpartition("-")[0] == name}
+    if classroom.name != name or len(own_labs) < len(labs):
+        raise ValueError("the class or one of its labs has another name")
+    if any(roster.name_error(student.name) for student in classroom.students):
+        raise ValueError("a student's name is invalid")
+    return classroom
 
 
 def write(classroom: Classroom) -> Classroom:

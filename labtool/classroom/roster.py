@@ -24,6 +24,13 @@ def key(name: str) -> str:
     return " ".join(unicodedata.normalize("NFC", name).casefold().split())
 
 
+def name_error(name: str) -> str:
+    """Return the reason why a student's name is invalid, or "" if it is valid."""
+    if control := _CONTROLS.search(name):
+        return f"control character U+{ord(control[0]):04X}"
+    return f"the name is longer than {_MAX_NAME} characters" if len(name) > _MAX_NAME else ""
+
+
 def require_size(count: int) -> None:
     """Raise UsageError unless a class can have this many students."""
     if not 1 <= count <= MAX_STUDENTS:
@@ -47,10 +54,8 @@ def parse(count_or_file: str) -> list[str]:
     require_size(len(names))
     problems, first_lines = [], dict[str, int]()
     for number, name in names.items():
-        if control := _CONTROLS.search(name):
-            problems.append(f"line {number}: control character U+{ord(control[0]):04X}")
-        elif len(name) > _MAX_NAME:
-            problems.append(f"line {number}: the name is longer than {_MAX_NAME} characters")
+        if problem := name_error(name):
+            problems.append(f"line {number}: {problem}")
         elif (first := first_lines.setdefault(key(name), number)) != number:
             problems.append(f"line {number}: {name} is also on line {first}")
     if problems:

@@ -28,7 +28,15 @@ def command() -> None:
 @click.pass_obj
 def list_command(console: Console, lab: str | None, *, as_json: bool) -> None:
     """List the saves of one lab, or of all labs including deleted ones."""
-    saves = [save for name in ([lab] if lab else catalog.labs()) for save in catalog.saves(name)]
+    saves = []
+    for lab_name in [lab] if lab else catalog.labs():
+        readable = catalog.saves(lab_name)
+        saves += readable
+        for name in sorted({*catalog.names(lab_name)} - {save.name for save in readable}):
+            try:
+                catalog.find(lab_name, name)
+            except UsageError as error:
+                console.warn(error.what)
     if as_json:
         console.data([_as_json(save) for save in saves])
         return

@@ -12,22 +12,39 @@ import hashlib
 import io
 import tarfile
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
 from labtool import paths
 from labtool.console import Console
-from labtool.errors import LabtoolError, PreflightError, UsageError
+from labtool.errors import LabtoolError, UsageError
 from labtool.host.resources import require_disk_space
 from labtool.saves import catalog
 from labtool.saves.catalog import FileEntry, Save
-from labtool.spec import names
 
 _GZIP_LEVEL = 1
 _CHUNK = 1 << 20
-# A larger entry cannot be a valid save.json.
-_METADATA_MAX_BYTES = 4 << 20
+# A larger entry cannot be a valid manifest.
+_MANIFEST_MAX_BYTES = 4 << 20
+_HEADER_MAX_BYTES = 1 << 14
+_EXTENDED_HEADERS = (
+    tarfile.XHDTYPE, tarfile.XGLTYPE, tarfile.SOLARIS_XHDTYPE,
+    tarfile.GNUTYPE_LONGNAME, tarfile.GNUTYPE_LONGLINK,
+)  # fmt: skip
+
+
+class BoundedHeader(tarfile.TarInfo):
+    """A tar header that rejects oversized extensions, which tarfile would read into memory."""
+
+    def _proc_member(self, tar: tarfile.TarFile) -> object:  # tarfile's hook for subclasses
+        if self.type in _EXTENDED_HEADERS and not 0 <= self.size <= _HEADER_MAX_BYTES:
+            raise ValueError("a tar header is too large")
+        try:
+            return super()._proc_member(tar)  # type: ignore[misc]
+        except RecursionError:
+            raise ValueError("an entry has too many tar headers") from None
 
 
 def export_save(save: Save, file: Path, console: Console, *, replace: bool) -> None:
@@ -91,44 +108,50 @@ def import_save(file: Path, console: Console, *, replace: bool = False) -> Save:
         UsageError: the file is invalid or damaged, or a different save has the same name.
         LabtoolError: the file is unreadable, or the disk is full.
     """
-    with console.step(f"Read {file.name}") as step:
-        try:
-            with tarfile.open(file, "r|gz") as tar:
-                save = _read_metadata(tar)
-                step.update(f"save {save.name} of lab {save.lab}, {save.size / 1e6:.0f} MB")
-                if not _is_already_imported(save, replace=replace):
-                    require_disk_space(paths.private_dir(paths.state_dir()), save.size, "the save")
-                    with catalog.new_save(save.lab, save.name) as directory:
-                        _extract_archives(tar, save, directory)
-        except (tarfile.TarError, zlib.error, EOFError, ValueError, PreflightError) as error:
-            raise UsageError(
-                f"{file} is not a lab save, or is damaged: {error}",
-                next_step="create one with: labtool saves export LAB NAME FILE",
-            ) from error
-        except OSError as error:
-            raise LabtoolError(f"cannot read {file}", cause=str(error)) from error
+    with console.step(f"Read {file.name}") as step, open_save(file) as (save, tar):
+        step.update(f"save {save.name} of lab {save.lab}, {save.size / 1e6:.0f} MB")
+        if not _is_already_imported(save, replace=replace):
+            require_disk_space(paths.private_dir(paths.state_dir()), save.size, "the save")
+            with catalog.new_save(save.lab, save.name) as directory:
+                extract(tar, save.kept, directory, step.update)
+                paths.write_private(directory / catalog.METADATA_FILE, save.as_json().encode())
+    if mounts := save.host_paths:
+        console.warn(f"loading this save gives its nodes access to {', '.join(map(repr, mounts))}")
     return save
 
 
-def _read_metadata(tar: tarfile.TarFile) -> Save:
-    """Read save.json from the first entry, and validate the values that become file names.
+@contextmanager
+def open_save(file: Path) -> Iterator[tuple[Save, tarfile.TarFile]]:
+    """Yield the validated metadata of an exported save, and the stream of its other entries.
 
     Raises:
-        ValueError: the entry is not valid metadata of a save.
+        UsageError: the file is invalid or damaged.
+        LabtoolError: the file is unreadable.
+    """
+    try:
+        with tarfile.open(file, "r|gz", tarinfo=BoundedHeader) as tar:
+            yield Save.read(read_manifest(tar, catalog.METADATA_FILE)), tar
+    except (tarfile.TarError, zlib.error, EOFError, ValueError) as error:
+        raise UsageError(
+            f"{file} is not a lab save, or is damaged: {error}",
+            next_step="create one with: labtool saves export LAB NAME FILE",
+        ) from error
+    except OSError as error:
+        raise LabtoolError(f"cannot read {file}", cause=str(error)) from error
+
+
+def read_manifest(tar: tarfile.TarFile, name: str) -> bytes:
+    """Return the contents of the first entry of a save or bundle.
+
+    Raises:
+        ValueError: the entry has another name, or is too large.
     """
     first = tar.next()
-    stream = tar.extractfile(first) if first and first.size <= _METADATA_MAX_BYTES else None
-    if first is None or first.name != catalog.METADATA_FILE or stream is None:
-        raise ValueError(f"the first entry is not {catalog.METADATA_FILE}")
-    save = Save.read(stream.read().decode())
-    topology = save.topology
-    if problem := names.name_error(save.lab):
-        raise ValueError(problem)
-    catalog.validate_name(save.name)
-    expected = {catalog.STATE_ARCHIVE, *(catalog.archive_name(n) for n in topology.nodes)}
-    if save.lab != topology.name or {entry.file for entry in save.kept} != expected:
-        raise ValueError("the archives do not match the lab's nodes")
-    return save
+    if first is None or first.name != name or (stream := _open_regular(tar, first)) is None:
+        raise ValueError(f"the first entry is not {name}")
+    if first.size > _MANIFEST_MAX_BYTES:
+        raise ValueError(f"{name} is larger than {_MANIFEST_MAX_BYTES >> 20} MiB")
+    return stream.read()
 
 
 def _is_already_imported(save: Save, *, replace: bool) -> bool:
@@ -148,29 +171,50 @@ def _is_already_imported(save: Save, *, replace: bool) -> bool:
     )
 
 
-def _extract_archives(tar: tarfile.TarFile, save: Save, directory: Path) -> None:
-    """Extract each archive, and fail on a missing, unexpected or corrupt one."""
-    missing = {entry.file: entry for entry in save.kept}
+def extract(
+    tar: tarfile.TarFile,
+    entries: Iterable[FileEntry],
+    directory: Path,
+    report: Callable[[str], None],
+    mode_mask: int = 0,
+) -> None:
+    """Extract the files that a validated manifest lists.
+
+    Args:
+        tar: a save or bundle, positioned after its manifest.
+        entries: the files in the manifest.
+        directory: the destination.
+        report: receives the name of each file.
+        mode_mask: the permission bits to take from the archive, in addition to 0600.
+
+    Raises:
+        ValueError: an entry is missing, unexpected or corrupt.
+    """
+    missing = {entry.file: entry for entry in entries}
     while member := tar.next():
-        expected = missing.pop(member.name, None)
-        stream = tar.extractfile(member)
+        expected, stream = missing.pop(member.name, None), _open_regular(tar, member)
         if expected is None or stream is None:
-            raise ValueError(f"unexpected entry {member.name!r}")
-        if _copy_and_hash(stream, directory / expected.file) != expected:
-            raise ValueError(f"checksum mismatch for {member.name}")
+            raise ValueError(f"unexpected entry {member.name[:200]!r}")
+        report(expected.file)
+        target = directory / expected.file
+        # The size is compared first, because only the listed sizes are known to fit on the disk.
+        if member.size != expected.size or _copy_and_hash(stream, target) != expected.sha256:
+            raise ValueError(f"checksum mismatch for {expected.file}")
+        target.chmod(member.mode & mode_mask | 0o600)
     if missing:
         raise ValueError(f"missing entries: {', '.join(missing)}")
-    metadata = directory / catalog.METADATA_FILE
-    metadata.touch(mode=0o600)
-    metadata.write_text(save.as_json(), encoding="utf-8")
 
 
-def _copy_and_hash(stream: IO[bytes], target: Path) -> FileEntry:
-    digest, size = hashlib.sha256(), 0
+def _open_regular(tar: tarfile.TarFile, member: tarfile.TarInfo) -> IO[bytes] | None:
+    return tar.extractfile(member) if member.isreg() else None
+
+
+def _copy_and_hash(stream: IO[bytes], target: Path) -> str:
+    digest = hashlib.sha256()
+    target.parent.mkdir(exist_ok=True)
     target.touch(mode=0o600)
     with target.open("wb") as file:
         while chunk := stream.read(_CHUNK):
             digest.update(chunk)
             file.write(chunk)
-            size += len(chunk)
-    return FileEntry(target.name, size, digest.hexdigest())
+    return digest.hexdigest()

@@ -7,21 +7,22 @@ never visible.
 
 from __future__ import annotations
 
+import datetime as dt
 import hashlib
 import json
 import os
-import re
 import shutil
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
-from dataclasses import asdict, dataclass
+from contextlib import contextmanager, suppress
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from labtool import parallel, paths
-from labtool.errors import LabtoolError, UsageError
+from labtool.errors import LabtoolError, PreflightError, UsageError
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
+from labtool.spec.untrusted import Rule
 
 SCHEMA = 1
 METADATA_FILE = "save.json"
@@ -29,7 +30,8 @@ STATE_ARCHIVE = "state.tar"
 NAME_RULE = (
     "at most 63 letters, digits, hyphens, dots and underscores, starting with a letter or digit"
 )
-_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
+# No file is larger, and a larger number could overflow a float.
+_SIZE_LIMIT = 1 << 63
 _PARTIAL = ".partial"
 _REPLACED = ".replaced-"
 
@@ -46,6 +48,21 @@ class FileEntry:
     file: str
     size: int
     sha256: str
+
+    @classmethod
+    def read_all(cls, items: Iterable[dict[str, Any]]) -> tuple[FileEntry, ...]:
+        """Parse the `kept` list of a manifest. The caller must validate the file names.
+
+        Raises:
+            ValueError: a size or digest is invalid, or a file is listed twice.
+        """
+        entries = tuple(cls(**item) for item in items)
+        Rule.DIGEST.require(*(entry.sha256 for entry in entries))
+        if not all(isinstance(e.size, int) and 0 <= e.size < _SIZE_LIMIT for e in entries):
+            raise ValueError("a file has an invalid size")
+        if len({entry.file for entry in entries}) < len(entries):
+            raise ValueError("a file is listed twice")
+        return entries
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,31 +117,70 @@ class Save:
         """The names of the nodes that were running."""
         return tuple(name for name, state in self.states.items() if state == "running")
 
+    @property
+    def host_paths(self) -> list[str]:
+        """The paths on the host that the lab mounts into its nodes."""
+        return [mount["host_path"] for mount in self.lab_data["spec"].get("mounts", ())]
+
     def as_json(self) -> str:
         """Return the text of `save.json`."""
         return json.dumps(asdict(self), indent=1)
 
     @classmethod
-    def read(cls, text: str) -> Save:
-        """Parse the text of `save.json`.
+    def read(cls, text: bytes) -> Save:
+        """Parse and validate the contents of `save.json`.
 
         Raises:
             ValueError: it is invalid or has an unsupported schema version.
         """
-        data = json.loads(text)
-        if not isinstance(data, dict) or data.get("schema") != SCHEMA:
-            raise ValueError("it is not a save, or was written by another version of labtool")
         try:
-            kept = tuple(FileEntry(**entry) for entry in data["kept"])
+            data = json.loads(text)
+            if not isinstance(data, dict) or data.get("schema") != SCHEMA:
+                raise ValueError("it is not a save, or was written by another version of labtool")
+            kept = FileEntry.read_all(data["kept"])
             removed = {node: tuple(deleted) for node, deleted in data["removed"].items()}
-            return cls(**{**data, "kept": kept, "removed": removed, "lacks": tuple(data["lacks"])})
-        except (KeyError, TypeError, AttributeError) as error:
+            save = cls(**{**data, "kept": kept, "removed": removed, "lacks": tuple(data["lacks"])})
+            save._validate()
+        except (KeyError, TypeError, AttributeError, RecursionError) as error:
             raise ValueError(f"{METADATA_FILE} has missing or unknown fields: {error}") from error
+        except PreflightError as error:
+            raise ValueError("its lab was created by another version of labtool") from error
+        return save
+
+    def _validate(self) -> None:
+        topology = self.topology
+        Rule.LAB.require(self.lab)
+        Rule.SAVE.require(self.name)
+        validate_nodes(topology.name, topology.nodes)
+        Rule.IMAGE.require(*self.images.values())
+        Rule.ARCHITECTURE.require(self.machine)
+        Rule.VERSION.require(self.labtool, *filter(None, topology.versions.as_dict().values()))
+        Rule.RELATIVE_PATH.require(*(path for deleted in self.removed.values() for path in deleted))
+        archives = sorted((STATE_ARCHIVE, *map(archive_name, topology.nodes)))
+        if self.lab != topology.name or sorted(entry.file for entry in self.kept) != archives:
+            raise ValueError("the archives do not match the lab's nodes")
+        if not self.images.keys() == self.states.keys() == {node.name for node in topology.nodes}:
+            raise ValueError("the images and states do not match the lab's nodes")
+        if topology.over_ssh or not topology.masters:
+            raise ValueError("it is not a save of a container lab")
+        if not all(dt.datetime.fromisoformat(time).tzinfo for time in (self.made, self.expires)):
+            raise ValueError("a timestamp has no time zone")
+        if not all(isinstance(text, str) for text in (*self.lacks, *self.host_paths)):
+            raise ValueError("expected strings in lacks and mounts")
+
+
+def validate_nodes(lab: str, nodes: Iterable[Node]) -> None:
+    """Raise ValueError if a node's names could select files or containers outside its lab."""
+    for node in nodes:
+        Rule.NODE.require(node.name)
+        if node.machine != f"{lab}-{node.name}":
+            raise ValueError(f"the container of node {node.name} does not belong to the lab")
 
 
 def archive_name(node: Node) -> str:
-    """Return the file name of a node's archive."""
-    return f"{node.name}.tar"
+    """Return the file name of a node's archive, which differs from that of the state archive."""
+    name = f"{node.name}.tar"
+    return f"node.{name}" if name == STATE_ARCHIVE else name
 
 
 def validate_name(name: str) -> None:
@@ -133,8 +189,10 @@ def validate_name(name: str) -> None:
     Raises:
         UsageError: the name is invalid.
     """
-    if not _NAME.fullmatch(name):
-        raise UsageError(f"invalid save name {name!r}: use {NAME_RULE}")
+    try:
+        Rule.SAVE.require(name)
+    except ValueError as error:
+        raise UsageError(f"{error}: use {NAME_RULE}") from error
 
 
 def lab_saves_dir(lab: str) -> Path:
@@ -158,14 +216,21 @@ def names(lab: str) -> list[str]:
     return sorted(file.parent.name for file in lab_saves_dir(lab).glob(f"[!.]*/{METADATA_FILE}"))
 
 
+def _read(lab: str, name: str) -> Save:
+    """Read a stored save. Its directory gives its name, so a copy never stands for the original."""
+    Rule.SAVE.require(name)
+    save = Save.read((save_dir(lab, name) / METADATA_FILE).read_bytes())
+    if save.lab != lab:
+        raise ValueError(f"it belongs to lab {save.lab}")
+    return replace(save, name=name)
+
+
 def saves(lab: str) -> list[Save]:
     """Return a lab's readable saves, oldest first."""
     result = []
-    for file in lab_saves_dir(lab).glob(f"[!.]*/{METADATA_FILE}"):
-        try:
-            result.append(Save.read(file.read_text(encoding="utf-8")))
-        except ValueError:
-            continue
+    for name in names(lab):
+        with suppress(ValueError):
+            result.append(_read(lab, name))
     return sorted(result, key=lambda save: save.made)
 
 
@@ -182,7 +247,7 @@ def find(lab: str, name: str) -> Save:
     """
     validate_name(name)
     try:
-        return Save.read((save_dir(lab, name) / METADATA_FILE).read_text(encoding="utf-8"))
+        return _read(lab, name)
     except FileNotFoundError as error:
         available = ", ".join(s.name for s in saves(lab)) or "none"
         raise UsageError(

@@ -11,7 +11,6 @@ from __future__ import annotations
 import hashlib
 import json
 import platform
-import re
 import tarfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -40,6 +39,7 @@ from labtool.host import engine, location
 from labtool.host.resources import require_disk_space
 from labtool.saves import archive, outdated_image
 from labtool.saves.catalog import FileEntry, Save
+from labtool.spec.untrusted import Rule
 from labtool.spec.versions import Versions
 
 CONTENTS = "contents.json"
@@ -47,10 +47,6 @@ _SCHEMA = 1
 _CHUNK = 1 << 20
 # The permission mask for binaries and other files. Cached files may be world-readable.
 _MODE = 0o755
-# A larger entry cannot be a valid contents.json.
-_CONTENTS_MAX = 4 << 20
-# Valid entry names: a file of a cached part, a node image or a save.
-_NAME = re.compile(r"parts/\w[\w.+-]*/\w[\w.+-]*|(images|saves)/\w[\w.+-]*")
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,22 +73,31 @@ class Contents:
 
     @classmethod
     def read(cls, text: bytes) -> Contents:
-        """Parse the text of `contents.json`.
+        """Parse and validate the contents of `contents.json`.
 
         Raises:
-            ValueError: it is invalid, or lists an entry name that is not allowed.
+            ValueError: it is invalid or has an unsupported schema version.
         """
-        data: Any = json.loads(text)
-        if not isinstance(data, dict) or data.get("schema") != _SCHEMA:
-            raise ValueError("it was written by another version of labtool")
         try:
-            entries = tuple(FileEntry(**entry) for entry in data["kept"])
+            data: Any = json.loads(text)
+            if not isinstance(data, dict) or data.get("schema") != _SCHEMA:
+                raise ValueError("it was written by another version of labtool")
+            entries = FileEntry.read_all(data["kept"])
             contents = cls(**{**data, "kept": entries, "images": tuple(data["images"])})
-        except (KeyError, TypeError) as error:
+        except (KeyError, TypeError, RecursionError) as error:
             raise ValueError(f"{CONTENTS} has missing or unknown fields: {error}") from error
-        if invalid := [entry.file for entry in entries if not _NAME.fullmatch(entry.file)]:
-            raise ValueError(f"invalid entry name {invalid[0]!r}")
+        files = {entry.file for entry in entries}
+        Rule.BUNDLE_ENTRY.require(*files)
+        Rule.IMAGE.require(*contents.images)
+        Rule.VERSION.require(contents.labtool, contents.kubernetes)
+        Rule.ARCHITECTURE.require(contents.machine)
+        if not files.issuperset(map(_image_entry, range(len(contents.images)))):
+            raise ValueError("an image has no archive")
         return contents
+
+
+def _image_entry(number: int) -> str:
+    return f"images/{number}.tar"
 
 
 # -- creating --------------------------------------------------------------------------------
@@ -137,7 +142,7 @@ def create(  # noqa: PLR0913 - one for each kind of content
         with console.step("Export images") as step:
             for number, tag in enumerate(sorted(tags)):
                 step.update(tag)
-                engines.export_image(tag, scratch / "images" / f"{number}.tar")
+                engines.export_image(tag, scratch / _image_entry(number))
         for number, save in enumerate(saves):
             name = f"{number}-{save.lab}-{save.name}.labtool"
             archive.export_save(save, scratch / "saves" / name, console, replace=False)
@@ -238,7 +243,7 @@ def load(file: Path, console: Console) -> Contents:
         raise engines.daemon_unreachable(reason)
     with _scratch() as scratch:
         with console.step(f"Read {file.name}") as step, _open_bundle(file) as tar:
-            contents = _read_contents(tar)
+            contents = Contents.read(archive.read_manifest(tar, CONTENTS))
             _require_compatible(file, contents, platform.machine())
             step.update(f"{contents.size / 1e6:.0f} MB")
             _unpack(tar, contents, scratch, step.update)
@@ -246,7 +251,7 @@ def load(file: Path, console: Console) -> Contents:
             for number, tag in enumerate(contents.images):
                 if not engine.has_image(tag):
                     step.update(tag)
-                    engines.load_image(scratch / "images" / f"{number}.tar")
+                    engines.load_image(scratch / _image_entry(number))
         with store.build_lock(console):
             for part_dir in (scratch / "parts").iterdir():
                 _move_into_cache(part_dir)
@@ -258,18 +263,23 @@ def load(file: Path, console: Console) -> Contents:
 def load_image(file: Path, tag: str, console: Console) -> None:
     """Import one image, if the bundle has it. `load` itself may need the controller image."""
     with _scratch() as scratch, _open_bundle(file) as tar:
-        contents = _read_contents(tar)
+        contents = Contents.read(archive.read_manifest(tar, CONTENTS))
         if tag in contents.images:
             _require_compatible(file, contents, engine.architecture())
             with console.step(f"Import {tag}") as step:
                 _unpack(tar, contents, scratch, step.update)
-                engines.load_image(scratch / "images" / f"{contents.images.index(tag)}.tar")
+                engines.load_image(scratch / _image_entry(contents.images.index(tag)))
 
 
 @contextmanager
 def _open_bundle(file: Path) -> Iterator[tarfile.TarFile]:
     try:
-        with igzip.open(file) as data, tarfile.open(fileobj=data, mode="r|", bufsize=_CHUNK) as tar:  # type: ignore[no-untyped-call]
+        with (
+            igzip.open(file) as data,  # type: ignore[no-untyped-call]
+            tarfile.open(
+                fileobj=data, mode="r|", bufsize=_CHUNK, tarinfo=archive.BoundedHeader
+            ) as tar,
+        ):
             yield tar
     except (tarfile.TarError, igzip.BadGzipFile, isal_zlib.error, EOFError, ValueError) as error:  # type: ignore[misc]
         raise UsageError(
@@ -278,14 +288,6 @@ def _open_bundle(file: Path) -> Iterator[tarfile.TarFile]:
         ) from error
     except OSError as error:
         raise LabtoolError(f"cannot read {file}", cause=str(error)) from error
-
-
-def _read_contents(tar: tarfile.TarFile) -> Contents:
-    first = tar.next()
-    stream = tar.extractfile(first) if first and first.size <= _CONTENTS_MAX else None
-    if first is None or first.name != CONTENTS or stream is None:
-        raise ValueError(f"the first entry is not {CONTENTS}")
-    return Contents.read(stream.read())
 
 
 def _require_compatible(file: Path, contents: Contents, architecture: str) -> None:
@@ -300,26 +302,20 @@ def _require_compatible(file: Path, contents: Contents, architecture: str) -> No
 def _unpack(
     tar: tarfile.TarFile, contents: Contents, scratch: Path, report: Callable[[str], None]
 ) -> None:
-    """Extract each file, and fail on a missing, unexpected or corrupt one."""
-    missing = {entry.file: entry for entry in contents.kept}
-    while member := tar.next():
-        expected = missing.pop(member.name, None)
-        stream = tar.extractfile(member)
-        if expected is None or stream is None:
-            raise ValueError(f"unexpected entry {member.name!r}")
-        report(member.name)
-        target = scratch / expected.file
-        target.parent.mkdir(exist_ok=True)
-        digest = hashlib.sha256()
-        with target.open("wb") as out:
-            while chunk := stream.read(_CHUNK):
-                digest.update(chunk)
-                out.write(chunk)
-        if (target.stat().st_size, digest.hexdigest()) != (expected.size, expected.sha256):
-            raise ValueError(f"checksum mismatch for {member.name}")
-        target.chmod(member.mode & _MODE)
-    if missing:
-        raise ValueError(f"missing entries: {', '.join(missing)}")
+    """Extract the bundle, and validate the manifests of its parts and saves."""
+    archive.extract(tar, contents.kept, scratch, report, _MODE)
+    for part_dir in (scratch / "parts").iterdir():
+        try:
+            manifest = json.loads((part_dir / store.MANIFEST).read_bytes())
+            Rule.IMAGE.require(*manifest.get("names", ()))  # only images have names
+        except (OSError, ValueError, TypeError, AttributeError, RecursionError) as error:
+            raise ValueError(f"parts/{part_dir.name} has no valid {store.MANIFEST}") from error
+    for file in (scratch / "saves").iterdir():
+        try:
+            with archive.open_save(file):
+                pass
+        except UsageError as error:
+            raise ValueError(f"saves/{file.name}: {error.__cause__}") from error
 
 
 def _move_into_cache(part_dir: Path) -> None:

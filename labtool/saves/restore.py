@@ -60,12 +60,11 @@ def load(save: Save, console: Console) -> Loaded:
             step.update(f"{save.size / 1e6:.0f} MB")
         images = outdated_image.node_images(save, console)
         image_changed = images != save.images
-        files = catalog.save_dir(save.lab, save.name)
         with lab.planning_lock(), console.step("Remove the current lab"):
             _require_compatible_host(save, provider)
             inspection.restore_settings(save.topology, console)
             machines.reject_other_users_lab(save.lab, provider, "labtool list")
-            state_directory.unpack(files / catalog.STATE_ARCHIVE, save.lab, save.name)
+            state_directory.unpack(save)
             warnings = provider.delete(save.lab)
             topology = _adapt_to_host(save.topology, console)
             provider.reserve(topology)

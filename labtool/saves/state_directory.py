@@ -6,20 +6,28 @@ The directory holds the lab's keys, topology and Ansible inventory.
 from __future__ import annotations
 
 import datetime as dt
+import json
 import os
 import shutil
 import tarfile
+from dataclasses import replace
 from pathlib import Path
 
 from cryptography import x509
 
 from labtool import paths
-from labtool.errors import LabtoolError
+from labtool.errors import LabtoolError, UsageError
+from labtool.nodes import journal
+from labtool.saves import catalog
+from labtool.saves.archive import BoundedHeader
+from labtool.saves.catalog import Save
+from labtool.spec.untrusted import Rule
 from labtool.state import lab, operations
 from labtool.state.operations import Kind
 
 # These directories record this host's history, such as logs, which a load does not undo.
 _EXCLUDED = frozenset({"logs", "ansible", "cp"})
+_INVALID = (tarfile.TarError, OSError, ValueError, OverflowError, KeyError, TypeError, UsageError)
 
 
 def pack(directory: Path, target: Path) -> None:
@@ -32,25 +40,33 @@ def pack(directory: Path, target: Path) -> None:
                 tar.add(file, arcname=str(name), recursive=False)
 
 
-def unpack(source: Path, name: str, save_name: str) -> None:
+def unpack(save: Save) -> None:
     """Replace the lab's state directory with a saved one, marked as not yet ready.
 
-    Args:
-        source: the archive that `pack` wrote.
-        name: the lab's name.
-        save_name: the save's name, which is recorded so that an interrupted load can be resumed.
-
     Raises:
-        LabtoolError: the archive contains something other than files and directories.
+        LabtoolError: the save's state archive is invalid. Nothing was changed.
     """
-    target = paths.lab_dir(name)
-    staging, old = lab.replacement_paths(name)
+    source = catalog.save_dir(save.lab, save.name) / catalog.STATE_ARCHIVE
+    target = paths.lab_dir(save.lab)
+    staging, old = lab.replacement_paths(save.lab)
     for leftover in (staging, old):
         shutil.rmtree(leftover, ignore_errors=True)
-    paths.private_dir(staging)
-    _extract(source, staging)
+    try:
+        _extract(source, paths.private_dir(staging))
+        # The archive has its own copy of the topology, but only that of save.json was validated.
+        paths.write_private(staging / "topology.json", json.dumps(save.lab_data).encode())
+        if change := journal.read(replace(save.topology, name=staging.name)):
+            catalog.validate_nodes(save.lab, change.nodes)
+    except _INVALID as error:
+        shutil.rmtree(staging, ignore_errors=True)
+        raise LabtoolError(
+            f"cannot unpack {source}; nothing was changed",
+            cause=str(error),
+            next_step=f"choose another save: labtool saves list {save.lab}",
+        ) from error
     (staging / "ready").unlink(missing_ok=True)
-    operations.record(staging.name, Kind.LOAD, save_name)  # renamed into place with the directory
+    # The record lets an interrupted load be resumed. It is renamed into place with the directory.
+    operations.record(staging.name, Kind.LOAD, save.name)
     if (target / "logs").is_dir():
         shutil.copytree(target / "logs", staging / "logs")
     if target.exists():
@@ -61,11 +77,12 @@ def unpack(source: Path, name: str, save_name: str) -> None:
 
 def _extract(source: Path, target: Path) -> None:
     """Extract only files and directories. Debian 12's Python 3.11.2 has no extraction filters."""
-    with tarfile.open(source) as tar:
+    with tarfile.open(source, "r:", tarinfo=BoundedHeader) as tar:
+        Rule.RELATIVE_PATH.require(*tar.getnames())
+        if sparse := [member.name for member in tar if member.issparse()]:  # of any size
+            raise ValueError(f"{sparse[0]!r} is a sparse file")
         for member in tar:
-            path = (target / member.name).resolve()
-            if not path.is_relative_to(target.resolve()):
-                raise LabtoolError(f"{source}: {member.name!r} is outside the state directory")
+            path = target / member.name
             if member.isdir():
                 paths.private_dir(path)
                 continue
@@ -73,8 +90,8 @@ def _extract(source: Path, target: Path) -> None:
                 content = tar.extractfile(member)  # follows links within the archive
             except (KeyError, RecursionError):
                 content = None
-            if content is None:
-                raise LabtoolError(f"{source}: {member.name!r} is not a file or directory")
+            if content is None or path == target:
+                raise ValueError(f"{member.name!r} is not a file or directory")
             paths.private_dir(path.parent)
             paths.write_private(path, content.read())
             path.chmod(member.mode & 0o755 | 0o600)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 
-_LABEL = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?")
+LABEL = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?")
 LABEL_MAX = 63
 DOMAIN_MAX = 253
 # A kubelet certificate's common name is `system:node:<name>`, and is limited to 64 characters (RFC
@@ -40,7 +40,7 @@ def name_error(name: str) -> str:
             f"the name has {len(name)} characters; use at most {LAB_NAME_MAX}, so that hostnames "
             f"such as {name[:12]}...-w99 fit in a DNS label ({LABEL_MAX} characters)"
         )
-    if _LABEL.fullmatch(name):
+    if LABEL.fullmatch(name):
         return ""
     better = suggestion(name)
     hint = f"; try {better!r}" if better else ""
@@ -57,7 +57,7 @@ def domain_complaint(domain: str) -> str:
     """
     if len(domain) > DOMAIN_MAX:
         return f"a DNS domain has at most {DOMAIN_MAX} characters; this one has {len(domain)}"
-    invalid = [label for label in domain.split(".") if not _LABEL.fullmatch(label)]
+    invalid = [label for label in domain.split(".") if not LABEL.fullmatch(label)]
     if not invalid:
         return ""
     return (

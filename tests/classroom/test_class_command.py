@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import json
+import random
 import stat
 import time
+from contextlib import suppress
 
 import pytest
+from mutations import mutate
 from plans import plan
 
 from labtool import paths
 from labtool.classroom import capacity, record
 from labtool.courses import attempts, loader
-from labtool.errors import PreflightError
+from labtool.errors import PreflightError, UsageError
 from labtool.scenarios import exam, progress
 from labtool.scenarios.attempts import Attempt
 from labtool.state import lab
@@ -190,3 +193,26 @@ def test_class_for_a_course_asks_first_and_shows_its_progress_by_student(run, ho
     status = json.loads(run("status", "--json").out)
     assert status["tasks"] == [{"id": "course/first", "title": "First", "solved": 1, "working": 1}]
     assert "First (0 min, 1 of 2 steps passed)" in run("status").out
+
+
+def test_class_record_cannot_name_files_outside_the_class(run):
+    run("create", "k8s", "1-node", "--students", 1)
+    progress.record("service-refuses", 5, 0)
+    file = record.file("k8s")
+    file.write_text(file.read_text().replace("k8s-1", "../scenarios"))
+    assert "damaged" in run("delete", "--yes", code=2).err
+    assert progress.solved()
+
+
+def test_any_class_record_names_only_its_own_labs_or_is_rejected(run):
+    run("create", "k8s", "1-node", "--students", 2)
+    original, rng, accepted = json.loads(record.file("k8s").read_bytes()), random.Random(68), 0  # noqa: S311
+    for _ in range(500):
+        record.file("k8s").write_text(json.dumps(mutate(original, rng)))
+        with suppress(UsageError):
+            classroom = record.read("k8s")
+            accepted += 1
+            assert classroom.name == "k8s"
+            assert all(s.lab in {"k8s-1", "k8s-2"} for s in classroom.students)
+            assert all(s.name.isprintable() for s in classroom.students)
+    assert 50 < accepted < 450

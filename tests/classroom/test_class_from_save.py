@@ -15,6 +15,8 @@ from labtool.classroom import from_save, record
 from labtool.saves import catalog
 from labtool.saves.catalog import Save
 
+TIME = "2026-12-01T10:00:00+00:00"
+
 
 def write_archive(path, files):
     with tarfile.open(path, "w") as tar:
@@ -34,9 +36,11 @@ def store_save(topology, state_files=(), **fields):
         for node in topology.nodes:
             write_archive(directory / catalog.archive_name(node), node_files)
         values = {
-            "lab": topology.name, "name": "start", "made": "", "labtool": "1", "images": {},
+            "lab": topology.name, "name": "start", "made": TIME, "labtool": "1",
+            "images": {node.name: "labtool/node:x" for node in topology.nodes},
+            "states": {node.name: "running" for node in topology.nodes},
             "machine": platform.machine(), "lab_data": json.loads(topology.as_json()),
-            "states": {}, "lacks": (), "expires": "", "frozen_seconds": 0, "removed": {},
+            "lacks": (), "expires": TIME, "frozen_seconds": 0, "removed": {},
             "kept": catalog.hash_files(sorted(directory.glob("*.tar"))),
         }  # fmt: skip
         (directory / catalog.METADATA_FILE).write_text(Save(**values | fields).as_json())

@@ -30,10 +30,10 @@ def planned() -> Topology:
 def make_save(planned: Topology) -> Callable[..., Save]:
     """A function that stores a save, optionally overriding its metadata fields."""
 
-    def factory(name: str = "whole", **fields: object) -> Save:
+    def factory(name: str = "whole", content: bytes = b"machine" * 1000, **fields: object) -> Save:
         with catalog.new_save(planned.name, name) as directory:
             state_directory.pack(lab.state(planned), directory / catalog.STATE_ARCHIVE)
-            (directory / "m1.tar").write_bytes(b"machine" * 1000)
+            (directory / "m1.tar").write_bytes(content)
             save = Save(
                 lab=planned.name, name=name, made="2026-12-01T10:00:00.000+00:00", labtool="1",
                 images={"m1": "labtool/node:x"}, machine="x86_64",

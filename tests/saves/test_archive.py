@@ -41,7 +41,7 @@ def test_exported_save_is_imported_unchanged(exported: Path) -> None:
 def test_save_import_overwrites_same_named_save_only_with_replace(
     exported: Path, make_save: Callable[..., Save]
 ) -> None:
-    other = make_save(kept=())
+    other = make_save(content=b"other")
     with pytest.raises(UsageError, match="different save named 'whole'"):
         archive.import_save(exported, QUIET)
     assert catalog.find("small", "whole") == other

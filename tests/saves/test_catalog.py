@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-import tarfile
 from collections.abc import Callable
 from pathlib import Path
 
@@ -135,16 +134,14 @@ def test_unpacking_saved_state_directory_restores_it_and_marks_load_unfinished(
     planned: Topology, make_save: Callable[..., Save]
 ) -> None:
     """Later files are discarded except for logs, and other commands are blocked until the end."""
-    make_save()
+    save = make_save()
     state_dir = lab.state(planned)
     ca = (state_dir / "pki" / "ca.key").read_bytes()
     (state_dir / "pki" / "ca.key").write_bytes(b"another")
     (state_dir / "later").write_text("", encoding="utf-8")
     (state_dir / "logs").mkdir()
     (state_dir / "logs" / "create.log").write_text("x", encoding="utf-8")
-    state_directory.unpack(
-        catalog.save_dir("small", "whole") / catalog.STATE_ARCHIVE, "small", "whole"
-    )
+    state_directory.unpack(save)
     assert (state_dir / "pki" / "ca.key").read_bytes() == ca
     assert (state_dir / "pki" / "ca.key").stat().st_mode & 0o777 == 0o600
     assert not (state_dir / "later").exists()
@@ -160,20 +157,3 @@ def test_unpacking_saved_state_directory_restores_it_and_marks_load_unfinished(
 
 def test_earliest_certificate_expiry_is_read_from_state_directory(planned: Topology) -> None:
     assert state_directory.earliest_expiry(lab.state(planned)).year >= 2027
-
-
-@pytest.mark.parametrize(
-    ("name", "kind"),
-    [("../outside", tarfile.REGTYPE), ("link", tarfile.SYMTYPE), ("pipe", tarfile.FIFOTYPE)],
-)
-def test_unsafe_entries_in_saved_state_are_rejected_without_tar_filters(
-    name, kind, tmp_path, monkeypatch
-):
-    monkeypatch.delattr(tarfile, "FilterError", raising=False)
-    with tarfile.open(tmp_path / "state.tar", "w") as tar:
-        member = tarfile.TarInfo(name)
-        member.type, member.linkname = kind, str(tmp_path)
-        tar.addfile(member)
-    with pytest.raises(LabtoolError, match=name):
-        state_directory.unpack(tmp_path / "state.tar", "small", "whole")
-    assert not list(tmp_path.rglob("outside"))

@@ -116,7 +116,7 @@ def test_bundle_includes_saves_and_the_images_they_need(
     catalog.remove(save.lab, save.name)
     offline_bundle.load(bundle, quiet)
     assert catalog.find(save.lab, save.name) == save
-    other = make_save(kept=())
+    other = make_save(content=b"other")
     with pytest.raises(UsageError, match="different save named 'whole'") as caught:
         offline_bundle.load(bundle, quiet)
     assert catalog.find(save.lab, save.name) == other

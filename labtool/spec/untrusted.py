@@ -1,0 +1,39 @@
+"""Validates the names and paths that labtool reads from saves, bundles and class records.
+
+These values become file names, container names and parts of URLs, so a reader validates all of them
+before it writes anything. The paths of a course can contain symbolic links, so
+labtool.courses.files resolves them instead.
+"""
+
+from __future__ import annotations
+
+import re
+from enum import Enum
+
+from labtool.spec import names
+
+_FILE = r"\w[\w.+-]{0,254}"
+_NO_PARENT = r"(?!(.*/)?\.\.(/|\Z))"
+_SHOWN_MAX = 80
+
+
+class Rule(Enum):
+    """A kind of value, with its name in messages and the pattern that it must match."""
+
+    LAB = "lab name", rf"(?!.{{{names.LAB_NAME_MAX + 1}}}){names.LABEL.pattern}"
+    NODE = "node name", rf"(?!.{{{names.LABEL_MAX + 1}}}){names.LABEL.pattern}"
+    SAVE = "save name", r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}"
+    IMAGE = "image name", rf"(?a:{_NO_PARENT}[\w\[][\w.:/@\[\]-]{{0,511}})"
+    VERSION = "version", r"(?a:\w[\w.+!-]{0,127})"
+    ARCHITECTURE = "architecture", r"(?a:\w{1,32})"
+    DIGEST = "SHA-256 digest", r"[0-9a-f]{64}"
+    # A file of a cached part, an image or a save.
+    BUNDLE_ENTRY = "entry name", rf"(parts/{_FILE}|images|saves)/{_FILE}"
+    RELATIVE_PATH = "relative path", rf"(?!/){_NO_PARENT}[^\0]{{1,4096}}"
+
+    def require(self, *values: object) -> None:
+        """Raise ValueError unless every value is a string that follows this rule."""
+        label, pattern = self.value
+        for value in values:
+            if not (isinstance(value, str) and re.fullmatch(pattern, value, re.DOTALL)):
+                raise ValueError(f"invalid {label} {ascii(value)[:_SHOWN_MAX]}")

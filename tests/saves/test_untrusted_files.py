@@ -1,0 +1,258 @@
+"""Tests that the names in saves and bundles cannot reach files outside labtool's directories."""
+
+from __future__ import annotations
+
+import gzip
+import hashlib
+import io
+import json
+import platform
+import random
+import shutil
+import tarfile
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from mutations import mutate
+from plans import plan
+
+from labtool import cli, paths
+from labtool.artifacts.cache import store
+from labtool.artifacts.container_images import engine_images
+from labtool.console import Console
+from labtool.errors import LabtoolError, UsageError
+from labtool.host import engine
+from labtool.saves import archive, catalog, offline_bundle, state_directory
+from labtool.state import lab
+
+QUIET = Console(quiet=True)
+
+
+def tar_bytes(members):
+    """Pack contents by name. A tuple gives the type and link target of a special entry."""
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w") as tar:
+        for name, content in members.items():
+            info = tarfile.TarInfo(name)
+            if isinstance(content, tuple):
+                info.type, info.linkname = content
+                tar.addfile(info)
+            else:
+                info.size = len(content)
+                tar.addfile(info, io.BytesIO(content))
+    return buffer.getvalue()
+
+
+def listed(files):
+    return [
+        {"file": name, "size": len(data), "sha256": hashlib.sha256(data).hexdigest()}
+        for name, data in files.items()
+    ]
+
+
+def packed(manifest_name, manifest, files):
+    return gzip.compress(tar_bytes({manifest_name: json.dumps(manifest).encode(), **files}), 1)
+
+
+def save_with_node(metadata, name, machine=None):
+    """Return an exported save whose node has this name everywhere, with correct checksums."""
+    files = {f"{name}.tar": b"node", "state.tar": b"state"}
+    node = metadata["lab_data"]["nodes"][0] | {"name": name, "machine": machine or f"small-{name}"}
+    changes = {
+        "lab_data": metadata["lab_data"] | {"nodes": [node]},
+        "images": {name: "labtool/node:x"},
+        "states": {name: "running"},
+        "kept": listed(files),
+    }
+    return packed("save.json", metadata | changes, files)
+
+
+def bundle_manifest(files):
+    return {
+        "labtool": "0.3.0", "kubernetes": "v1.37.3", "machine": platform.machine(),
+        "images": ["labtool/node:x"], "kept": listed(files), "schema": 1,
+    }  # fmt: skip
+
+
+def contents(directory, *excluded):
+    return {
+        path: path.read_bytes()
+        for path in directory.rglob("*")
+        if path.is_file() and not any(map(path.is_relative_to, excluded))
+    }
+
+
+@pytest.fixture
+def metadata(make_save):
+    """The save.json of a save that is not stored."""
+    data = json.loads(make_save().as_json())
+    catalog.remove_all("small")
+    return data
+
+
+@pytest.fixture
+def loaded_images(monkeypatch):
+    """The archives that would have been sent to the Docker daemon."""
+    loaded = []
+    monkeypatch.setattr(engine, "require_supported", lambda: None)
+    monkeypatch.setattr(engine, "ping", lambda: (engine.PingResult.READY, ""))
+    monkeypatch.setattr(engine, "has_image", lambda _: False)
+    monkeypatch.setattr(engine_images, "load_image", lambda file: loaded.append(file.read_bytes()))
+    return loaded
+
+
+@pytest.mark.parametrize("absolute", [False, True])
+def test_node_name_in_a_save_cannot_overwrite_another_file(metadata, tmp_path, absolute):
+    (victim := paths.state_dir().parent / "backup.tar").write_text("mine")
+    name = str(victim.with_suffix("")) if absolute else "../../../../backup"
+    (file := tmp_path / "file").write_bytes(save_with_node(metadata, name))
+    code = cli.run(["saves", "import", str(file)])
+    assert (victim.read_text(), code, catalog.labs()) == ("mine", 2, [])
+
+
+def test_save_cannot_name_the_container_of_another_lab(metadata, tmp_path):
+    (file := tmp_path / "file").write_bytes(save_with_node(metadata, "m1", "other-m1"))
+    with pytest.raises(UsageError, match="does not belong to the lab"):
+        archive.import_save(file, QUIET)
+
+
+def test_save_import_reports_the_host_paths_that_the_lab_mounts(metadata, tmp_path, capsys):
+    metadata["lab_data"]["spec"]["mounts"] = [{"host_path": "/srv/data"}]
+    (file := tmp_path / "file").write_bytes(save_with_node(metadata, "m1"))
+    assert cli.run(["saves", "import", str(file)]) == 0
+    assert "access to '/srv/data'" in capsys.readouterr().err
+
+
+def test_archive_of_a_node_named_state_does_not_replace_the_state_archive():
+    (node,) = plan("1-node", node_names={"m1": "state"}).nodes
+    assert catalog.archive_name(node) != catalog.STATE_ARCHIVE
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "message"),
+    [(tarfile.XHDTYPE, "x", "header is too large"), (tarfile.REGTYPE, "save.json", "larger than")],
+)
+def test_oversized_header_or_manifest_is_rejected_before_it_is_read(tmp_path, kind, name, message):
+    info = tarfile.TarInfo(name)
+    info.type, info.size = kind, 1 << 30
+    (file := tmp_path / "file").write_bytes(gzip.compress(info.tobuf()))
+    with pytest.raises(UsageError, match=message):
+        archive.import_save(file, QUIET)
+
+
+def test_entry_that_is_larger_than_listed_is_not_written(tmp_path):
+    stream = io.BytesIO(tar_bytes({"m1.tar": bytes(1 << 20)}))
+    with tarfile.open(fileobj=stream) as tar, pytest.raises(ValueError, match="mismatch"):
+        archive.extract(tar, [catalog.FileEntry("m1.tar", 1, "")], tmp_path, print)
+    assert not (tmp_path / "m1.tar").exists()
+
+
+def test_any_save_is_imported_into_its_directory_or_rejected(metadata, tmp_path):
+    files = {"m1.tar": b"node", "state.tar": b"state"}
+    metadata["kept"], file = listed(files), tmp_path / "file"
+    rng, imported = random.Random(68), 0  # noqa: S311
+    before = contents(tmp_path)
+    for _ in range(300):
+        members = mutate(files, rng) if rng.random() < 0.2 else files
+        members = {n: c if isinstance(c, bytes) else (b"2", "..") for n, c in members.items()}
+        file.write_bytes(packed("save.json", mutate(metadata, rng), members))
+        with suppress(UsageError):
+            save = archive.import_save(file, QUIET)
+            imported += 1
+            assert catalog.find(save.lab, save.name) == save
+            assert save.running_nodes in {(), ("m1",)}
+            archive.export_save(save, file, QUIET, replace=True)
+            catalog.remove(save.lab, save.name)
+        assert contents(tmp_path, file) == before
+    assert 30 < imported < 270
+
+
+def test_any_bundle_is_loaded_into_the_cache_or_changes_nothing(metadata, tmp_path, loaded_images):
+    files = {
+        "parts/a-1/manifest.json": b"{}",
+        "images/0.tar": b"image",
+        "saves/0.labtool": save_with_node(metadata, "m1"),
+    }
+    rng, loaded, file = random.Random(68), 0, tmp_path / "file"  # noqa: S311
+    paths.private_dir(paths.cache_dir())
+    before = contents(tmp_path)
+    for _ in range(120):
+        members = mutate(files, rng) if rng.random() < 0.5 else files
+        members = {n: c if isinstance(c, bytes) else b"[]" for n, c in members.items()}
+        manifest = bundle_manifest(members)
+        manifest = mutate(manifest, rng) if members == files else manifest
+        file.write_bytes(packed("contents.json", manifest, members))
+        try:
+            offline_bundle.load(file, QUIET)
+        except UsageError:
+            assert not loaded_images
+        else:
+            loaded += 1
+            loaded_images.clear()
+            shutil.rmtree(store.parts_dir())
+            catalog.remove_all("small")
+        assert contents(tmp_path, file, *paths.cache_dir().glob(".*lock")) == before
+    assert 0 < loaded < 100
+
+
+def test_bundle_with_an_invalid_save_imports_nothing(metadata, tmp_path, loaded_images):
+    files = {"images/0.tar": b"image", "saves/0.labtool": save_with_node(metadata, "../m1")}
+    (file := tmp_path / "file").write_bytes(packed("contents.json", bundle_manifest(files), files))
+    with pytest.raises(UsageError, match=r"saves/0\.labtool: invalid node name"):
+        offline_bundle.load(file, QUIET)
+    assert not loaded_images
+
+
+def with_state(save, members):
+    (catalog.save_dir(save.lab, save.name) / catalog.STATE_ARCHIVE).write_bytes(tar_bytes(members))
+    return save
+
+
+def test_any_state_archive_is_unpacked_into_the_lab_or_changes_nothing(make_save, tmp_path):
+    save, rng, unpacked = make_save(), random.Random(68), 0  # noqa: S311
+    outside = str(tmp_path / "outside")
+    names = ["a", "a/b", "pki/c", ".", "..", "../x", "a/../../x", outside, "x" * 300]
+    kinds = [b"data"] * 6 + [(tarfile.DIRTYPE, ""), (tarfile.FIFOTYPE, "")]
+    kinds += [(k, to) for k in (tarfile.SYMTYPE, tarfile.LNKTYPE) for to in ("a", "..", outside)]
+    excluded = [catalog.lab_saves_dir("small")]
+    for _ in range(200):
+        before = contents(tmp_path, *excluded)
+        members = {name: rng.choice(kinds) for name in rng.sample(names, rng.randint(1, 2))}
+        try:
+            state_directory.unpack(with_state(save, members))
+        except LabtoolError:
+            assert contents(tmp_path, *excluded) == before
+        else:
+            unpacked += 1
+            changed = contents(tmp_path, *excluded).items() ^ before.items()
+            assert all(path.is_relative_to(paths.lab_dir("small")) for path, _ in changed)
+        assert not any(map(Path.is_symlink, paths.labs_dir().rglob("*")))
+    assert 10 < unpacked < 100
+
+
+def test_state_archive_cannot_introduce_other_lab_or_node_names(planned, make_save):
+    save, other = make_save(), replace(planned, name="../other")
+    state_directory.unpack(with_state(save, {"topology.json": other.as_json().encode()}))
+    assert [topology.name for topology in lab.known()] == ["small"]
+    node = save.lab_data["nodes"][0] | {"name": "../../x"}
+    change = json.dumps({"verb": "remove", "nodes": [node], "gone": False}).encode()
+    with pytest.raises(LabtoolError, match="invalid node name"):
+        state_directory.unpack(with_state(save, {"change.json": change}))
+
+
+def test_stored_save_with_an_invalid_name_is_reported_and_can_be_deleted(make_save, capsys):
+    make_save(removed={"m1": ("../x",)})
+    assert cli.run(["load", "whole", "--yes"]) == 2
+    capsys.readouterr()
+    assert cli.run(["saves", "list"]) == 0
+    assert "invalid relative path '../x'" in capsys.readouterr().err
+    assert cli.run(["saves", "delete", "small", "whole", "--yes"]) == 0
+
+
+def test_deleting_a_copied_save_keeps_the_original(make_save):
+    make_save()
+    shutil.copytree(catalog.save_dir("small", "whole"), catalog.save_dir("small", "copy"))
+    assert cli.run(["saves", "delete", "copy", "--yes"]) == 0
+    assert catalog.names("small") == ["whole"]
