@@ -25,7 +25,7 @@ Examples:
   labtool logs m1 etcd
   labtool logs 3-master m2 kubelet -f
   labtool logs m1 audit                the API server's audit log
-  labtool logs --export                all logs, without secrets, in LAB-logs-TIME.tar.gz
+  labtool logs --export                all logs, redacted, in LAB-logs-TIME.tar.gz
   labtool logs 3-master --export ci.tar.gz"""
 )
 @click.argument("args", nargs=-1, metavar="[LAB] NODE COMPONENT")
@@ -77,4 +77,5 @@ def _export(console: Console, args: tuple[str, ...], file: str) -> None:
         step.update(counted(archive.files, "file"))
     for line in archive.missing:
         console.warn(f"incomplete: {line}")
+    console.info("Redaction is best effort. Check the logs for secrets before you share them.")
     console.raw(f"{file}\n")

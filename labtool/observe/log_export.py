@@ -1,7 +1,7 @@
 """Collects all logs of a lab into one .tar.gz archive, for `labtool logs --export`.
 
-Secrets are redacted. The lab may be broken, so whatever cannot be collected is listed in the
-archive's summary instead of failing the export.
+Secrets are redacted on a best-effort basis. The lab may be broken, so whatever cannot be collected
+is listed in the archive's summary instead of failing the export.
 """
 
 from __future__ import annotations

@@ -153,6 +153,7 @@ def test_log_export_without_docker_keeps_local_logs_and_reports_the_rest(
     path = tmp_path / output.stdout.strip()
     assert path.stat().st_mode & 0o777 == 0o600
     assert contents(path)["labtool/create.log"] == "failed with [REDACTED]"
+    assert "Redaction is best effort" in output.stderr
     for text in (output.stderr, contents(path)["summary.txt"]):
         assert "all nodes: cannot connect to the Docker daemon" in text
 
