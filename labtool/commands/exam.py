@@ -10,10 +10,10 @@ from rich.text import Text
 from labtool.commands import _labs, _scenario_text
 from labtool.commands.scenario import language_option, path_option
 from labtool.console import Console, table
-from labtool.errors import UsageError
+from labtool.errors import LabtoolError, UsageError
 from labtool.machines import Provider
 from labtool.plan.topology import Topology
-from labtool.scenarios import attempts, library, phrases, results, score
+from labtool.scenarios import attempts, library, phrases, results, score, score_history
 from labtool.scenarios import exam as exams
 from labtool.scenarios.exam import Exam
 from labtool.scenarios.model import read
@@ -31,6 +31,7 @@ Examples:
   labtool exam flag                      Flag the current task for review
   labtool exam open 5                    Go to task 5
   labtool exam end --report out          Show the score and save it as HTML and JSON
+  labtool exam scores                    List the scores of earlier exams
   labtool exam table class/*.json        Compare the results of a class"""
 )
 def command() -> None:
@@ -174,9 +175,11 @@ def flag(console: Console, args: tuple[str, ...], *, remove: bool) -> None:
 def end(
     console: Console, lab: str | None, lang: str | None, report_dir: Path | None, *, as_json: bool
 ) -> int:
-    """End the exam and show the score. Exits with code 1 below 66%."""
+    """End the exam, and show and store the score. Exits with code 1 below 66%."""
     topology, provider = _labs.find(lab)
     exam, language = exams.finish(topology, provider, console), phrases.language(lang)
+    stored = score_history.store(exam, topology.name, language)
+    console.info(f"Stored the score in {stored}. To list your scores: labtool exam scores")
     if report_dir:
         for path in score.write(exam, topology.name, language, report_dir):
             console.info(f"Wrote {path}")
@@ -186,6 +189,28 @@ def end(
         console.show(score.as_text(exam, language))
     exams.end(topology.name)
     return 0 if exam.per_cent >= exams.PASSING_PERCENT else 1
+
+
+@command.command()
+@_LAB
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+@click.pass_obj
+def scores(console: Console, lab: str | None, *, as_json: bool) -> None:
+    """List the stored scores of one lab, or of all labs including deleted ones."""
+    rows = []
+    for file in score_history.files(lab or ""):
+        try:
+            rows.append(score_history.describe(file))
+        except LabtoolError as error:
+            console.warn(error.what)
+    if as_json:
+        console.data(rows)
+    elif not rows:
+        console.info("No exam scores found. next: labtool exam start")
+    else:
+        for row in rows:  # a table would wrap or shorten the paths
+            verdict = "passed" if row["passed"] else "failed"
+            console.raw(f"{row['ended']}  {row['per_cent']:3}% {verdict}  {row['html']}\n")
 
 
 @command.command("table")

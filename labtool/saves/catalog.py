@@ -58,7 +58,7 @@ class FileEntry:
         """
         entries = tuple(cls(**item) for item in items)
         Rule.DIGEST.require(*(entry.sha256 for entry in entries))
-        if not all(isinstance(e.size, int) and 0 <= e.size < _SIZE_LIMIT for e in entries):
+        if not all(type(e.size) is int and 0 <= e.size < _SIZE_LIMIT for e in entries):
             raise ValueError("a file has an invalid size")
         if len({entry.file for entry in entries}) < len(entries):
             raise ValueError("a file is listed twice")

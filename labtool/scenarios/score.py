@@ -71,12 +71,9 @@ def as_text(exam: Exam, language: str) -> Text:
     return text.append(verdict, style="bold green" if passed else "bold red")
 
 
-def write(exam: Exam, lab: str, language: str, directory: Path) -> tuple[Path, Path]:
-    """Write exam.json and exam.html into a directory."""
-    directory.mkdir(parents=True, exist_ok=True)
-    data, page = directory / "exam.json", directory / "exam.html"
-    data.write_text(json.dumps(as_dict(exam, lab)) + "\n", encoding="utf-8")
-    text = pages.render(
+def documents(exam: Exam, lab: str, language: str) -> tuple[str, str]:
+    """Return the score report as JSON and as HTML."""
+    page = pages.render(
         "score.html.j2",
         exam=exam,
         lab=lab,
@@ -84,5 +81,13 @@ def write(exam: Exam, lab: str, language: str, directory: Path) -> tuple[Path, P
         domains=by_domain(exam),
         needed=PASSING_PERCENT,
     )
-    page.write_text(text, encoding="utf-8")
-    return data, page
+    return json.dumps(as_dict(exam, lab)) + "\n", page
+
+
+def write(exam: Exam, lab: str, language: str, directory: Path) -> tuple[Path, Path]:
+    """Write exam.json and exam.html into a directory."""
+    directory.mkdir(parents=True, exist_ok=True)
+    files = directory / "exam.json", directory / "exam.html"
+    for file, text in zip(files, documents(exam, lab, language), strict=True):
+        file.write_text(text, encoding="utf-8")
+    return files

@@ -5,8 +5,11 @@ It also decides which other views are hidden during a task, because they could r
 
 from __future__ import annotations
 
+from contextlib import suppress
+
+from labtool.errors import LabtoolError
 from labtool.observe.api import Json
-from labtool.scenarios import attempts, exam, library, phrases, progress
+from labtool.scenarios import attempts, exam, library, phrases, progress, score_history
 from labtool.scenarios.aliases import current_id
 from labtool.scenarios.attempts import Attempt
 from labtool.scenarios.stage import Stage
@@ -25,7 +28,7 @@ def hidden_views(lab: str) -> tuple[str, ...]:
 
 
 def catalog(session: Session, parameters: Parameters) -> Json:
-    """List every scenario, with the command that would make the lab support it."""
+    """List every scenario, with the command that would make the lab support it, and exam scores."""
     # `Stage` tests the lab against a scenario's requirements, which needs no namespace.
     stage = Stage(session.topology, session.provider, "")
     solved = progress.solved(session.topology.name)
@@ -40,8 +43,25 @@ def catalog(session: Session, parameters: Parameters) -> Json:
                 "requires": stage.remedy(scenario) if stage.unmet_requirements(scenario) else "",
             }
             for scenario in library.all_scenarios()
-        ]
+        ],
+        "scores": _scores(session.topology.name),
     }
+
+
+def _scores(lab: str) -> list[Json]:
+    """Return the lab's score reports, newest first. During an exam, they could reveal answers."""
+    scores = []
+    for file in () if exam.current(lab) else reversed(score_history.files(lab)):
+        with suppress(LabtoolError, OSError):  # `labtool exam scores` reports a damaged one
+            row = score_history.describe(file)
+            scores.append(
+                {key: row[key] for key in ("ended", "per_cent", "passed")}
+                | {
+                    "output": file.read_text("utf-8", "replace"),
+                    "report": file.with_suffix(".html").read_text("utf-8", "replace"),
+                }
+            )
+    return scores
 
 
 def state(session: Session, parameters: Parameters) -> Json:

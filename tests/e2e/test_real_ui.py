@@ -367,6 +367,7 @@ def test_ui_shows_exam_timer_and_task_list(ha_lab, page, tmp_path):
     screenshot(page, "exam")
     click(page, "End exam")
     expect(page.frame_locator(".report").locator("body")).to_contain_text(re.compile(r"\b0 ?%"))
+    expect(page.locator("summary", has_text="Report:").first).to_contain_text("0%")
 
 
 def test_ui_runs_verify_and_a_drill_and_shows_their_reports(ha_lab, page):

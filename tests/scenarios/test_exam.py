@@ -21,14 +21,16 @@ from labtool.commands import _labs
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.machines.docker import DockerProvider
-from labtool.scenarios import attempts, library, play, progress, results, score
+from labtool.scenarios import attempts, library, play, progress, results, score, score_history
 from labtool.scenarios import exam as exams
 from labtool.scenarios.attempts import Attempt
 from labtool.scenarios.exam import Exam, Result
 from labtool.scenarios.grading import CheckResult, State
 from labtool.scenarios.model import Scenario, read
-from labtool.state import operations
+from labtool.state import lab, operations
 from labtool.state.operations import Kind
+from labtool.ui import actions, practice
+from labtool.ui.session import Parameters, Session
 
 RELEASED = Path(__file__).parents[1] / "released/007a6692/training"
 ALL = library.all_scenarios()
@@ -487,3 +489,59 @@ def test_invalid_exam_score_report_is_rejected_with_file_and_line(
     (tmp_path / "anna.json").write_text(text, encoding="utf-8")
     with pytest.raises(UsageError, match=rf"line {2 if text else 1} of .*anna\.json"):
         results.read([tmp_path / "anna.json"])
+
+
+def stored_scores(capsys):
+    capsys.readouterr()
+    assert cli.run(["exam", "scores", "--json"]) == 0
+    return json.loads(capsys.readouterr().out)
+
+
+def test_score_of_an_exam_ended_in_the_web_ui_outlives_its_job_and_lab(
+    monkeypatch, capsys, tmp_path
+):
+    desk = FakeExam(monkeypatch, SERVICE)
+    desk.begin()
+    desk.answers[SERVICE.id] = [CheckResult(check, State.PASSED) for check in SERVICE.checks]
+    monkeypatch.setattr(_labs, "find", lambda _: (desk.lab, desk.provider))
+    monkeypatch.setattr(library, "all_scenarios", list)
+    session = Session(desk.lab, desk.provider, "en", None)
+    arguments = actions.COMMANDS["practice"](session, Parameters(action="exam-end"))
+    assert cli.run([*arguments, str(tmp_path / "job")]) == 0
+    printed = json.loads(capsys.readouterr().out)
+    shutil.rmtree(tmp_path / "job")
+    lab.delete_state(desk.lab.name)
+    (row,) = stored_scores(capsys)
+    assert (row["lab"], row["per_cent"], row["passed"]) == ("3-master", 100, True)
+    assert results.read([Path(row["json"])])[0].per_cent == 100
+    assert cli.run(["exam", "scores", "3-master"]) == 0
+    assert f"100% passed  {row['html']}" in capsys.readouterr().out
+    (shown,) = practice.catalog(session, Parameters())["scores"]
+    assert json.loads(shown["output"]) == printed
+    assert "100 %" in shown["report"]
+    other = Session(plan("1-node"), desk.provider, "en", None)
+    assert practice.catalog(other, Parameters())["scores"] == []
+
+
+def test_exam_keeps_running_until_its_score_is_stored(monkeypatch, capsys):
+    desk = FakeExam(monkeypatch, SERVICE)
+    desk.begin()
+    monkeypatch.setattr(_labs, "find", lambda _: (desk.lab, desk.provider))
+    (obstacle := paths.state_dir() / "exams").touch()
+    cli.run(["exam", "end"])
+    assert "cannot store the exam score" in capsys.readouterr().err
+    assert exams.current(desk.lab.name)
+    obstacle.unlink()
+    cli.run(["exam", "end"])
+    assert len(stored_scores(capsys)) == 1
+
+
+def test_each_distinct_score_is_stored_once_and_a_damaged_one_is_reported(capsys):
+    for seed in (1, 2, 2, 3):
+        exam = Exam(seed, 10, (str(SERVICE.directory),))
+        page = score_history.store(exam, "small", "en")
+    page.with_suffix(".json").write_text("{")
+    assert cli.run(["exam", "scores", "--json"]) == 0
+    output = capsys.readouterr()
+    assert len(json.loads(output.out)) == 2
+    assert "is not a score report" in " ".join(output.err.split())

@@ -1,9 +1,9 @@
 // The Practice view: a scenario or an exam next to the terminals.
 import { get, repeat } from "./api.js";
-import { catalog } from "./catalog.js";
+import { catalog, score } from "./catalog.js";
 import { courseList } from "./course-list.js";
 import { coursePlayer } from "./course.js";
-import { badge, button, copyable, failure, fill, h, loading, reportFrame, saveButton, withCode } from "./dom.js";
+import { badge, button, copyable, failure, fill, h, loading, withCode } from "./dom.js";
 import { t } from "./i18n.js";
 import { jobRunner } from "./job.js";
 import { terminalPanel } from "./terminals.js";
@@ -149,8 +149,4 @@ function examPage(exam, task, clock, run) {
     ),
     h("section.exam-tasks", h("h3", t("Tasks")), exam.tasks.map(item)),
   ];
-}
-
-function score({ report, output }) {
-  return report && [reportFrame(report), h("div.row.wrap", saveButton("exam.html", report), saveButton("exam.json", output))];
 }

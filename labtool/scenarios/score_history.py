@@ -1,0 +1,91 @@
+"""Stores the score report of every exam in `exams/<lab>/` of the state directory.
+
+The reports are outside the lab's own directory, so they survive when the lab is deleted or loaded.
+"""
+
+from __future__ import annotations
+
+import datetime as dt
+import itertools
+from pathlib import Path
+from typing import Any
+
+from labtool import paths
+from labtool.console import Console
+from labtool.errors import LabtoolError
+from labtool.scenarios import exam as exams
+from labtool.scenarios import phrases, results, score
+from labtool.scenarios.exam import Exam
+
+_TIME_FORMAT = "%Y%m%dT%H%M%SZ"
+
+
+def directory(lab: str = "") -> Path:
+    """Return the directory of one lab's reports, or the parent of all of them."""
+    return paths.state_dir() / "exams" / lab
+
+
+def files(lab: str = "") -> list[Path]:
+    """Return the JSON reports of one lab or of all labs, sorted by lab and then by time."""
+    reports = sorted(directory().glob("*/*_*Z.json"))
+    return [file for file in reports if lab in {"", file.parent.name}]
+
+
+def store(exam: Exam, lab: str, language: str) -> Path:
+    """Store a report unless an identical one exists, and return its HTML file.
+
+    Raises:
+        LabtoolError: the report cannot be written.
+    """
+    data, page = (text.encode() for text in score.documents(exam, lab, language))
+    try:
+        if stored := [file for file in files(lab) if file.read_bytes() == data]:
+            return stored[0].with_suffix(".html")
+        paths.private_dir(directory())
+        parent, now = paths.private_dir(directory(lab)), dt.datetime.now(dt.UTC)
+        times = (now + dt.timedelta(seconds=delay) for delay in itertools.count())
+        candidates = (parent / f"{lab}_{time:{_TIME_FORMAT}}.json" for time in times)
+        file = next(file for file in candidates if not file.exists())
+        # The JSON file is written last, because it makes the report visible.
+        paths.write_private(file.with_suffix(".html"), page, durable=True)
+        paths.write_private(file, data, durable=True)
+    except OSError as error:
+        raise LabtoolError(
+            f"cannot store the exam score in {directory(lab)}",
+            cause=str(error),
+            next_step=f"fix the cause, then run labtool exam end {lab}",
+        ) from error
+    return file.with_suffix(".html")
+
+
+def store_unfinished(lab: str, console: Console) -> None:
+    """Store the grades of a running exam, before the lab's state is deleted or replaced."""
+    try:
+        if (exam := exams.current(lab)) and exam.results:
+            page = store(exam, lab, phrases.language(None))
+            console.info(f"The exam on lab {lab} ends now. Its score so far is in {page}")
+    except (LabtoolError, ValueError, KeyError, TypeError) as error:
+        # A damaged exam or a full disk must not prevent the deletion of a lab.
+        reason = error.what if isinstance(error, LabtoolError) else "its state is damaged"
+        console.warn(f"discarding the running exam on lab {lab} without a score: {reason}")
+
+
+def describe(file: Path) -> dict[str, Any]:
+    """Return a stored report's row for `labtool exam scores --json`.
+
+    Raises:
+        LabtoolError: the report is damaged.
+    """
+    try:
+        report = results.read([file])[0]
+        ended = dt.datetime.strptime(file.stem.rpartition("_")[2], _TIME_FORMAT)  # noqa: DTZ007 - UTC
+    except (OSError, ValueError) as error:
+        raise LabtoolError(f"cannot read the score report {file}: {error}") from error
+    return {
+        "lab": file.parent.name,
+        "ended": f"{ended.isoformat()}Z",
+        "per_cent": report.per_cent,
+        "passed": report.passed,
+        "json": str(file),
+        "html": str(file.with_suffix(".html")),
+    }
