@@ -20,7 +20,7 @@ from labtool.errors import LabtoolError, UsageError
 from labtool.machines.docker import DockerProvider
 from labtool.saves import catalog
 from labtool.saves.catalog import Save
-from labtool.scenarios import progress
+from labtool.scenarios import exam, progress, score_history
 from labtool.spec import downloads
 from labtool.state import lab, operations
 from labtool.ui.security import new_token
@@ -47,7 +47,7 @@ def create(
     if missing := _without_lab(planned):
         provider = DockerProvider()
         for student in missing:
-            _require_free_name(name, student.lab, provider)
+            _require_free_name(name, student, provider)
         # An incomplete lab is deleted first, which frees its memory.
         count = sum(not _has_nodes(student.lab, provider) for student in missing)
         if count:
@@ -67,7 +67,7 @@ def create(
 
 
 def reset(name: str, student: Student, console: Console, *, new_link: bool) -> Classroom:
-    """Replace a student's lab with a new one. Their progress is kept."""
+    """Replace a student's lab with a new one. Their progress, exam scores and saves are kept."""
     with _lock(name, student):
         if new_link:
             record.update_student(name, student.lab, token=new_token())
@@ -75,8 +75,17 @@ def reset(name: str, student: Student, console: Console, *, new_link: bool) -> C
     return record.read(name)
 
 
+def saves_and_scores(classroom: Classroom) -> list[str]:
+    """Describe the saves and exam scores that `delete` removes."""
+    labs = [s.lab for s in classroom.students if record.has_lab(classroom.name, s.lab)]
+    saves = [f"{lab_name}/{save}" for lab_name in labs for save in catalog.names(lab_name)]
+    examined = [name for name in labs if score_history.files(name) or exam.is_running(name)]
+    groups = {"saves": saves, "the exam scores of": examined}
+    return [f"{title} {', '.join(items)}" for title, items in groups.items() if items]
+
+
 def delete(name: str, console: Console) -> None:
-    """Delete a class with its labs, their saves, its links and its students' progress."""
+    """Delete a class with its labs and links, and its students' saves, scores and progress."""
     provider = DockerProvider()
     with ExitStack() as locks:
         locks.enter_context(record.lock(name, "create", f"class {name} is being created"))
@@ -88,6 +97,8 @@ def delete(name: str, console: Console) -> None:
         for student in students:
             if record.has_lab(name, student.lab):
                 _delete_lab(student.lab, provider, console)
+                catalog.remove_all(student.lab)
+                shutil.rmtree(score_history.directory(student.lab), ignore_errors=True)
             elif student.lab in lab.directory_names():
                 console.warn(f"lab {student.lab} was kept, because the class did not create it")
             progress.own_file(student.lab).unlink(missing_ok=True)
@@ -110,9 +121,9 @@ def _lock(name: str, student: Student) -> AbstractContextManager[None]:
     return record.lock(name, student.lab, f"lab {student.lab} is being created, reset or deleted")
 
 
-def _require_free_name(name: str, lab_name: str, provider: DockerProvider) -> None:
+def _require_free_name(name: str, student: Student, provider: DockerProvider) -> None:
     """Reject a lab name that is in use outside the class, which would hand that lab out."""
-    advice = "use another class name"
+    lab_name, advice = student.lab, "use another class name"
     machines.reject_other_users_lab(lab_name, provider, advice)
     if record.has_lab(name, lab_name):
         return
@@ -120,6 +131,13 @@ def _require_free_name(name: str, lab_name: str, provider: DockerProvider) -> No
         raise UsageError(
             f"lab {lab_name} already exists, and is not part of class {name}",
             next_step=f"{advice}, or labtool delete {lab_name}",
+        )
+    if student.builds:  # any saves and scores are from the student's previous lab
+        return
+    if score_history.files(lab_name):
+        raise UsageError(
+            f"an earlier lab named {lab_name} still has exam scores",
+            next_step=f"{advice}, or move {score_history.directory(lab_name)} elsewhere",
         )
     if catalog.names(lab_name):
         raise UsageError(
@@ -131,13 +149,14 @@ def _require_free_name(name: str, lab_name: str, provider: DockerProvider) -> No
 def _build(name: str, student: Student, console: Console) -> None:
     """Create a student's lab from the start. The caller must hold the student's lock."""
     classroom, provider = record.read(name), DockerProvider()
-    _require_free_name(name, student.lab, provider)
+    _require_free_name(name, student, provider)
     spec = blueprint.lab_spec(classroom.spec, student.lab)
     downloads.use(spec.downloads)
     record.update_student(name, student.lab, ready=False)
     resume = f"labtool class create {name}"
     try:
         if record.has_lab(name, student.lab):
+            score_history.store_unfinished(student.lab, console)
             _delete_lab(student.lab, provider, console)
         record.claim_lab(name, student.lab)
         topology = lifecycle.create(spec, console).topology
@@ -161,5 +180,5 @@ def _delete_lab(lab_name: str, provider: DockerProvider, console: Console) -> No
         console.step(f"Wait for the commands in {lab_name}", summary=False),
         operations.lock(lab_name, operations.ALL_KINDS, _CANCEL_SECONDS),
     ):
-        catalog.remove_all(lab_name)
+        pass  # `lifecycle.delete` would wait only briefly for this lock
     lifecycle.delete(lab_name, [provider], console)

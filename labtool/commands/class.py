@@ -319,7 +319,7 @@ def _describe(task: overview.Activity) -> str:
 def reset(console: Console, args: tuple[str, ...], *, new_link: bool, yes: bool) -> None:
     """Replace one student's lab with a new one.
 
-    STUDENT is their name or their lab's. Their link and their solved tasks are kept.
+    STUDENT is their name or their lab's. Their link, solved tasks, exam scores and saves are kept.
     """
     match args:
         case (student_name,):
@@ -347,9 +347,15 @@ def reset(console: Console, args: tuple[str, ...], *, new_link: bool, yes: bool)
 @_yes_option
 @click.pass_obj
 def delete(console: Console, name: str | None, *, yes: bool) -> None:
-    """Delete a class with its labs, links and progress."""
+    """Delete a class with its labs, links, progress, exam scores and saves."""
     classroom = record.read(record.select(name))
     size = counted(len(classroom.students), "lab")
-    console.confirm(f"Permanently delete class {classroom.name} and its {size}?", yes=yes)
+    lost = " and ".join(labs.saves_and_scores(classroom))
+    description = f"class {classroom.name} and its {size}" + (
+        f" (including {lost})" if lost else ""
+    )
+    console.confirm(f"Permanently delete {description}?", yes=yes)
+    if yes and lost:
+        console.info(f"Deleting {description}.")
     labs.delete(classroom.name, console)
     console.info(f"Deleted class {classroom.name}.")

@@ -10,6 +10,7 @@ from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.machines import Provider
 from labtool.saves import catalog
+from labtool.scenarios import score_history
 from labtool.state import lab
 
 
@@ -49,7 +50,10 @@ def command(  # noqa: PLR0913 - one per option
     saves = [f"{n}/{save}" for n in labs_losing_saves for save in catalog.names(n)]
     description = ", ".join(names) + (f" (including saves {', '.join(saves)})" if saves else "")
     console.confirm(f"Permanently delete {description}?", yes=yes)
+    if yes and saves:
+        console.info(f"Deleting {description}.")
     for lab_name in names:
+        score_history.store_unfinished(lab_name, console)
         # Another user's Docker lab may have the same name as this user's SSH lab.
         lab_providers = [p for p in providers if others or lab_name not in p.other_users_labs()]
         lifecycle.delete(lab_name, lab_providers, console, forget=forget)

@@ -46,6 +46,7 @@ def command(
     interrupted command again to resume it.
     """
     from labtool.saves import archive, restore  # noqa: PLC0415 - the Docker SDK is slow to import
+    from labtool.scenarios import score_history  # noqa: PLC0415 - as above
 
     started = time.monotonic()
     if file:
@@ -57,6 +58,7 @@ def command(
     else:
         save = find_save(args)
     _confirm_discard(console, save, yes=yes)
+    score_history.store_unfinished(save.lab, console)
     loaded = restore.load(save, console)
     topology = loaded.topology
     if not no_kubeconfig:

@@ -7,6 +7,7 @@ would discard the user's own work.
 from __future__ import annotations
 
 import hashlib
+import itertools
 import json
 from pathlib import Path
 
@@ -44,10 +45,21 @@ def ensure(topology: Topology, provider: Provider, console: Console) -> str:
     with console.step(f"Compare the lab with the save {NAME}", summary=False):
         fingerprint = _fingerprint(topology, provider)
     if not fingerprint or fingerprint != _saved_fingerprint(topology.name):
+        _keep_users_save(topology.name, console)
         save = save_lab(topology, console, NAME, replace=True)
-        if not save.lacks:  # a save of a lab that was not ready is not reused
-            paths.write_private(_fingerprint_file(topology.name), fingerprint.encode())
+        # A save of a lab that was not ready is not reused.
+        reusable = "" if save.lacks else fingerprint
+        paths.write_private(_fingerprint_file(topology.name), reusable.encode())
     return NAME
+
+
+def _keep_users_save(lab: str, console: Console) -> None:
+    """Rename a save that has the baseline's name but no fingerprint, as the user created it."""
+    taken = catalog.names(lab)
+    if NAME in taken and not _fingerprint_file(lab).exists():
+        free = next(name for n in itertools.count(1) if (name := f"{NAME}-{n}") not in taken)
+        catalog.save_dir(lab, NAME).rename(catalog.save_dir(lab, free))
+        console.warn(f"your save {NAME} is now named {free}, because scenarios use that name")
 
 
 def restore(lab: str, name: str, console: Console) -> Topology:

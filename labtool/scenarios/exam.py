@@ -198,6 +198,11 @@ def current(lab: str) -> Exam | None:
     return Exam(**{**data, **lists, "results": results})
 
 
+def is_running(lab: str) -> bool:
+    """Return whether the lab has a running exam, even if its state is damaged."""
+    return (paths.lab_dir(lab) / _FILE).exists()
+
+
 def require(lab: str) -> Exam:
     """Return the lab's running exam.
 

@@ -9,13 +9,14 @@ from typing import Any
 
 import pytest
 
-from labtool import cli, lifecycle
+from labtool import cli, lifecycle, paths
 from labtool.commands import _labs
 from labtool.kubeconfig import user_config
 from labtool.plan.topology import Topology
 from labtool.saves import catalog, create, restore
 from labtool.saves.catalog import Save
 from labtool.saves.restore import Loaded
+from labtool.scenarios import exam, score_history
 from labtool.state import lab, operations
 
 
@@ -206,4 +207,25 @@ def test_deleting_lab_removes_its_saves_unless_keep_saves_is_passed(
     assert "labtool saves list small" in capsys.readouterr().err
     lab.save(catalog.find("small", "whole").topology)
     assert cli.run(["delete", "--yes"]) == 0
+    assert "Deleting small (including saves small/whole)" in capsys.readouterr().err
     assert catalog.names("small") == []
+
+
+@pytest.mark.parametrize("args", [["delete"], ["load", "whole"]])
+def test_grades_of_a_running_exam_are_stored_before_its_lab_is_discarded(
+    calls, make_save, monkeypatch, args
+):
+    monkeypatch.setattr(lifecycle, "delete", lambda name, *_, **__: lab.delete_state(name))
+    make_save()
+    task = str(paths.asset("scenarios") / "service-refuses")
+    exam.save("small", exam.Exam(1, 5, (task,), results=(exam.Result(task, 1, 3, 9.0),)))
+    assert cli.run([*args, "--yes"]) == 0
+    (file,) = score_history.files("small")
+    assert json.loads(file.read_bytes())["reached"] == 1
+
+
+def test_damaged_exam_does_not_prevent_deleting_its_lab(calls, monkeypatch, capsys):
+    monkeypatch.setattr(lifecycle, "delete", lambda name, *_, **__: lab.delete_state(name))
+    (paths.lab_dir("small") / "exam.json").write_text("{")
+    assert cli.run(["delete", "--yes"]) == 0
+    assert "discarding the running exam" in capsys.readouterr().err
