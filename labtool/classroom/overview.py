@@ -98,11 +98,11 @@ class Reader:
 
     def __init__(self, provider: Provider, language: str, course: str = "") -> None:
         self._provider, self._language = provider, language
-        self._course: dict[str, str] = {}
+        self._course = catalog.Course(Path(course))
         with suppress(LabtoolError):  # the progress remains if the course was moved
-            entries = catalog.load(Path(course)).entries if course else ()
-            self._course = {entry.scenario.id: entry.title for entry in entries if entry.scenario}
-        self._titles = dict(self._course)
+            self._course = catalog.load(Path(course)) if course else self._course
+        self._course_titles = {e.scenario.id: e.title for e in self._course.entries if e.scenario}
+        self._titles = dict(self._course_titles)
 
     def read(self, classroom: Classroom) -> Overview:
         """Return the current progress of a class."""
@@ -113,7 +113,7 @@ class Reader:
     def _row(self, classroom: Classroom, student: Student, topology: Topology | None) -> Row:
         solved = tuple(
             Solved(task, self._title(task), entry["seconds"], entry["hints"], entry["at"])
-            for task, entry in progress.solved(student.lab).items()
+            for task, entry in self._course.solved(student.lab).items()
             if progress.own_file(student.lab).exists()  # otherwise these are the trainer's
         )
         if not (student.ready and topology and record.has_lab(classroom.name, student.lab)):
@@ -142,10 +142,11 @@ class Reader:
             )
         if run := course_attempts.current(lab_name):
             scenario = run.scenario
+            task_id = self._course.ids(scenario.id, str(scenario.directory))[0]
             return Activity(
                 "course",
-                scenario.id,
-                self._titles.get(scenario.id, scenario.title),
+                task_id,
+                self._titles.get(task_id, scenario.title),
                 round(run.solved or attempts.seconds_since(run.began)),
                 solved=bool(run.solved),
                 step=len(run.passed),
@@ -174,7 +175,7 @@ class Reader:
     def _tasks(self, rows: tuple[Row, ...]) -> tuple[Task, ...]:
         solved = [entry for row in rows for entry in row.solved]
         working = [row.current for row in rows if row.current and not row.current.solved]
-        titles = self._course | {entry.id: entry.title for entry in solved}
+        titles = self._course_titles | {entry.id: entry.title for entry in solved}
         titles |= {activity.id: activity.title for activity in working}
         solves, workers = Counter(e.id for e in solved), Counter(a.id for a in working)
         return tuple(

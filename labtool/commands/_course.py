@@ -30,7 +30,7 @@ from labtool.errors import UsageError
 from labtool.kubeconfig import user_config
 from labtool.machines import Provider
 from labtool.plan.topology import Topology
-from labtool.scenarios import library, progress
+from labtool.scenarios import library
 from labtool.scenarios.aliases import current_id
 from labtool.scenarios.grading import State
 from labtool.state import lab
@@ -59,7 +59,8 @@ def find(argument: str, extra_dirs: tuple[Path, ...]) -> Scenario | None:
 
 def list_course(console: Console, directory: Path, *, as_json: bool) -> None:
     """List a course's scenarios, including those that cannot be loaded."""
-    entries, solved = catalog.load(directory).entries, progress.solved()
+    course = catalog.load(directory)
+    entries, solved = course.entries, course.solved()
     base = directory if directory.is_dir() else directory.parent
     rows = [_entry_as_dict(entry, base, solved) for entry in entries]
     if as_json:

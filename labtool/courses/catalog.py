@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import os
+from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 from labtool.courses import files, loader
 from labtool.courses.files import Fields
 from labtool.courses.model import INDEX, STRUCTURE, CourseError, Scenario
 from labtool.errors import UsageError
+from labtool.scenarios import progress
 
 MAX_DIRECTORIES = 20_000
 _MAX_DEPTH = 8
@@ -36,15 +39,48 @@ class Entry:
 
 @dataclass(frozen=True, slots=True)
 class Course:
-    """The scenarios in a directory and its subdirectories, in order."""
+    """The scenarios in a directory and its subdirectories, in order.
+
+    Attributes:
+        by_own_id: the scenarios, grouped by the ID that each has if it is loaded on its own.
+    """
 
     directory: Path
-    entries: tuple[Entry, ...]
+    entries: tuple[Entry, ...] = ()
+    by_own_id: dict[str, list[Scenario]] = field(default_factory=dict)
 
     @property
     def scenarios(self) -> tuple[Scenario, ...]:
         """The scenarios that can be started."""
         return tuple(entry.scenario for entry in self.entries if entry.scenario)
+
+    def solved(self, lab: str = "") -> dict[str, Any]:
+        """Return `progress.solved`, with the entries of this course's scenarios under their IDs."""
+        result: dict[str, Any] = {}
+        for key, entry in progress.solved(lab).items():
+            for scenario_id in self.ids(key, entry.get("directory", "")):
+                if scenario_id not in result or entry["seconds"] < result[scenario_id]["seconds"]:
+                    result[scenario_id] = entry
+        return result
+
+    def ids(self, key: str, directory: str) -> list[str]:
+        """Return the IDs that a progress entry or a running scenario has in this course.
+
+        An entry without a directory stands for every scenario that has its ID, as it did in the
+        release that wrote it.
+        """
+        path = Path(directory)
+        own_id = loader.id_below(path.parent, path) if key == directory else key
+        candidates = self.by_own_id.get(own_id, [])
+        if not (candidates and directory):
+            return [scenario.id for scenario in candidates] or [key]
+        if loader.is_scenario(path):
+            matches = [s for s in candidates if s.directory == Path(os.path.realpath(path))]
+        else:  # the course was moved
+            ends = {f"/{s.directory.relative_to(self.directory)}": s for s in candidates}
+            by_length = sorted(ends, key=len, reverse=True)
+            matches = [ends[end] for end in by_length if end == "/." or directory.endswith(end)]
+        return [matches[0].id if matches else directory]
 
 
 def load(path: Path) -> Course:
@@ -59,7 +95,16 @@ def load(path: Path) -> Course:
             f"no scenario found in {path}: expected {INDEX} in it or in a subdirectory",
             next_step="specify the directory of a course or scenario (docs/courses.md)",
         )
-    return Course(root, entries)
+    counts = Counter(entry.scenario.id for entry in entries if entry.scenario)
+    unique, by_own_id = [], dict[str, list[Scenario]]()
+    for entry in entries:
+        if scenario := entry.scenario:
+            group = by_own_id.setdefault(scenario.id, [])
+            if counts[scenario.id] > 1:
+                scenario = replace(scenario, id=loader.id_below(root, scenario.directory))
+            group.append(scenario)
+        unique.append(replace(entry, scenario=scenario))
+    return Course(root, tuple(unique), by_own_id)
 
 
 class _Search:

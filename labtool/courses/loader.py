@@ -59,10 +59,20 @@ def scenario_id(directory: Path) -> str:
     """Return an ID that stays the same if the course is moved.
 
     It is the path from the Git repository, or else from the parent directory. Its slash
-    distinguishes it from the ID of a built-in scenario.
+    distinguishes it from the ID of a built-in scenario. Only the first form is unique within a
+    course, so `catalog.load` lengthens IDs that collide.
     """
-    top = next((p for p in directory.parents if os.path.lexists(p / ".git")), directory.parent)
+    return id_below(repository(directory) or directory.parent, directory)
+
+
+def id_below(top: Path, directory: Path) -> str:
+    """Return the ID that consists of the name of `top` and the path from there."""
     return files.printable(f"{top.name}/{directory.relative_to(top).as_posix()}")
+
+
+def repository(directory: Path) -> Path | None:
+    """Return the Git repository that contains a directory, if any."""
+    return next((p for p in directory.parents if os.path.lexists(p / ".git")), None)
 
 
 def _node_count(image_id: str, index: Path) -> int:

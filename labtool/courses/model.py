@@ -92,7 +92,7 @@ class Scenario:
     """A scenario with all its texts and scripts.
 
     Attributes:
-        id: the key of its progress record, such as `my-course/pods/first-pod`.
+        id: its ID in progress records and JSON output, such as `my-course/pods/first-pod`.
         image_id: the Killercoda environment that it was written for.
         nodes: the number of nodes in that environment.
         pages: at least one page, in reading order.

@@ -10,7 +10,7 @@ import time
 from dataclasses import dataclass, replace
 
 from labtool.console import Console
-from labtool.courses import attempts, baseline, environment, offline, scripts
+from labtool.courses import attempts, baseline, environment, loader, offline, scripts
 from labtool.courses.attempts import Attempt
 from labtool.courses.model import NODE_NAMES, Page, Scenario
 from labtool.courses.scripts import Outcome, Runner, ScriptKind
@@ -244,7 +244,8 @@ def _record_if_solved(attempt: Attempt, scenario: Scenario) -> Attempt:
     if attempt.solved or any(page.name not in done for page in required):
         return attempt
     seconds = max(seconds_since(attempt.began), 0.001)
-    progress.record(scenario.id, seconds, hints=0, lab=attempt.lab)
+    directory = "" if loader.repository(scenario.directory) else str(scenario.directory)
+    progress.record(scenario.id, seconds, hints=0, lab=attempt.lab, directory=directory)
     return replace(attempt, solved=seconds)
 
 

@@ -27,7 +27,10 @@ def _file(lab: str) -> Path:
 
 
 def solved(lab: str = "") -> dict[str, Any]:
-    """Return the fastest solve of each scenario by current ID: its seconds, hints and date."""
+    """Return the fastest solve of each scenario by current ID: its seconds, hints and date.
+
+    For the scenarios of a course, use `Course.solved`, because their IDs may be ambiguous.
+    """
     try:
         records: dict[str, Any] = json.loads(_file(lab).read_text("utf-8"))
     except (OSError, ValueError):
@@ -35,15 +38,27 @@ def solved(lab: str = "") -> dict[str, Any]:
     return {current_id(scenario): entry for scenario, entry in records.items()}
 
 
-def record(scenario: str, seconds: float, hints: int, lab: str = "") -> None:
-    """Record a solved scenario, unless it was solved faster before."""
+def record(scenario: str, seconds: float, hints: int, lab: str = "", directory: str = "") -> None:
+    """Record a solved scenario, unless it was solved faster before.
+
+    Args:
+        scenario: its ID.
+        seconds: the time that the solve took.
+        hints: the number of hints revealed.
+        lab: the lab, which may have its own record.
+        directory: its location, if other scenarios may have the same ID. If the ID's entry belongs
+            to another directory or an unknown one, this becomes the key instead.
+    """
     records, scenario = solved(lab), current_id(scenario)
+    if directory and scenario in records and records[scenario].get("directory") != directory:
+        scenario = directory
     if scenario in records and records[scenario]["seconds"] <= seconds:
         return
     records[scenario] = {
         "seconds": round(seconds),
         "hints": hints,
         "at": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
+        **({"directory": directory} if directory else {}),
     }
     paths.private_dir(paths.state_dir())
     paths.write_private(_file(lab), json.dumps(records, indent=1).encode())

@@ -20,7 +20,6 @@ from labtool.courses import attempts, catalog, environment, files, gaps, offline
 from labtool.courses.model import CourseError, Page, Scenario
 from labtool.errors import UsageError
 from labtool.observe.api import Json
-from labtool.scenarios import progress
 from labtool.ui import document
 from labtool.ui.security import Guarded
 from labtool.ui.session import Parameters, Session
@@ -46,7 +45,7 @@ def listing(session: Session, _: Parameters) -> Json:
     """List the course's scenarios, including those that cannot be loaded."""
     if (course := _course(session)) is None:
         return {"name": "", "entries": []}
-    solved = progress.solved(session.topology.name)
+    solved = course.solved(session.topology.name)
     entries = [
         {
             "path": entry.path,

@@ -16,7 +16,8 @@ from labtool import paths
 from labtool.classroom import capacity, record
 from labtool.courses import attempts, loader
 from labtool.errors import PreflightError, UsageError
-from labtool.scenarios import exam, progress
+from labtool.saves import catalog
+from labtool.scenarios import exam, progress, score_history
 from labtool.scenarios.attempts import Attempt
 from labtool.state import lab
 
@@ -216,3 +217,49 @@ def test_any_class_record_names_only_its_own_labs_or_is_rejected(run):
             assert all(s.lab in {"k8s-1", "k8s-2"} for s in classroom.students)
             assert all(s.name.isprintable() for s in classroom.students)
     assert 50 < accepted < 450
+
+
+def add_save_and_exam(lab_name):
+    with catalog.new_save(lab_name, "mine") as directory:
+        (directory / catalog.METADATA_FILE).write_text("{}")
+    exam.save(lab_name, exam.Exam(1, 5, (SCENARIO,), results=(exam.Result(SCENARIO, 1, 3, 9.0),)))
+
+
+def test_class_reset_keeps_the_students_saves_and_exam_grades(run):
+    run("create", "k8s", "1-node", "--students", 1)
+    add_save_and_exam("k8s-1")
+    run("reset", "k8s-1", "--yes")
+    assert (catalog.names("k8s-1"), len(score_history.files("k8s-1"))) == (["mine"], 1)
+    lab.delete_state("k8s-1")  # as after an interrupted reset
+    run("create", "k8s")
+    assert catalog.names("k8s-1") == ["mine"]
+
+
+def test_class_delete_first_names_the_saves_and_scores_that_it_deletes(run):
+    run("create", "k8s", "1-node", "--students", 3)
+    for lab_name in ("k8s-1", "k8s-2"):
+        add_save_and_exam(lab_name)
+    run("reset", "k8s-2", "--yes")
+    notice = "saves k8s-1/mine, k8s-2/mine and the exam scores of k8s-1, k8s-2"
+    assert notice in " ".join(run("delete", code=2).err.split())
+    assert notice in " ".join(run("delete", "--yes").err.split())
+    assert not list(paths.state_dir().rglob("*k8s*"))
+
+
+def test_new_class_does_not_hand_out_the_scores_of_an_earlier_lab(run):
+    score_history.store(exam.Exam(1, 5, (SCENARIO,)), "k8s-1", "en")
+    assert "still has exam scores" in run("create", "k8s", "1-node", "--students", 1, code=2).err
+
+
+def test_class_status_tells_course_scenarios_of_the_same_name_apart(run, tmp_path):
+    first, second = (tmp_path / f"course/{part}/exercises/task1" for part in ("pods", "services"))
+    for directory in (first, second):
+        directory.mkdir(parents=True)
+        (directory / "index.json").write_text('{"backend": {"imageid": "kubernetes"}}')
+    run("create", "k8s", "--for", tmp_path / "course", "--students", 1, "--yes")
+    progress.record(loader.load(first).id, 60, 0, "k8s-1", str(first))
+    attempts.begin(attempts.Attempt("k8s-1", "save", began=time.time()), loader.load(second))
+    tasks = json.loads(run("status", "--json").out)["tasks"]
+    assert [(task["id"], task["solved"], task["working"]) for task in tasks] == [
+        ("course/pods/exercises/task1", 1, 0), ("course/services/exercises/task1", 0, 1),
+    ]  # fmt: skip

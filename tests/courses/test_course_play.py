@@ -10,16 +10,18 @@ import subprocess
 import time
 from dataclasses import asdict
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from plans import plan
 
-from labtool import paths
+from labtool import cli, paths
 from labtool.console import Console
-from labtool.courses import attempts, play, scripts
+from labtool.courses import attempts, baseline, loader, play, scripts
 from labtool.courses.model import Page, Scenario, Script
 from labtool.errors import UsageError
 from labtool.process import ExecResult
+from labtool.saves import catalog
 from labtool.scenarios import attempts as built_in
 from labtool.scenarios import progress
 
@@ -141,3 +143,64 @@ def test_reset_without_its_save_ends_the_scenario_and_says_so(begin):
     with pytest.raises(UsageError, match="its save before-scenario is missing"):
         play.reset("1-node", Console())
     assert attempts.current("1-node") is None
+
+
+TWINS = ("pods/exercises/task1", "services/exercises/task1", "exercises/task1")
+
+
+@pytest.fixture
+def zipped(tmp_path):
+    """A course without .git, in which three scenarios have the same name and parent's name."""
+    for path in (*TWINS, "basics/first"):
+        (directory := tmp_path / "course" / path).mkdir(parents=True)
+        index = {"backend": {"imageid": "kubernetes-kubeadm-1node"}}
+        (directory / "index.json").write_text(json.dumps(index))
+    paths.private_dir(paths.lab_dir("1-node"))
+    return tmp_path / "course"
+
+
+def solve(directory):
+    attempts.begin(attempts.Attempt("1-node", "save", began=time.time()), loader.load(directory))
+    assert play.open_page(*LAB).attempt.solved
+
+
+def listing(course, capsys):
+    assert cli.run(["scenario", "list", str(course), "--json"]) == 0
+    return {row["id"]: row["solved"] for row in json.loads(capsys.readouterr().out)}
+
+
+@pytest.mark.parametrize("solved", [TWINS[:1], TWINS[1:], TWINS[2:]])
+def test_solving_a_scenario_does_not_mark_others_of_the_same_name(zipped, capsys, solved):
+    for path in (*solved, "basics/first"):
+        solve(zipped / path)
+    expected = {"basics/first": True} | {f"course/{path}": path in solved for path in TWINS}
+    assert listing(zipped, capsys) == expected
+    assert listing(zipped / "services", capsys) == {"exercises/task1": TWINS[1] in solved}
+    (moved := zipped.parent / "moved").mkdir()
+    assert listing(zipped.rename(moved / "course"), capsys) == expected
+
+
+def test_course_progress_of_release_0_3_marks_the_same_scenarios(zipped, capsys):
+    """It does not say which scenario of that name was solved, so all of them stay solved."""
+    entry = {"seconds": 60, "hints": 0, "at": "2026-12-28T10:00:00Z"}
+    stored = dict.fromkeys(("exercises/task1", "basics/first"), entry)
+    (paths.state_dir() / "scenarios.json").write_text(json.dumps(stored))
+    assert list(listing(zipped, capsys).values()) == [True] * 4
+    solve(zipped / TWINS[0])
+    assert list(listing(zipped, capsys).values()) == [True] * 4
+
+
+def test_scenario_start_keeps_a_users_save_that_has_the_baselines_name(monkeypatch, capsys):
+    def save_lab(topology, _console, name, *, replace):
+        with catalog.new_save(topology.name, name) as directory:
+            (directory / catalog.METADATA_FILE).write_text("labtool" if replace else "mine")
+        return SimpleNamespace(lacks=("not ready",))
+
+    monkeypatch.setattr("labtool.saves.create.save_lab", save_lab)
+    provider = SimpleNamespace(execute=lambda *_: ExecResult(0, ""))
+    save_lab(LAB[0], None, baseline.NAME, replace=False)
+    for _ in range(2):
+        baseline.ensure(LAB[0], provider, Console())
+    assert catalog.names("1-node") == ["before-scenario", "before-scenario-1"]
+    assert (catalog.save_dir("1-node", "before-scenario-1") / "save.json").read_text() == "mine"
+    assert "now named before-scenario-1" in capsys.readouterr().err
