@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import re
 import resource
@@ -10,11 +11,13 @@ import signal
 import subprocess
 import sys
 import tomllib
+import zipfile
 from pathlib import Path
 from subprocess import CompletedProcess
 from typing import Any
 
 import pace
+import packaging
 import pytest
 from packaging.requirements import Requirement
 from second_engine import daemon_arguments, isolated_dockerd, needs_dockerd, socket_dir  # noqa: F401 - fixtures
@@ -48,7 +51,7 @@ esac
 
 # Everything that `./lab` runs besides Python. The real PATH may have labtool or other Pythons.
 # macOS has all of these, but its readlink lacks -f.
-REQUIRED_COMMANDS = ("cat", "cp", "dirname", "env", "id", "mkdir", "rm", "shasum")
+REQUIRED_COMMANDS = ("cat", "cp", "dirname", "env", "id", "ls", "mkdir", "rm", "shasum")
 BSD_READLINK = f'#!/bin/sh\n[ "$1" != -f ] && exec {shutil.which("readlink")} "$@"\n'
 
 
@@ -160,7 +163,7 @@ def test_launcher_passes_arguments_with_spaces_and_globs_unchanged(checkout: Che
     assert checkout.run("kubectl", "*").stdout == "ran:*\n"
 
 
-@pytest.mark.parametrize("change", ["lock", "interrupted", "moved"])
+@pytest.mark.parametrize("change", ["lock", "interrupted", "no python", "moved"])
 def test_launcher_recreates_its_venv_after_lock_change_interruption_or_move(
     change: str, checkout: Checkout
 ) -> None:
@@ -170,6 +173,8 @@ def test_launcher_recreates_its_venv_after_lock_change_interruption_or_move(
         (checkout.root / "requirements.lock").write_text("one==2\n", encoding="utf-8")
     elif change == "interrupted":
         (checkout.root / ".venv" / "labtool-stamp").unlink()
+    elif change == "no python":
+        (checkout.root / ".venv/bin/python").unlink()
     else:
         checkout.root = checkout.root.rename(checkout.root.with_name("moved"))
     checkout.run("list")
@@ -187,6 +192,88 @@ def test_launcher_reports_failed_pip_install_and_retries_on_the_next_run(
     assert not [c for c in checkout.calls() if "labtool.cli.launcher" in c]
     checkout.fail.unlink()
     assert checkout.run("list").returncode == 7
+
+
+def write_wheel(directory: Path, name: str, files: dict[str, str]) -> str:
+    """Write a wheel, and return its hash option for a lock file."""
+    info, path = f"{name}-1.dist-info", directory / f"{name}-1-py3-none-any.whl"
+    metadata = {
+        f"{info}/METADATA": f"Metadata-Version: 2.1\nName: {name}\nVersion: 1\n",
+        f"{info}/WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
+        f"{info}/RECORD": "",
+    }
+    with zipfile.ZipFile(path, "w") as wheel:
+        for file, text in (files | metadata).items():
+            wheel.writestr(file, text)
+    return f"--hash=sha256:{hashlib.sha256(path.read_bytes()).hexdigest()}"
+
+
+# Runs the real Python and pip as a release candidate, such as Ubuntu 22.04's 3.11.0rc1.
+RELEASE_CANDIDATE = """\
+#!/bin/sh
+"{real}" "$@" || exit
+[ "$2" != venv ] || for directory in "$3"/lib/*/site-packages; do
+    echo 'import platform; platform.python_version = lambda: "3.11.0rc1"' >"$directory/rc.pth"
+done
+"""
+BUILD_BACKEND = """\
+import shutil
+def build_editable(directory, *_, **__):
+    return shutil.copy("labtool-1-py3-none-any.whl", directory).rpartition("/")[2]
+build_wheel = build_editable
+"""
+
+
+@pytest.fixture
+def real_checkout(checkout: Checkout, monkeypatch: pytest.MonkeyPatch) -> Checkout:
+    """A clone of a tiny project that the real pip installs offline. Its command imports `core`."""
+    root, library = checkout.root, Path(packaging.__file__).parent
+    modules = {f"packaging/{p.relative_to(library)}": p.read_text() for p in library.rglob("*.py")}
+    core = write_wheel(root, "core", {"core.py": ""})
+    (root / "requirements.lock").write_text(
+        f"core==1 ; python_full_version < '4.0' \\\n    {core}\n"
+        f"packaging==1 \\\n    {write_wheel(root, 'packaging', modules)}\n"
+        "windows==1 ; sys_platform == 'win32'\n"
+    )
+    write_wheel(root, "labtool", {"labtool/cli/launcher.py": "import core"})
+    (root / "backend.py").write_text(BUILD_BACKEND)
+    (root / "pyproject.toml").write_text(
+        '[build-system]\nrequires = []\nbuild-backend = "backend"\nbackend-path = ["."]\n'
+    )
+    checkout.python.write_text(RELEASE_CANDIDATE.format(real=sys.executable))
+    monkeypatch.setenv("PIP_NO_INDEX", "1")
+    monkeypatch.setenv("PIP_FIND_LINKS", root.as_uri())
+    return checkout
+
+
+def test_launcher_installs_all_packages_on_a_release_candidate_and_repairs_missing_ones(
+    real_checkout: Checkout,
+) -> None:
+    result = real_checkout.run("list")
+    assert result.returncode == 0, result.stderr
+    venv = real_checkout.root / ".venv"
+    (venv / "labtool-checked").unlink()  # as left by an earlier release
+    assert real_checkout.run("list").stderr == "", "a complete environment is kept"
+    (packages_dir,) = venv.glob("lib/*/site-packages")
+    shutil.rmtree(packages_dir / "core-1.dist-info")
+    (packages_dir / "core.py").unlink()
+    result = real_checkout.run("list")
+    assert result.returncode == 0, result.stderr
+    assert "The Python environment is incomplete" in result.stderr
+
+
+def test_launcher_does_not_stamp_an_environment_in_which_pip_skipped_a_package(
+    real_checkout: Checkout,
+) -> None:
+    script = real_checkout.root / "lab"
+    install = '--requirement "$requirements"'
+    script.write_text(script.read_text().replace(install, '--requirement "$root/partial"'))
+    lock = (real_checkout.root / "requirements.lock").read_text()
+    (real_checkout.root / "partial").write_text(lock[lock.index("packaging==") :])
+    result = real_checkout.run("list")
+    assert result.returncode == 1
+    assert "missing packages: core\nerror: pip succeeded, but" in result.stderr
+    assert not (real_checkout.root / ".venv/labtool-stamp").exists()
 
 
 def test_launcher_keeps_lf_line_endings_with_autocrlf(tmp_path: Path) -> None:
@@ -219,8 +306,8 @@ def test_launcher_with_no_install_option_prints_the_command_to_install_python(
     (checkout.root / "lab").write_text(text.replace("/usr/bin/python3", "true-not"), "utf-8")
     result = checkout.run("create", "--no-install")
     assert result.returncode == 1
-    sudo = "" if os.geteuid() == 0 else "sudo "
-    assert f"next: {sudo}apt-get install -y python3 python3-venv" in result.stderr
+    command = "next: apt-get install -y" if os.geteuid() == 0 else "setup-host.sh'"
+    assert f"{command} python3 python3-venv" in result.stderr
 
 
 @pytest.mark.skipif(not Path("/usr/bin/apt-get").exists(), reason="needs apt-get")
@@ -429,6 +516,24 @@ def test_build_packages_are_required_only_if_the_node_image_is_missing(
         host_setup.ensure_packages(Console(), LabSpec(), install=False)
 
 
+@pytest.mark.parametrize("ping", [PingResult.READY, PingResult.DENIED])
+def test_user_with_only_package_mirrors_gets_one_setup_command(
+    ping: PingResult, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("LABTOOL_SOURCE", "auto")
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    monkeypatch.setattr("shutil.which", lambda name: f"/bin/{name}")
+    monkeypatch.setattr(engine, "facts", lambda **_: engine.EngineFacts(endpoint.DEFAULT_URL, ping))
+    monkeypatch.setattr(engine, "has_image", lambda _: False)
+    monkeypatch.setattr(resources, "missing_packages", lambda: ("uidmap", "gcc"))
+    monkeypatch.setattr(cli, "run", lambda _: pytest.fail("the command ran"))
+    assert launcher.run(["create"]) == 1
+    *explanation, last = capsys.readouterr().err.splitlines()
+    assert last == f"next: sudo sh {ROOT}/labtool/preflight/setup-host.sh uidmap gcc"
+    for text in ("requires uidmap, gcc", "cannot reach", "LABTOOL_SOURCE=build"):
+        assert text in "\n".join(explanation)
+
+
 def test_ssh_labs_also_require_the_build_packages(monkeypatch: pytest.MonkeyPatch) -> None:
     """SSH hosts have an OS, but their container images are also built from Debian packages."""
     monkeypatch.setattr(resources, "missing_packages", lambda: ("mmdebstrap", "gcc"))
@@ -523,7 +628,7 @@ def test_real_apt_get_rejects_an_install_that_removes_packages(
 @pytest.mark.parametrize(
     ("system", "line"),
     [
-        ("fedora", "dnf install moby-engine mmdebstrap libseccomp-static; or run labtool"),
+        ("fedora", "dnf install moby-engine mmdebstrap libseccomp-static"),
         ("rocky", "docs.docker.com/engine/install"),
     ],
 )

@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-from labtool.artifacts.binaries import builder, prefetch
+from labtool.artifacts.binaries import builder, prefetch, toolchain
 from labtool.artifacts.binaries.build_time import BuildTime
 from labtool.artifacts.binaries.parts import Part, cri_o_part, kubernetes_part, parts
 from labtool.artifacts.cache import store
@@ -156,8 +156,7 @@ def _require_compilers(to_build: Mapping[Part, str]) -> None:
     try:
         builder.check_compilers(list(to_build))
     except ArtifactError as error:
-        error.cause = "\n".join(dict.fromkeys(filter(None, to_build.values()))) or error.cause
-        error.next_step = failures.advice(to_build.values()) or error.next_step
+        error.cause = failures.explain(to_build.values())
         raise
 
 
@@ -166,8 +165,9 @@ def _build(to_build: Mapping[Part, str], console: Console, on_start: Callable[[s
     if not to_build:
         return
     _require_compilers(to_build)
-    for reason in dict.fromkeys(filter(None, to_build.values())):
-        console.info(reason)
+    if reasons := failures.explain(to_build.values()):
+        console.info(reasons)
+    toolchain.ensure(console)
     ordered = sorted(to_build, key=lambda part: part.seconds)
     times = BuildTime()
     subject = f"{len(ordered)} artifacts" if len(ordered) > 1 else ordered[0].name

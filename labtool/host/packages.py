@@ -6,13 +6,16 @@ distributions, and prints a command or a list of packages instead.
 
 from __future__ import annotations
 
+import getpass
 import os
 import platform
+import shlex
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
 from labtool import process
+from labtool.host import location
 
 ENGINE = "docker.io"
 _CLIENT = "docker-cli"
@@ -49,20 +52,41 @@ def with_client(packages: Sequence[str]) -> list[str]:
 
 
 def as_root(command: str) -> str:
-    """Prefix a command with sudo unless the current user is root."""
-    return command if os.geteuid() == 0 else f"sudo {command}"
+    """Return a command line that runs a command as root.
+
+    Debian installs no sudo if root has a password. Like sudo, the alternative sets SUDO_USER, and
+    provides root's PATH.
+    """
+    if os.geteuid() == 0:
+        return command
+    # The controller container cannot see what is installed on the user's host.
+    if shutil.which("sudo") or not shutil.which("su") or location.in_controller():
+        return f"sudo {command}"
+    return f"su - -c {shlex.quote(f'SUDO_USER={getpass.getuser()} {command}')}"
+
+
+def setup_command(packages: Sequence[str] = ()) -> str:
+    """Return the command line of setup-host.sh, which also installs these Debian packages."""
+    script = location.package() / "preflight/setup-host.sh"
+    return as_root(shlex.join(["sh", str(script), *packages]))
+
+
+def install_command(packages: Sequence[str]) -> str:
+    """Return the command that installs packages, and spares a user a second command as root."""
+    # A host that neither has nor needs Docker only manages SSH labs.
+    uses_docker = ENGINE in packages or shutil.which("dockerd")
+    if is_apt() and os.geteuid() != 0 and uses_docker:
+        return setup_command(packages)
+    return how_to_install(packages)
 
 
 def how_to_install(packages: Sequence[str]) -> str:
-    """Return the command or instructions that install the packages on this host."""
+    """Return the package manager's command, or instructions if it is not known."""
     if is_apt():
         return as_root(f"apt-get install -y {' '.join(packages)}")
-    release = platform.freedesktop_os_release()
+    if platform.freedesktop_os_release().get("ID") == "fedora":
+        return as_root(f"dnf install {' '.join(_FEDORA_NAMES.get(n, n) for n in packages)}")
     instructions = f"install these packages with your package manager: {' '.join(packages)}"
-    if release.get("ID") == "fedora":
-        instructions = as_root(
-            f"dnf install {' '.join(_FEDORA_NAMES.get(name, name) for name in packages)}"
-        )
-    elif ENGINE in packages:
+    if ENGINE in packages:
         instructions = "install and start Docker Engine (https://docs.docker.com/engine/install/)"
     return instructions if list(packages) == [ENGINE] else f"{instructions}; {_BUNDLE_HINT}"

@@ -133,7 +133,7 @@ def go_version() -> str | None:
     if not shutil.which("go"):
         return None
     env = process.clean_environment({"GOTOOLCHAIN": "local"})
-    output = process.run(["go", "env", "GOVERSION"], env=env, cwd=Path("/"), check=False).stdout
+    output = process.run(["go", "version"], env=env, cwd=Path("/"), check=False).stdout
     match = re.search(r"go(\d+\.\d+(?:\.\d+)?)", output)
     return match[1] if match else None
 

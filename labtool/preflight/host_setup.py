@@ -34,15 +34,26 @@ _PID_FILE = Path("/var/run/docker.pid")
 
 def denied_error(url: str) -> PreflightError:
     """Return the error for a daemon whose socket this user may not access."""
-    problem, next_step = root_step.denied(url, _with_build_packages())
-    return PreflightError(problem, next_step=next_step)
+    build_packages, explanation = _build_packages()
+    problem, next_step = root_step.denied(url, build_packages)
+    return PreflightError(problem, cause=explanation, next_step=next_step)
 
 
-def _with_build_packages(wanted: Sequence[str] = ()) -> list[str]:
-    """Add the missing packages for a build from source, so that the user needs sudo only once."""
-    builds_from_source = packages.is_apt() and downloads.effective().source == "build"
-    build_packages = resources.missing_packages() if builds_from_source else ()
-    return list(dict.fromkeys([*wanted, *build_packages]))
+def _build_packages() -> tuple[tuple[str, ...], str]:
+    """Return the missing packages if binaries must be built, and an explanation.
+
+    Every setup command includes them, so that the user needs root only once.
+    """
+    from labtool import artifacts  # noqa: PLC0415 - slow import
+    from labtool.artifacts.releases import failures  # noqa: PLC0415 - slow import
+
+    if not packages.is_apt() or not (missing := resources.missing_packages()):
+        return (), ""
+    reasons = artifacts.parts_to_build(versions.release(versions.DEFAULT)).values()
+    if not reasons and downloads.effective().source != "build":
+        return (), ""
+    requirement = f"building from source also requires {', '.join(missing)}"
+    return missing, failures.explain([requirement, *reasons])
 
 
 def ensure_engine(console: Console, *, install: bool) -> None:
@@ -75,7 +86,7 @@ def ensure_engine(console: Console, *, install: bool) -> None:
         raise PreflightError(
             "Docker is installed, but the daemon is not responding",
             cause=facts.detail,
-            next_step=root_step.command(_with_build_packages()),
+            next_step=packages.setup_command(_build_packages()[0]),
         )
     _start_daemon(console)
 
@@ -119,24 +130,21 @@ def ensure_packages(
     needs_mmdebstrap = not artifacts.rootfs_entry().present or (
         can_build_cni_images and bool(cni_images.missing(release, spec.cni))
     )
+    # Only a pull shows whether a firewall blocks the hosts that serve the image's layers.
+    if needs_mmdebstrap and (image := base_image.available()) and not engine.has_image(image):
+        with console.step(f"Pull {image}") as step:
+            if not base_image.pull():
+                step.fail("using mmdebstrap instead")
     needs_mmdebstrap = needs_mmdebstrap and not base_image.available()
     # A part is a group of binaries that are built from one source.
     compile_reasons = artifacts.parts_to_build(release)
     if missing := resources.needed_packages(
         missing, compiles=bool(compile_reasons), needs_mmdebstrap=needs_mmdebstrap
     ):
-        reason = "\n".join(
-            [
-                *filter(None, dict.fromkeys(compile_reasons.values())),
-                *filter(None, [base_image.pull_problem() if needs_mmdebstrap else ""]),
-                "building the node image requires more packages",
-            ]
-        )
-        try:
-            install_packages(console, missing, reason, install=install)
-        except PreflightError as error:
-            error.next_step = failures.advice(compile_reasons.values()) or error.next_step
-            raise
+        pull_problem = base_image.pull_problem() if needs_mmdebstrap else ""
+        why = f"building the node image requires {', '.join(missing)}"
+        cause = failures.explain([*compile_reasons.values(), pull_problem])
+        install_packages(console, missing, why, install=install, cause=cause)
 
 
 def node_image_present(spec: LabSpec) -> bool:
@@ -161,26 +169,28 @@ def _release(spec: LabSpec) -> versions.Versions:
         return versions.release(spec.release)
 
 
-def install_packages(console: Console, names: Sequence[str], why: str, *, install: bool) -> None:
-    """Install Debian packages. `why` is the reason that is shown to the user.
+def install_packages(
+    console: Console, names: Sequence[str], why: str, *, install: bool, cause: str = ""
+) -> None:
+    """Install Debian packages. `why` tells the user the reason, and `cause` adds details.
 
     Raises:
         PreflightError: installation is not allowed or failed. The error has the command to run.
     """
     wanted = packages.with_client(names)
-    command = packages.how_to_install(wanted)
+    obstacle = ""
     if not install:
-        raise PreflightError(f"{why}, and --no-install was given", next_step=command)
-    if not packages.is_apt():
-        raise PreflightError(
-            f"{why}, and automatic installation requires Debian or Ubuntu", next_step=command
-        )
-    if os.geteuid() != 0:
-        # A host that neither has nor needs Docker only manages SSH labs.
-        if packages.ENGINE in wanted or shutil.which("dockerd"):
-            command = root_step.command(_with_build_packages(wanted))
-        raise PreflightError(f"{why}, and installing packages requires root", next_step=command)
-    console.info(f"{why}: installing {', '.join(wanted)}")
+        obstacle = "--no-install was given"
+    elif not packages.is_apt():
+        obstacle = "automatic installation requires Debian or Ubuntu"
+    elif os.geteuid() != 0:
+        obstacle = "installing packages requires root"
+        build_packages, explanation = _build_packages()
+        wanted, cause = list(dict.fromkeys([*wanted, *build_packages])), cause or explanation
+    command = packages.install_command(wanted)
+    if obstacle:
+        raise PreflightError(f"{why}, and {obstacle}", cause=cause, next_step=command)
+    console.info(f"{cause}\n{why}: installing {', '.join(wanted)}".strip())
     with console.step(f"apt-get install {' '.join(wanted)}"):
         try:
             _apt("install", *wanted)

@@ -7,20 +7,13 @@ the user access to Docker. Preflight errors suggest it, so that the user needs r
 from __future__ import annotations
 
 import os
-import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from labtool.host import endpoint, location, packages, suitability
+from labtool.host import endpoint, packages, suitability
 from labtool.preflight.findings import Finding, Level
 
 NAME = "host setup"
-
-
-def command(install: Sequence[str] = ()) -> str:
-    """Return the command line, which also installs these Debian packages."""
-    script = location.package() / "preflight/setup-host.sh"
-    return packages.as_root(shlex.join(["sh", str(script), *install]))
 
 
 def denied(url: str, install: Sequence[str] = ()) -> tuple[str, str]:
@@ -35,7 +28,7 @@ def denied(url: str, install: Sequence[str] = ()) -> tuple[str, str]:
         return f"{what}, which links to {resolved}", suitability.suggest_fix(resolved, what)
     if url not in endpoint.SYSTEM_URLS:
         return what, suitability.suggest_fix(url, what)
-    return f"{what}: join group docker", f"{command(install)}, then log in again"
+    return f"{what}: join group docker, then log in again", packages.setup_command(install)
 
 
 def collect(findings: Iterable[Finding], missing_packages: Sequence[str] = ()) -> list[Finding]:
@@ -45,13 +38,17 @@ def collect(findings: Iterable[Finding], missing_packages: Sequence[str] = ()) -
     """
     results = list(findings)
     fixable_by_root = [f for f in results if f.fix]
+    install = missing_packages if packages.is_apt() else ()
+    basic, complete = packages.setup_command(), packages.setup_command(install)
+    if fixable_by_root or any(f.cure == basic for f in results):
+        results = [
+            replace(f, cure=complete)
+            if f.cure == basic or (install and f.name == "packages")
+            else f
+            for f in results
+        ]
     if not fixable_by_root:
         return results
-    install = missing_packages if packages.is_apt() else ()
-    if install:
-        results = [
-            replace(f, cure=command(install)) if f.name == "packages" else f for f in results
-        ]
     names = ", ".join([*(f.name for f in fixable_by_root), *install])
     what = f"one command fixes these permanently: {names}"
-    return [Finding(Level.WARN, NAME, what, command(install)), *results]
+    return [Finding(Level.WARN, NAME, what, complete), *results]

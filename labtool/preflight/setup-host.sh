@@ -61,6 +61,8 @@ if has dockerd; then
   if systemctl cat docker.service >/dev/null 2>&1 && [ -d /run/systemd/system ]; then
     systemctl -q is-enabled docker.service || systemctl -q enable docker.service
     systemctl start docker.service
+  elif [ -x /etc/init.d/docker ] && ! pidof dockerd >/dev/null; then
+    /etc/init.d/docker start
   fi
 elif has_snap; then
   snap start --enable docker
@@ -71,7 +73,10 @@ fi
 user=${SUDO_USER:-root}
 # runuser sets the groups that the user has after the next login.
 has_access() { runuser -u "$user" -- test -w $socket; }
-if [ "$user" = root ] || has_access; then exit 0; fi
+if [ "$user" = root ] || has_access; then
+  echo "The host is ready. Run the labtool command again."
+  exit 0
+fi
 case $(readlink $socket || true) in *podman*)
   echo "$socket is Podman's. To give $user access to Podman, see docs/engines.md#podman"
   exit 0
@@ -87,4 +92,5 @@ if [ -S $socket ]; then
   has_access || fail "$user still cannot open $socket ($(stat -L -c '%A %U:%G' $socket)):" \
     "add $user to that group, or configure the daemon to use the group docker"
 fi
-echo "Members of this group have root access. Log in again, or run: newgrp docker"
+# newgrp is no alternative: it changes the primary group, which newuidmap rejects for mmdebstrap.
+echo "Members of this group have root access. Log in again, then run the labtool command again."

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import shlex
 
+from labtool.artifacts.binaries import toolchain
 from labtool.artifacts.releases import failures
+from labtool.errors import ArtifactError
 from labtool.host import packages, suitability
 from labtool.host.engine import EngineFacts, PingResult
 from labtool.host.host_facts import HostFacts
@@ -20,7 +22,6 @@ from labtool.spec import networks
 
 _ENGINE_MINIMUM = (20, 10)
 _PODMAN_MINIMUM = (4, 3)
-_GO_MINIMUM = (1, 26)
 
 
 def check_engine(engine: EngineFacts) -> Finding:
@@ -36,7 +37,9 @@ def check_engine(engine: EngineFacts) -> Finding:
             Level.FAIL,
             "engine",
             f"cannot connect to the Docker daemon at {engine.url}: {engine.detail}",
-            f"{packages.as_root('systemctl start docker')}; if Docker is not installed: "
+            packages.setup_command()
+            if packages.is_apt()
+            else f"{packages.as_root('systemctl start docker')}; if Docker is not installed: "
             f"{packages.how_to_install([packages.ENGINE])}",
         )
     if engine.podman and major_minor(engine.version) < _PODMAN_MINIMUM:
@@ -173,47 +176,36 @@ def _ipv6_findings(kernel: KernelFacts) -> list[Finding]:
 
 def check_build(facts: ResourceFacts) -> list[Finding]:
     """Check the tools needed to build the node image. Call this only if it does not exist."""
-    findings = []
-    reasons = "".join(f"\n{reason}" for reason in facts.why)
-    # Build tools are the wrong remedy for a failed download.
-    download_advice = failures.advice(facts.why)
+    if not facts.missing_packages:
+        finding = Finding(Level.OK, "packages", "all build dependencies are installed")
+    else:
+        problem = (
+            f"building the node image requires these packages: {' '.join(facts.missing_packages)}"
+        )
+        reasons = failures.explain([*facts.why, facts.base_image_problem])
+        command = packages.install_command(facts.missing_packages)
+        finding = Finding(Level.FAIL, "packages", f"{problem}\n{reasons}".strip(), command)
+    return [_check_go(facts), finding]
+
+
+def _check_go(facts: ResourceFacts) -> Finding:
     if not facts.compiles:
-        message = "not needed: the binaries are cached or will be downloaded"
-        findings.append(Finding(Level.OK, "go", message))
-    elif facts.go_version is None:
-        findings.append(
-            Finding(
-                Level.FAIL,
-                "go",
-                f"building the node image requires Go, which is not installed{reasons}",
-                download_advice
-                or "install Go 1.26 or later (https://go.dev/dl) and add its bin directory to PATH",
-            )
+        return Finding(Level.OK, "go", "not needed: the binaries are cached or will be downloaded")
+    if toolchain.entry().present:
+        return Finding(Level.OK, "go", f"Go {toolchain.required_version()} is cached")
+    if toolchain.is_sufficient(facts.go_version):
+        return Finding(Level.OK, "go", f"Go {facts.go_version}")
+    try:
+        toolchain.download_urls()
+    except ArtifactError as error:
+        return Finding(
+            Level.FAIL,
+            "go",
+            f"{error.what}\n{failures.explain(facts.why)}".strip(),
+            error.next_step,
         )
-    elif major_minor(facts.go_version) < _GO_MINIMUM:
-        findings.append(
-            Finding(
-                Level.FAIL,
-                "go",
-                f"Go {facts.go_version} is too old to build the node image: "
-                f"1.26 is needed{reasons}",
-                download_advice
-                or "install Go 1.26 or later (https://go.dev/dl) and put it first in PATH",
-            )
-        )
-    else:
-        findings.append(Finding(Level.OK, "go", f"Go {facts.go_version}"))
-    if facts.missing_packages:
-        names = f"{' '.join(facts.missing_packages)}\n{facts.base_image_problem}".strip()
-        findings.append(
-            Finding(
-                Level.FAIL,
-                "packages",
-                f"building the node image requires these packages: {names}",
-                download_advice
-                or f"{packages.how_to_install(facts.missing_packages)} (./lab in a clone does it)",
-            )
-        )
-    else:
-        findings.append(Finding(Level.OK, "packages", "all build dependencies are installed"))
-    return findings
+    return Finding(
+        Level.OK,
+        "go",
+        f"Go {toolchain.required_version()} will be downloaded from the module proxy",
+    )

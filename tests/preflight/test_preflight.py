@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import socket
 import subprocess
 import time
@@ -49,6 +50,13 @@ MACHINE = ResourceFacts(
 )
 
 
+@pytest.fixture
+def sudo(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make sudo appear to be installed."""
+    (tmp_path / "sudo").touch(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+
+
 def problems(findings: list[Finding]) -> list[Finding]:
     """Return the warnings and failures."""
     return [f for f in findings if f.level is not Level.OK]
@@ -67,22 +75,23 @@ def test_all_preflight_failures_are_reported_together_with_fixes(three_masters: 
         replace(HOST, memory_bytes=GIB),
         replace(ENGINE, owners=(("3-master-m1", ""),)),
         replace(KERNEL, br_netfilter_loaded=False),
-        replace(MACHINE, image_present=False, go_version=None, missing_packages=("gcc",)),
+        replace(MACHINE, image_present=False, go_version="1.99", missing_packages=("gcc",)),
     )
     with pytest.raises(PreflightError) as caught:
         inspection.require(findings)
     message = str(caught.value)
     for part in (
-        "5 preflight checks failed",
+        "4 preflight checks failed",
         "memory: 1024 MiB available; 3-master needs about 1560 MiB",
         "choose another name with --name",
-        "requires Go",
+        "requires these packages: gcc",
     ):
         assert part in message
     assert caught.value.cause.splitlines()[1].endswith("setup-host.sh gcc")
     assert message.count("setup-host.sh") == 1
 
 
+@pytest.mark.usefixtures("sudo")
 def test_default_inotify_limit_fails_three_control_plane_nodes_on_cgroup_v2(monkeypatch, capsys):
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
 
@@ -138,6 +147,7 @@ def test_temporary_preflight_fix_is_applied_and_reported_only_as_root(
     assert "until the next reboot: echo done" in capsys.readouterr().err
 
 
+@pytest.mark.usefixtures("sudo")
 @pytest.mark.parametrize("user", [0, 1000])
 def test_restoring_host_settings_loads_br_netfilter_as_root_or_prints_the_command(
     user: int,
@@ -190,6 +200,24 @@ def test_br_netfilter_fix_does_not_filter_host_bridges(three_masters):
     assert "br_netfilter && sysctl -w net.bridge.bridge-nf-call-iptables=0" in finding.cure
 
 
+def test_setup_command_uses_su_if_sudo_is_not_installed(monkeypatch) -> None:
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    monkeypatch.setenv("LOGNAME", "student")
+    monkeypatch.setattr("shutil.which", lambda name: None if name == "sudo" else name)
+    command = packages.setup_command(["gcc"])
+    assert re.fullmatch(r"su - -c 'SUDO_USER=student sh /\S+/setup-host.sh gcc'", command)
+
+
+@pytest.mark.parametrize("ping", [PingResult.DENIED, PingResult.SILENT])
+def test_one_command_provides_both_docker_and_build_packages(three_masters, ping) -> None:
+    facts = replace(MACHINE, image_present=False, missing_packages=("gcc",))
+    findings = inspection.checks(three_masters, HOST, replace(ENGINE, answer=ping), KERNEL, facts)
+    with pytest.raises(PreflightError) as caught:
+        inspection.require(findings)
+    assert caught.value.next_step == packages.setup_command(["gcc"])
+
+
+@pytest.mark.usefixtures("sudo")
 def test_preflight_fix_commands_start_with_sudo_for_non_root_users(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -348,10 +376,14 @@ def test_unreachable_denied_or_old_docker_daemon_fails_preflight_with_a_fix(
     assert finding.cure
 
 
-def test_build_check_rejects_old_go() -> None:
-    old = replace(MACHINE, go_version="1.25.1")
+@pytest.mark.parametrize("version", [None, "1.25.1", "1.26.0"])
+def test_missing_or_old_go_fails_preflight_only_without_a_module_proxy(version, monkeypatch):
+    old = replace(MACHINE, go_version=version)
+    monkeypatch.setenv("GOPROXY", "https://proxy.example")
+    assert "will be downloaded from the module proxy" in software_checks.check_build(old)[0].what
+    monkeypatch.setenv("GOPROXY", "off")
     assert software_checks.check_build(old)[0].level is Level.FAIL
-    assert software_checks.check_build(MACHINE)[0].level is Level.OK
+    assert software_checks.check_build(replace(old, go_version="1.99"))[0].level is Level.OK
 
 
 def test_preflight_inspection_is_fast(three_masters: Topology) -> None:

@@ -12,7 +12,7 @@ import sys
 
 import pytest
 
-from labtool.host import endpoint, location
+from labtool.host import endpoint, location, packages
 from labtool.preflight import root_step
 
 SOCKET = "/run/docker.sock"
@@ -51,8 +51,8 @@ def setup(tmp_path):
 
     def run(before, snap=""):
         script = f"""{NAMESPACE}{before}
-            {root_step.command()}
-            {root_step.command()}
+            {packages.setup_command()}
+            {packages.setup_command()}
             runuser -u student -- test -w {SOCKET} && echo allowed || echo denied"""
         env = {"PATH": f"{tmp_path}:/usr/bin:/usr/sbin", "SUDO_USER": "student", "SNAP": snap}
         argv = ["unshare", "--mount", "sh", "-ec", script, tmp_path]
@@ -70,6 +70,14 @@ def test_setup_host_script_grants_access_to_snap_docker_without_a_docker_group(s
 def test_setup_host_script_starts_stopped_snap_docker(setup):
     result = setup("", snap=f"[ -S {SOCKET} ] || {{ {listen()}; }}")
     assert result.stdout.endswith("allowed\n"), result.stderr
+
+
+def test_setup_host_script_starts_docker_without_systemd(setup, tmp_path):
+    for name, body in {"dockerd": "", "pidof": f"[ -S {SOCKET} ]", "init": listen()}.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{body}\n")
+        (tmp_path / name).chmod(0o755)
+    result = setup(f"mkdir -p /etc/init.d; cp {tmp_path}/init /etc/init.d/docker")
+    assert result.stdout.endswith("Run the labtool command again.\nallowed\n"), result.stderr
 
 
 def test_setup_host_script_fails_if_docker_socket_belongs_to_another_group(setup):
@@ -96,8 +104,8 @@ def test_denied_access_to_podman_socket_does_not_suggest_the_setup_host_script(
 
 def test_controller_prints_the_setup_host_script_path_as_seen_on_the_users_host(tmp_path):
     (tmp_path / "labtool").symlink_to(location.package())  # as mounted in the container
-    code = "from labtool.preflight import root_step as step; print(step.command(), step.__file__)"
+    code = "from labtool.host import packages; print(packages.setup_command(), packages.__file__)"
     env = location.controller_environment()
     output = subprocess.check_output([sys.executable, "-c", code], env=env, cwd=tmp_path, text=True)
-    assert output == f"{root_step.command()} {tmp_path}/labtool/preflight/root_step.py\n"
-    assert os.access(shlex.split(root_step.command())[-1], os.R_OK)
+    assert output == f"{packages.setup_command()} {tmp_path}/labtool/host/packages.py\n"
+    assert os.access(shlex.split(packages.setup_command())[-1], os.R_OK)

@@ -15,6 +15,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from labtool import paths, process
+from labtool.artifacts.binaries import toolchain
 from labtool.artifacts.binaries.parts import Part
 from labtool.artifacts.cache import store
 from labtool.artifacts.cache.store import Entry, format_duration
@@ -27,8 +28,6 @@ _ERROR_LINES = 15
 # Inlining and debug information slow the compiler down (docs/speed.md). The binaries are stripped
 # anyway, and the standard library (garbage collector, TLS, JSON) stays fully optimised.
 COMPILER_FLAGS = ("-gcflags=all=-dwarf=false -l", "-gcflags=std=-dwarf=false")
-_DIRECTIVE = re.compile(r"^go (\d+)\.(\d+)(?:\.(\d+))?", re.MULTILINE)
-_VERSION = re.compile(r"go(\d+)\.(\d+)(?:\.(\d+))?")
 
 
 def entry(part: Part) -> Entry:
@@ -47,6 +46,7 @@ def go_environment(part: Part) -> dict[str, str]:
             "GOMEMLIMIT": "3GiB",
             "GO111MODULE": "on",
             "CGO_ENABLED": "1" if part.cgo else "0",
+            **toolchain.environment(),
         }
     )
     for name in ("GOOS", "GOARCH", "GOAMD64", "GOEXPERIMENT", "GODEBUG", "CGO_CFLAGS"):
@@ -54,29 +54,14 @@ def go_environment(part: Part) -> dict[str, str]:
     return env
 
 
-def required_go_version(parts: Sequence[Part]) -> tuple[int, int, int]:
-    """Return the newest Go version that the parts' go.mod files require."""
-    required = [(1, 26, 0)]
-    for part in parts:
-        text = (paths.asset("artifacts") / part.folder / "go.mod").read_text(encoding="utf-8")
-        match = _DIRECTIVE.search(text)
-        if match:
-            required.append(_version_tuple(match))
-    return max(required)
-
-
-def _version_tuple(match: re.Match[str]) -> tuple[int, int, int]:
-    major, minor, patch = match.groups(default="0")
-    return int(major), int(minor), int(patch)
-
-
 def check_compilers(parts: Sequence[Part]) -> None:
     """Check the compilers up front, so that a long build does not fail halfway.
 
     Raises:
-        ArtifactError: Go is missing or too old, or a C compiler or library is missing.
+        ArtifactError: Go is missing and has no source, or a C compiler or library is missing.
     """
-    _check_go(parts)
+    if toolchain.is_missing():
+        toolchain.download_urls()
     wanted = {package for part in parts for package in part.packages}
     missing: set[str] = set()
     if "gcc" in wanted and shutil.which("gcc") is None:
@@ -88,7 +73,7 @@ def check_compilers(parts: Sequence[Part]) -> None:
         raise ArtifactError(
             f"building {names} requires a C compiler and libraries; missing: "
             f"{', '.join(sorted(missing))}",
-            next_step=packages.how_to_install(sorted(wanted)),
+            next_step=packages.install_command(sorted(wanted)),
         )
 
 
@@ -98,23 +83,6 @@ def _has_static_library(name: str) -> bool:
         return False
     result = process.run(["pkg-config", "--variable=libdir", name], check=False)
     return result.returncode == 0 and (Path(result.stdout.strip()) / f"{name}.a").exists()
-
-
-def _check_go(parts: Sequence[Part]) -> None:
-    required = ".".join(map(str, required_go_version(parts)))
-    names = ", ".join(part.name for part in parts)
-    if shutil.which("go") is None:
-        raise ArtifactError(
-            f"Go was not found in PATH; building {names} requires Go {required} or later",
-            next_step=f"install Go {required} from https://go.dev/dl/, then run the command again",
-        )
-    output = process.run(["go", "version"], env=go_environment(parts[0])).stdout
-    match = _VERSION.search(output)
-    if match and _version_tuple(match) < required_go_version(parts):
-        raise ArtifactError(
-            f"{output.strip()} is too old; building {names} requires Go {required} or later",
-            next_step=f"install Go {required} from https://go.dev/dl/, then run the command again",
-        )
 
 
 def build(part: Part, console: Console, title: str, seconds: float) -> None:

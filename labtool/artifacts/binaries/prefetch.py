@@ -26,7 +26,7 @@ from labtool.artifacts.cache.store import Entry
 from labtool.artifacts.node import base_image, debian
 from labtool.console import Step
 from labtool.errors import ArtifactError
-from labtool.host import container_exec, packages
+from labtool.host import container_exec, packages, resources
 
 _ERROR_LINES = 15
 _GO_LIST = ("go", "list", "-deps", "-f", "")
@@ -149,13 +149,15 @@ class RootfsBuild:
 
     def _build(self, directory: Path) -> dict[str, object]:
         archive, env = directory / debian.ROOTFS, debian.environment(self._suite)
-        if image := base_image.available():
+        self._progress = "preparing the base image"
+        if image := base_image.pull():
             self._progress = f"starting {image}"
             script = base_image.INSTALL_MMDEBSTRAP + debian.MMDEBSTRAP
             with base_image.container(image, env, archive) as container:
                 argv = self._command(script, Path("/", archive.name))
                 self._run(container_exec.command(container, argv), dict(os.environ))
         else:
+            _require_mmdebstrap()
             self._run(self._command(debian.MMDEBSTRAP, archive), process.clean_environment(env))
         return {"built": store.now(), "suite": self._suite}
 
@@ -180,15 +182,32 @@ class RootfsBuild:
             cause = "\n".join(lines)
             fix = "check that a Debian mirror is reachable"
             if re.search(r"chroot mode|unshare.*(failed|not permitted)|subuid|newuidmap", cause):
+                if "uidmap" in resources.missing_packages():
+                    raise _missing_packages_error()
                 fix = (
-                    "without root, mmdebstrap requires the uidmap package, entries in /etc/subuid "
-                    f"and /etc/subgid, and user namespaces; set those up or {_USE_CONTAINER}"
+                    "without root, mmdebstrap requires entries in /etc/subuid and /etc/subgid, "
+                    "user namespaces, and a shell that was not started by newgrp; "
+                    f"set those up or {_USE_CONTAINER}"
                 )
             raise ArtifactError(
                 "failed to build the node root file system from Debian packages",
                 cause=cause,
                 next_step=f"{fix}, then run the command again",
             )
+
+
+def _require_mmdebstrap() -> None:
+    if shutil.which("mmdebstrap") is None:
+        raise _missing_packages_error()
+
+
+def _missing_packages_error() -> ArtifactError:
+    missing = [name for name in resources.missing_packages() if name in resources.INSTALLERS]
+    return ArtifactError(
+        f"without a Debian base image, building a root file system requires {', '.join(missing)}",
+        cause=f"{base_image.pull_problem()}\nTo install nothing, {_USE_CONTAINER}.",
+        next_step=packages.install_command(missing),
+    )
 
 
 @contextmanager
@@ -204,11 +223,8 @@ def building_rootfs(
     Raises:
         ArtifactError: neither a base image nor mmdebstrap is available.
     """
-    if shutil.which("mmdebstrap") is None and not base_image.available():
-        raise ArtifactError(
-            "building the node root file system requires a Debian base image or mmdebstrap",
-            next_step=f"{_USE_CONTAINER}, or: {packages.how_to_install(['mmdebstrap'])}",
-        )
+    if not base_image.available():
+        _require_mmdebstrap()
     with ThreadPoolExecutor(1) as pool:
         build = RootfsBuild(entry, pool, package_names)
         try:

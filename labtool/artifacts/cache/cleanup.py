@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from labtool.artifacts.addons.addon_parts import all_parts
-from labtool.artifacts.binaries import builder
+from labtool.artifacts.binaries import builder, toolchain
 from labtool.artifacts.binaries.parts import cri_o_part, parts
 from labtool.artifacts.cache import store
 from labtool.artifacts.cni import cni_crds, cni_parts
@@ -65,7 +65,7 @@ def _known_directories() -> set[Path]:
     known_parts = [part for versions in RELEASES.values() for part in parts(versions)]
     known_parts += [*map(cri_o_part, RELEASES.values()), *all_parts(), *cni_parts.all_parts()]
     entries = (rootfs_entry(), xterm.ENTRY, *cni_crds.entries(), *map(builder.entry, known_parts))
-    return {entry.path for entry in entries}
+    return {entry.path for entry in (*entries, toolchain.entry())}
 
 
 def _known_tags(networks: Iterable[str] = NETWORKS) -> set[str]:

@@ -79,7 +79,7 @@ class Entry:
         scratch = Path(tempfile.mkdtemp(prefix=f".{self.name}-", dir=parts_dir()))
         try:
             extra = build(scratch)
-            files = {file.name: _sha256(file) for file in sorted(scratch.iterdir())}
+            files = {f.name: file_sha256(f) for f in sorted(scratch.iterdir()) if f.is_file()}
             identity = {"name": self.name, "version": self.version, "inputs": self.digest}
             text = json.dumps({**identity, **extra, "sha256": files}, indent=2) + "\n"
             (scratch / MANIFEST).write_text(text, encoding="utf-8")
@@ -107,7 +107,8 @@ def _remove(path: Path, *, quietly: bool = False) -> None:
         path.unlink(missing_ok=True)
 
 
-def _sha256(path: Path) -> str:
+def file_sha256(path: Path) -> str:
+    """Return the hexadecimal SHA-256 of a file."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()
 

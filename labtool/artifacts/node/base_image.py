@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import collections
-import functools
 import io
 import os
 import tarfile
@@ -24,6 +23,8 @@ CA_BUNDLE = Path("/etc/ssl/certs/ca-certificates.crt")
 _REGISTRY_TIMEOUT = 20
 # A container left by a killed build removes itself after this many seconds.
 _LIFETIME = 7200
+# The result of the latest lookup or pull of each image: the error, or "" on success.
+_pull_errors: dict[str, str] = {}
 INSTALL_MMDEBSTRAP = """
 echo 'I: installing mmdebstrap'
 if [ -n "$SOURCES" ]; then
@@ -39,7 +40,7 @@ def available() -> str:
     """Return the base image's name if Docker has it or can pull it, or else an empty string."""
     if location.in_controller() and not os.environ.get(VARIABLE):
         return controller_image.tag()  # also Debian, and already present
-    usable = engine.has_image(_name()) or (_may_pull() and not _registry_error(_name()))
+    usable = engine.has_image(_name()) or (_may_pull() and not _error(_name()))
     return _name() if usable else ""
 
 
@@ -47,7 +48,17 @@ def pull_problem() -> str:
     """Return why the base image cannot be pulled, or "" if it is available or was not tried."""
     if available() or not _may_pull():
         return ""
-    return f"cannot pull the base image {_name()}: {_registry_error(_name())}"
+    return f"cannot pull the base image {_name()}: {_error(_name())}"
+
+
+def pull() -> str:
+    """Pull the base image if necessary. Return its name, or "" if mmdebstrap must be used.
+
+    A pull can fail although the registry responds, because other hosts serve the layers.
+    """
+    if (image := available()) and not engine.has_image(image):
+        _pull_errors[image] = _query(image, download=True)
+    return available()
 
 
 def _name() -> str:
@@ -59,16 +70,23 @@ def _may_pull() -> bool:
     return _name() != _DEFAULT or not (settings.source == "build" or settings.mirrors_only)
 
 
-@functools.cache
-def _registry_error(image: str) -> str:
+def _error(image: str) -> str:
+    if image not in _pull_errors:
+        _pull_errors[image] = _query(image, download=False)
+    return _pull_errors[image]
+
+
+def _query(image: str, *, download: bool) -> str:
+    """Look an image up in its registry, or pull it. Return the error, or "" on success."""
     from docker.errors import DockerException  # noqa: PLC0415 - slow import
 
     try:
-        images = engine.client(timeout=_REGISTRY_TIMEOUT).images
-        if engine.is_podman():  # it cannot query a registry without pulling
-            images.pull(image)
-        else:
-            images.get_registry_data(image)
+        client = engine.client(timeout=_REGISTRY_TIMEOUT)
+        if download or engine.is_podman():  # Podman cannot query a registry without pulling
+            # The daemon reports a failed layer in the stream, after a successful HTTP status.
+            events = client.api.pull(image, stream=True, decode=True)
+            return "; ".join(event["error"] for event in events if "error" in event)
+        client.images.get_registry_data(image)
     except (DockerException, OSError) as error:
         return str(getattr(error, "explanation", None) or error) or type(error).__name__
     return ""

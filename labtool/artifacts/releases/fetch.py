@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import collections
 import email.utils
-import hashlib
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from http import HTTPStatus
 from pathlib import Path
 
 import httpx2
 
-from labtool.artifacts.cache.store import format_duration
+from labtool.artifacts.cache.store import file_sha256, format_duration
 from labtool.artifacts.releases.http_client import explain, redact
 from labtool.errors import ArtifactError
 
@@ -50,9 +49,17 @@ class Fetcher:
         client: the HTTP client.
         directory: the target directory. Partial files stay there, so that the next run can resume.
         meter: tracks progress.
+        digest: computes the digest of a downloaded file.
     """
 
-    def __init__(self, client: httpx2.Client, directory: Path, meter: Meter) -> None:
+    def __init__(
+        self,
+        client: httpx2.Client,
+        directory: Path,
+        meter: Meter,
+        digest: Callable[[Path], str] = file_sha256,
+    ) -> None:
+        self._digest = digest
         self._client = client
         self._directory = directory
         self._meter = meter
@@ -97,8 +104,7 @@ class Fetcher:
         partial = path.with_suffix(".part")
         for _ in range(2):
             self._download_with_retries(url, partial, headers)
-            with partial.open("rb") as file:
-                actual = hashlib.file_digest(file, "sha256").hexdigest()
+            actual = self._digest(partial)
             if actual == sha256:
                 partial.rename(path)
                 return
@@ -172,16 +178,20 @@ def _require_file(response: httpx2.Response) -> None:
         DownloadError: the failure is permanent.
         _BusyError: the failure is temporary.
     """
-    code = response.status_code
-    message = f"{response.url.host} returned {code} {response.reason_phrase}"
-    if is_temporary(code):
-        raise _BusyError(message, retry_after(response.headers.get("Retry-After", "")))
+    if reason := rejection(response):
+        if is_temporary(response.status_code):
+            raise _BusyError(reason, retry_after(response.headers.get("Retry-After", "")))
+        raise DownloadError(reason)
+
+
+def rejection(response: httpx2.Response) -> str:
+    """Return why a response is not the requested file, or an empty string if it is."""
+    host = response.url.host
     if not response.is_success:
-        raise DownloadError(message)
+        return f"{host} returned {response.status_code} {response.reason_phrase}"
     if response.headers.get("Content-Type", "").startswith("text/html"):
-        raise DownloadError(
-            f"{response.url.host} returned a web page: check whether this network requires a login"
-        )
+        return f"{host} returned a web page: check whether this network requires a login"
+    return ""
 
 
 def retry_after(value: str) -> float | None:
@@ -199,9 +209,14 @@ _SPEED_WINDOW = 10.0
 
 
 class Meter:
-    """A thread-safe progress counter for several downloads."""
+    """A thread-safe progress counter for several downloads.
 
-    def __init__(self) -> None:
+    Args:
+        report: receives the progress line whenever data arrives.
+    """
+
+    def __init__(self, report: Callable[[str], None] | None = None) -> None:
+        self._report = report
         self._lock = threading.Lock()
         self._downloaded: dict[str, int] = {}
         self._size: dict[str, int] = {}
@@ -220,6 +235,8 @@ class Meter:
         with self._lock:
             self._downloaded[name] += count
             self._received += count
+        if self._report:
+            self._report(self.text())
 
     def total(self) -> str:
         """Return the amount downloaded so far, such as `760 MB`."""

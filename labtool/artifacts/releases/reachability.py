@@ -69,21 +69,16 @@ def addresses(source: Source, settings: Downloads) -> list[str]:
 
 
 def _connection_error(client: httpx2.Client, urls: list[str]) -> str:
-    """Return an empty string if any URL responds, with any status, or else the last error."""
+    """Return an empty string if any URL is reachable, or else the last error."""
     reason = "no mirror is configured"
     for url in urls:
         try:
             with client.stream("GET", url, headers={"Range": "bytes=0-0"}) as response:
-                if not _is_captive_portal(response):
+                status, reason = response.status_code, fetch.rejection(response)
+                # A busy host or one missing file does not justify building everything. Any other
+                # error means that a proxy or a captive portal blocks the host.
+                if not reason or fetch.is_temporary(status) or status == HTTPStatus.NOT_FOUND:
                     return ""
-                reason = f"{response.url.host} returned a web page instead of the file"
         except httpx2.HTTPError as error:
             reason = http_client.explain(error)
     return reason
-
-
-def _is_captive_portal(response: httpx2.Response) -> bool:
-    """Return whether a response is a web page other than the host's own error page."""
-    status = response.status_code
-    is_error_page = fetch.is_temporary(status) or status == HTTPStatus.NOT_FOUND
-    return response.headers.get("Content-Type", "").startswith("text/html") and not is_error_page

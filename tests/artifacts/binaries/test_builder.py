@@ -102,25 +102,6 @@ def test_failed_build_leaves_no_cache_entry(fake_go: FakeGo, versions: Versions)
     assert list(store.parts_dir().iterdir()) == []
 
 
-def test_compiler_check_rejects_missing_go(
-    monkeypatch: pytest.MonkeyPatch, versions: Versions
-) -> None:
-    monkeypatch.setenv("PATH", "/nowhere")
-    with pytest.raises(ArtifactError, match=r"Go was not found in PATH.*1\.26"):
-        builder.check_compilers(parts(versions))
-
-
-def test_compiler_check_rejects_old_go(fake_go: FakeGo, versions: Versions) -> None:
-    fake_go(BUILDS, version="go1.25.3")
-    with pytest.raises(ArtifactError, match=r"go1\.25\.3 .*too old.*1\.26"):
-        builder.check_compilers(parts(versions))
-
-
-def test_compiler_check_accepts_newer_go(fake_go: FakeGo, versions: Versions) -> None:
-    fake_go(BUILDS, version="go1.30")
-    builder.check_compilers(parts(versions))
-
-
 def test_compiler_check_suggests_packages_if_gcc_is_missing(
     fake_go: FakeGo, versions: Versions, monkeypatch: pytest.MonkeyPatch
 ) -> None:

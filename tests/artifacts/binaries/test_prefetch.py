@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import json
+import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
@@ -13,8 +16,12 @@ from labtool.artifacts.binaries import builder, prefetch
 from labtool.artifacts.binaries.parts import parts
 from labtool.artifacts.cache import store
 from labtool.artifacts.cache.store import Entry
+from labtool.artifacts.node import base_image
 from labtool.console import Console
-from labtool.errors import ArtifactError
+from labtool.errors import ArtifactError, PreflightError
+from labtool.host import resources
+from labtool.preflight import host_setup
+from labtool.spec.lab_spec import LabSpec
 from labtool.spec.versions import Versions
 from labtool.wait import poll
 
@@ -56,6 +63,66 @@ def test_missing_mmdebstrap_error_suggests_install_command(monkeypatch: pytest.M
     assert "apt-get install -y mmdebstrap" in caught.value.next_step
 
 
+@pytest.fixture
+def blocked_layers(monkeypatch):
+    """Serve the API of a Docker daemon that reaches a registry, but not the host of its layers."""
+
+    class Daemon(BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def respond(self, status, body):
+            self.send_response(status)
+            self.send_header("Api-Version", "1.41")
+            self.send_header("Transfer-Encoding", "chunked")
+            self.send_header("Connection", "close")
+            self.end_headers()
+            data = json.dumps(body).encode()
+            self.wfile.write(b"%x\r\n%s\r\n0\r\n\r\n" % (len(data), data))
+
+        def do_GET(self):
+            self.respond(404 if "/images/" in self.path else 200, {"Descriptor": {"digest": "1"}})
+
+        def do_POST(self):
+            self.respond(200, {"error": "error pulling image configuration: blobs.test: Forbidden"})
+
+        def log_message(self, *_):
+            pass
+
+    monkeypatch.setenv(base_image.VARIABLE, "registry.test/blocked:12")
+    monkeypatch.setattr(base_image, "_pull_errors", {})
+    with ThreadingHTTPServer(("127.0.0.1", 0), Daemon) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        monkeypatch.setenv("DOCKER_HOST", f"tcp://127.0.0.1:{server.server_port}")
+        yield
+        server.shutdown()
+
+
+@pytest.mark.usefixtures("blocked_layers")
+def test_failed_pull_of_the_base_image_falls_back_to_mmdebstrap(mmdebstrap):
+    mmdebstrap("exit 0")
+    assert base_image.available()
+    with prefetch.building_rootfs(ENTRY) as build, QUIET.step("Build") as step:
+        build.finish(step)
+    assert ENTRY.present
+
+
+@pytest.mark.usefixtures("blocked_layers")
+def test_failed_pull_without_mmdebstrap_names_the_blocked_host_and_the_command(monkeypatch):
+    monkeypatch.setenv("PATH", "/nowhere")
+    with (
+        pytest.raises(ArtifactError, match=r"(?s)blobs.test: Forbidden.*install -y mmdebstrap"),
+        prefetch.building_rootfs(ENTRY) as build,
+    ):
+        poll_for_errors(build)
+
+
+@pytest.mark.usefixtures("blocked_layers")
+def test_host_setup_requires_mmdebstrap_after_a_failed_pull(monkeypatch):
+    monkeypatch.setattr(resources, "missing_packages", lambda: ("mmdebstrap",))
+    with pytest.raises(PreflightError, match=r"(?s)requires mmdebstrap.*blobs.test: Forbidden"):
+        host_setup.ensure_packages(QUIET, LabSpec(), install=False)
+
+
 def test_unreachable_debian_mirror_fails_build_early_without_leftovers(
     mmdebstrap: Callable[[str], None],
 ) -> None:
@@ -70,7 +137,8 @@ def test_unreachable_debian_mirror_fails_build_early_without_leftovers(
     assert not [path for path in store.parts_dir().iterdir() if path.is_dir()]
 
 
-def test_missing_subuid_range_is_not_blamed_on_the_debian_mirror(mmdebstrap):
+def test_missing_subuid_range_is_not_blamed_on_the_debian_mirror(mmdebstrap, monkeypatch):
+    monkeypatch.setattr(resources, "missing_packages", tuple)
     mmdebstrap("echo E: unable to pick chroot mode automatically; exit 25")
     with (
         pytest.raises(ArtifactError, match="/etc/subuid"),

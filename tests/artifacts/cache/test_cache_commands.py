@@ -222,10 +222,11 @@ def test_build_command_explains_how_to_import_images_it_cannot_build(
     assert "labtool does not build quay.io/calico/" in output
     assert "docker save -o FILE quay.io/calico/" in output
     monkeypatch.setattr(builder.shutil, "which", lambda _: None)
+    monkeypatch.setenv("GOPROXY", "off")
     monkeypatch.setenv("LABTOOL_SOURCE", "build")
     assert cli.run(["artifacts", "build", "--cni", "cilium"]) == 1
     output = capsys.readouterr().err
-    assert "Go was not found in PATH" in output
+    assert "GOPROXY lists no HTTP proxy" in output
     assert "docker save -o FILE quay.io/cilium/" in output
 
 

@@ -271,4 +271,5 @@ def only_mirror(upstream, monkeypatch):
         monkeypatch.setenv("LABTOOL_SOURCE", "auto")
         monkeypatch.setenv("LABTOOL_MIRRORS", upstream.mirrors)
         monkeypatch.setenv("LABTOOL_MIRRORS_ONLY", "1")
+        monkeypatch.setenv("GOPROXY", "off")
         yield upstream

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 import pytest
-from loopback import Upstream, only_mirror, record, trickles, wrong_content
+from loopback import Upstream, busy, only_mirror, record, trickles, wrong_content
 
 from labtool.artifacts import missing_parts
 from labtool.artifacts.binaries import builder
@@ -20,10 +20,11 @@ from labtool.artifacts.digests import rootfs_entry
 from labtool.artifacts.releases import obtain, reachability, sources
 from labtool.console import Console
 from labtool.errors import ArtifactError, PreflightError, UsageError
-from labtool.host import resources
+from labtool.host import packages, resources
 from labtool.host.engine import EngineFacts, PingResult
 from labtool.plan.runtimes import CRI_O
-from labtool.preflight import inspection, software_checks
+from labtool.preflight import host_setup, inspection, software_checks
+from labtool.spec.lab_spec import LabSpec
 from labtool.spec.versions import DEFAULT, RELEASES, Versions
 
 VERSIONS = RELEASES[DEFAULT]
@@ -173,19 +174,29 @@ def test_failed_download_stops_the_other_downloads(
     assert [t.name for t in threading.enumerate() if t.name.startswith("download ")] == []
 
 
-def test_missing_go_error_advises_to_retry_the_download_first(
-    upstream: Upstream, monkeypatch: pytest.MonkeyPatch
+def test_missing_compiler_error_explains_the_failed_download_and_ends_with_a_command(
+    upstream: Upstream, versions: Versions, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
-    with pytest.raises(ArtifactError, match="Go was not found in PATH") as caught:
-        missing_parts.build_parts(RELEASES["v1.36.8"], Console(quiet=True))
+    monkeypatch.setenv("GOPROXY", f"http://127.0.0.1:{upstream.port}")
+    upstream.faults["runc.amd64"] = [busy(404)] * 2
+    with pytest.raises(ArtifactError, match="missing: gcc") as caught:
+        missing_parts.build_parts(versions, Console(quiet=True))
     assert "run the command again to avoid a source build" in caught.value.cause
-    assert caught.value.next_step.startswith("run the command again")
-    assert "Go" not in caught.value.next_step
+    assert caught.value.next_step.endswith("install -y gcc libc6-dev libseccomp-dev pkg-config")
+
+
+def test_compilers_are_required_behind_a_proxy_that_rejects_every_download(
+    upstream: Upstream, versions: Versions, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    upstream.faults[""] = [busy(403)] * 100
+    monkeypatch.setattr(resources, "missing_packages", lambda: ("gcc",))
+    with pytest.raises(PreflightError, match=r"(?s)requires gcc.*returned 403 Forbidden"):
+        host_setup.ensure_packages(Console(), LabSpec(), install=False, for_binaries=True)
 
 
 @pytest.mark.parametrize("source", ["auto", "build"])
-def test_preflight_suggests_build_tools_only_if_no_download_failed(
+def test_preflight_lists_alternatives_to_a_build_only_if_a_download_failed(
     versions: Versions, monkeypatch: pytest.MonkeyPatch, source: str
 ) -> None:
     monkeypatch.setenv("LABTOOL_MIRRORS", "")
@@ -194,13 +205,13 @@ def test_preflight_suggests_build_tools_only_if_no_download_failed(
     reasons = tuple(filter(None, missing_parts.parts_to_build(versions).values()))
     facts = replace(
         resources.gather(EngineFacts("", PingResult.READY), api_port=0, image_present=True),
-        compiles=True, why=reasons, go_version=None, missing_packages=("gcc",),
+        compiles=True, why=reasons, go_version="1.99", missing_packages=("gcc",),
     )  # fmt: skip
     with pytest.raises(PreflightError) as caught:
         inspection.require(software_checks.check_build(facts))
-    assert ("install Go" in str(caught.value)) == (source == "build")
-    for advice in ("run the command again", "https_proxy", "LABTOOL_MIRRORS", "bundle load"):
-        assert (advice in caught.value.next_step) == (source == "auto")
+    assert caught.value.next_step == packages.install_command(["gcc"])
+    for advice in ("https_proxy", "LABTOOL_MIRRORS", "bundle load", "LABTOOL_SOURCE=build"):
+        assert (advice in caught.value.cause) == (source == "auto")
 
 
 def test_invalid_labtool_source_is_rejected(

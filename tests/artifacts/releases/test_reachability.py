@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Iterator
 
 import pytest
-from loopback import Handler, Upstream, login_page, only_mirror
+from loopback import Handler, Upstream, busy, login_page, only_mirror
 
 from labtool.artifacts.releases import reachability
 from labtool.artifacts.releases.sources import Source
@@ -56,8 +56,11 @@ def test_slow_download_host_is_reachable_even_if_go_is_installed(
     assert probe(upstream, respond_late) == {}
 
 
-@pytest.mark.parametrize("page", [login_page, error_page(403), error_page(511)])
-def test_download_host_behind_a_captive_portal_is_unreachable(
-    upstream: Upstream, page: Fault
-) -> None:
-    assert "returned a web page" in probe(upstream, page, page)["dl.k8s.io"]
+def test_download_host_behind_a_captive_portal_is_unreachable(upstream: Upstream) -> None:
+    assert "returned a web page" in probe(upstream, login_page, login_page)["dl.k8s.io"]
+
+
+@pytest.mark.parametrize("response", [busy, error_page])
+@pytest.mark.parametrize("code", [400, 401, 403, 407, 451, 511])
+def test_download_host_that_a_proxy_blocks_is_unreachable(upstream, response, code) -> None:
+    assert f"returned {code}" in probe(upstream, response(code), response(code))["dl.k8s.io"]

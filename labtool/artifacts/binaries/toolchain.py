@@ -1,0 +1,185 @@
+"""Provides Go for source builds. If the host's Go is missing or too old, it is downloaded.
+
+Module proxies serve each Go release as a version of the module golang.org/toolchain
+(https://go.dev/doc/toolchain#download). The go.mod files in `artifacts/` determine the release.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import netrc
+import os
+import re
+import shutil
+import urllib.parse
+import zipfile
+import zlib
+from contextlib import closing, suppress
+from pathlib import Path, PurePosixPath
+
+import platformdirs
+
+from labtool import paths
+from labtool.artifacts.cache import store
+from labtool.artifacts.cache.store import Entry
+from labtool.artifacts.container_images.archives import architecture
+from labtool.console import Console, Step
+from labtool.errors import ArtifactError
+from labtool.host import resources
+from labtool.spec import downloads
+
+_MODULE = "golang.org/toolchain"
+_DEFAULT_PROXY = "https://proxy.golang.org"
+# The hashes in Go's checksum database. `go mod download -json golang.org/toolchain@VERSION`
+# verifies a version against the database, and prints its hash as `Sum`.
+_SUMS = {
+    "v0.0.1-go1.26.8.linux-amd64": "h1:ZOmGe1OnfREDMIdb1Qi4G9JSuDPBLGExZMQ4nis1RXM=",
+    "v0.0.1-go1.26.8.linux-arm64": "h1:sYL/O6MqS68ML0kjsQ36WoYIpJqkw60TxizWUYUKQMc=",
+}
+_DIRECTIVE = re.compile(r"^go (\d[\d.]*)", re.MULTILINE)
+
+
+def required_version() -> str:
+    """Return the newest Go version that a go.mod file requires, such as 1.26.8."""
+    files = paths.asset("artifacts").rglob("go.mod")
+    return max((v for f in files for v in _DIRECTIVE.findall(f.read_text("utf-8"))), key=_numbers)
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(number) for number in version.split(".")]
+
+
+def is_sufficient(version: str | None) -> bool:
+    """Return whether this version of Go can build every binary."""
+    return version is not None and _numbers(version) >= _numbers(required_version())
+
+
+def _module_version() -> str:
+    return f"v0.0.1-go{required_version()}.linux-{architecture()}"
+
+
+def entry() -> Entry:
+    """Return the cache entry of the downloaded toolchain. Its directory is the GOROOT."""
+    return Entry("go", required_version(), hashlib.sha256(_module_version().encode()).hexdigest())
+
+
+def environment() -> dict[str, str]:
+    """Return the variables that select the downloaded toolchain, if there is one."""
+    if not (cached := entry()).present:
+        return {}
+    search_path = os.environ.get("PATH", os.defpath)
+    return {"GOROOT": str(cached.path), "PATH": f"{cached.path}/bin:{search_path}"}
+
+
+def is_missing() -> bool:
+    """Return whether a build must download Go first."""
+    return not entry().present and not is_sufficient(resources.go_version())
+
+
+def ensure(console: Console) -> None:
+    """Download Go unless it is cached or installed. The caller must hold the build lock.
+
+    Raises:
+        ArtifactError: the download failed.
+    """
+    if not is_missing():
+        return
+    urls = download_urls()
+    with console.step(f"Download Go {required_version()}") as step:
+        archive = _download(urls, step)
+        step.update("extracting")
+        entry().create(lambda directory: _extract(archive, directory))
+        step.update(f"{archive.stat().st_size / 1e6:.0f} MB")
+
+
+def download_urls() -> list[str]:
+    """Return the toolchain's URL on each module proxy.
+
+    Raises:
+        ArtifactError: there is no proxy, or no pinned hash for this architecture.
+    """
+    problem = f"source builds require Go {required_version()} or later, which is not in PATH"
+    if _module_version() not in _SUMS:
+        raise ArtifactError(
+            f"{problem}, and labtool cannot download it for {architecture()}",
+            next_step=f"install Go {required_version()} from https://go.dev/dl/",
+        )
+    proxies = [proxy.strip().rstrip("/") for proxy in re.split("[,|]", _goproxy())]
+    # Go ignores everything after either keyword, and assumes HTTPS if a URL has no scheme.
+    end = next((i for i, proxy in enumerate(proxies) if proxy in {"off", "direct"}), None)
+    bases = [proxy if "://" in proxy else f"https://{proxy}" for proxy in proxies[:end] if proxy]
+    if not (bases := [base for base in bases if base.startswith(("http://", "https://"))]):
+        raise ArtifactError(
+            f"{problem}, and GOPROXY lists no HTTP proxy to download it from",
+            next_step=f"export GOPROXY={_DEFAULT_PROXY}",
+        )
+    return [f"{_with_login(base)}/{_MODULE}/@v/{_module_version()}.zip" for base in bases]
+
+
+def _goproxy() -> str:
+    """Return GOPROXY from the environment, or else from the file that `go env -w` writes."""
+    file, stored = Path(os.environ.get("GOENV") or platformdirs.user_config_path("go") / "env"), []
+    with suppress(OSError):
+        stored = re.findall(r"^GOPROXY=(.+)", file.read_text("utf-8"), re.MULTILINE)
+    return os.environ.get("GOPROXY") or (stored or [_DEFAULT_PROXY])[-1]
+
+
+def _with_login(url: str) -> str:
+    """Add the credentials from .netrc, as Go does, unless the URL has its own."""
+    with suppress(OSError, ValueError, netrc.NetrcParseError):
+        parts = urllib.parse.urlsplit(url)
+        login = netrc.netrc(os.environ.get("NETRC")).hosts.get(parts.netloc)
+        if login and parts.scheme == "https":
+            user, _, password = (urllib.parse.quote(field or "", safe="") for field in login)
+            return parts._replace(netloc=f"{user}:{password}@{parts.netloc}").geturl()
+    return url
+
+
+def _download(urls: list[str], step: Step) -> Path:
+    from labtool.artifacts.releases import fetch, http_client, obtain  # noqa: PLC0415 - slow import
+
+    expected = base64.b64decode(_SUMS[_module_version()].removeprefix("h1:")).hex()
+    directory = paths.private_dir(obtain.downloads_dir())
+    with closing(http_client.client(downloads.effective().ca)) as client:
+        fetcher = fetch.Fetcher(client, directory, fetch.Meter(step.update), _module_hash)
+        try:
+            return fetcher.get(urls, expected)
+        except ArtifactError as error:
+            raise ArtifactError(
+                f"failed to download Go {required_version()}, which source builds require",
+                cause=error.cause,
+                next_step=f"set GOPROXY to a module proxy that serves {_MODULE}, or install that "
+                "version of Go; then run the command again",
+            ) from error
+
+
+def _module_hash(archive: Path) -> str:
+    """Return a module's h1 hash in hexadecimal. It is the same if a proxy repacks the files.
+
+    Source: https://pkg.go.dev/golang.org/x/mod/sumdb/dirhash#Hash1
+    """
+    summary = hashlib.sha256()
+    try:
+        with zipfile.ZipFile(archive) as module:
+            for member in sorted(module.infolist(), key=lambda info: info.filename):
+                with module.open(member) as file:
+                    digest = hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]
+                summary.update(f"{digest}  {member.filename}\n".encode())
+    except (zipfile.BadZipFile, zlib.error):
+        return "none (not a valid ZIP archive)"
+    return summary.hexdigest()
+
+
+def _extract(archive: Path, directory: Path) -> dict[str, object]:
+    """Unpack a toolchain as the go command does. A module has no file modes or nested go.mod."""
+    with zipfile.ZipFile(archive) as module:
+        for name in module.namelist():
+            path = PurePosixPath(name).relative_to(f"{_MODULE}@{_module_version()}")
+            target = directory / (path.with_name("go.mod") if path.name == "_go.mod" else path)
+            target.parent.mkdir(parents=True, exist_ok=True)
+            with module.open(name) as source, target.open("wb") as file:
+                shutil.copyfileobj(source, file)
+            if path.is_relative_to("bin") or path.is_relative_to("pkg/tool"):
+                target.chmod(0o755)
+    return {"fetched": store.now(), "sum": _SUMS[_module_version()]}
