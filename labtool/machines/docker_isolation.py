@@ -43,10 +43,10 @@ _HOST_ONLY = frozenset({
 _DEVICE_RULES = {1: ["a *:* rwm"], 2: ["c 1:11 rwm", "c 10:200 rwm", "c 10:229 rwm"]}
 
 
-def entrypoint() -> list[str]:
+def entrypoint(template: str = _ENTRYPOINT) -> list[str]:
     """Return the current entrypoint script as a command, as the image's copy may be outdated."""
-    script = (paths.asset("templates") / _ENTRYPOINT).read_text(encoding="utf-8")
-    return ["/bin/sh", "-c", script, "labtool-entrypoint"]
+    script = paths.asset("templates") / template
+    return ["/bin/sh", "-c", script.read_text(encoding="utf-8"), script.name]
 
 
 def environment(topology: Topology) -> dict[str, str]:

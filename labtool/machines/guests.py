@@ -19,6 +19,7 @@ from labtool import parallel
 from labtool.artifacts.container_images.engine_images import readable_log
 from labtool.errors import ProviderError
 from labtool.host import container_exec, kvm
+from labtool.machines import docker_isolation
 from labtool.plan import vm_sizes
 from labtool.plan.capabilities import VIRTUAL_MACHINE
 from labtool.plan.components import CLUSTER
@@ -27,6 +28,7 @@ from labtool.plan.topology import Topology
 from labtool.spec import networks
 from labtool.wait import poll
 
+_ENTRYPOINT = "vm_image/wrapper/usr/local/sbin/labtool-vm"
 _RUN = "/run/labtool-vm"
 _NOT_BOOTED = b"the virtual machine has not finished booting"
 _BOOT_SECONDS, _COMMAND_SECONDS, _SYNC_SECONDS = 120, 10, 300
@@ -71,7 +73,7 @@ def process(topology: Topology, node: Node) -> dict[str, Any]:
         "UUID": uuid.uuid5(uuid.NAMESPACE_DNS, node.machine),
     }
     return {
-        "entrypoint": ["/usr/local/sbin/labtool-vm"],
+        "entrypoint": docker_isolation.entrypoint(_ENTRYPOINT),
         "environment": {f"LABTOOL_VM_{name}": str(value) for name, value in values.items()},
         "stop_signal": "SIGTERM",
     }
