@@ -9,6 +9,7 @@ https://docs.podman.io/en/latest/_static/api.html#tag/containers/operation/Conta
 from __future__ import annotations
 
 import signal
+from collections.abc import Mapping
 from typing import Any
 
 from docker import APIClient
@@ -19,51 +20,74 @@ from labtool.host import endpoint
 
 def create_container(api: APIClient, image: str, **docker: Any) -> None:
     """Create a node, given the arguments for `APIClient.create_container`."""
-    # `docker` holds the keyword arguments, and `host` is Docker's HostConfig.
-    host = docker["host_config"]
-    security = dict(option.split("=", 1) for option in host["SecurityOpt"])
-    volumes = [mount for mount in host["Mounts"] if mount["Type"] == "volume"]
+    spec = translate(image, docker)
     api.inspect_image(image)  # type: ignore[no-untyped-call]  # raises ImageNotFound
-    for volume in volumes:
-        api.create_volume(volume["Source"], labels=volume["VolumeOptions"]["Labels"])
-    spec = {
-        **{key: docker[key] for key in ("name", "hostname", "labels", "entrypoint")},
-        **_network(host, docker["networking_config"]["EndpointsConfig"]),
-        "image": image,
-        "env": docker["environment"],
-        "httpproxy": False,
-        "systemd": "false",  # the entrypoint prepares the mounts
-        # This signal makes systemd shut down.
-        "stop_signal": signal.SIGRTMIN + 3,
-        "restart_policy": host["RestartPolicy"]["Name"],
-        "cgroupns": {"nsmode": host["CgroupnsMode"]},
-        "resource_limits": {"cpu": {"shares": host["CpuShares"]}, "pids": {"limit": -1}},
-        "cap_add": host["CapAdd"],
-        "seccomp_profile_path": security["seccomp"],
-        "apparmor_profile": security["apparmor"],
-        "selinux_opts": [security["label"]],
-        "unmask": ["ALL"],
-        "device_cgroup_rule": [_device_rule(rule) for rule in host["DeviceCgroupRules"]],
-        "volumes": [
-            {"Name": item["Source"], "Dest": item["Target"], "Options": ["suid", "exec", "dev"]}
-            for item in volumes
-        ],
-        "mounts": _mounts(host),
-    }
+    for mount in docker["host_config"]["Mounts"]:
+        if mount["Type"] == "volume":
+            api.create_volume(mount["Source"], labels=mount["VolumeOptions"]["Labels"])
     try:
         endpoint.request("/v4.0.0/libpod/containers/create", spec, timeout=None)
     except endpoint.EngineError as error:
         raise APIError(str(error), explanation=str(error)) from error
 
 
-def _network(host: dict[str, Any], endpoints: dict[str, Any]) -> dict[str, Any]:
+def translate(image: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the native request for the arguments of `APIClient.create_container`.
+
+    Raises:
+        NotImplementedError: an option has no translation, which is a bug in labtool.
+    """
+    # Each option is removed when it is translated, so that none can be dropped unnoticed.
+    options = dict(arguments)
+    options |= options.pop("host_config")
+    options |= dict(option.split("=", 1) for option in options.pop("SecurityOpt"))
+    signal_name, _, offset = options.pop("stop_signal").partition("+")
+    spec = {
+        **{key: options.pop(key) for key in ("name", "hostname", "labels", "entrypoint")},
+        **_network(options),
+        **_storage(options),
+        **_privileges(options),
+        "image": image,
+        "env": options.pop("environment"),
+        "httpproxy": False,
+        "systemd": "false",  # the entrypoint prepares the mounts
+        "init": options.pop("Init"),
+        "stop_signal": signal.Signals[signal_name] + int(offset or 0),
+        "restart_policy": options.pop("RestartPolicy")["Name"],
+        "cgroupns": {"nsmode": options.pop("CgroupnsMode")},
+        "resource_limits": {"cpu": {"shares": options.pop("CpuShares")}, "pids": {"limit": -1}},
+    }
+    if log := options.pop("LogConfig", None):
+        spec["log_configuration"] = {"driver": log["Type"]}
+    if options:
+        raise NotImplementedError(f"no Podman translation for {', '.join(sorted(options))}")
+    return spec
+
+
+def _privileges(options: dict[str, Any]) -> dict[str, Any]:
+    """Translate the security options. Podman's default applies to each one that is not set."""
+    spec = {
+        "cap_add": options.pop("CapAdd"),
+        "seccomp_profile_path": options.pop("seccomp", ""),
+        "apparmor_profile": options.pop("apparmor", ""),
+        "selinux_opts": [options.pop("label")],
+        "device_cgroup_rule": [_device_rule(rule) for rule in options.pop("DeviceCgroupRules")],
+    }
+    if options.get("MaskedPaths") == options.get("ReadonlyPaths") == []:
+        del options["MaskedPaths"], options["ReadonlyPaths"]
+        spec["unmask"] = ["ALL"]
+    return spec
+
+
+def _network(options: dict[str, Any]) -> dict[str, Any]:
+    del options["NetworkMode"], options["ports"]  # the endpoints and bindings imply them
     return {
         "netns": {"nsmode": "bridge"},
-        "hostadd": host.get("ExtraHosts"),
-        "sysctl": host.get("Sysctls"),
+        "hostadd": options.pop("ExtraHosts", None),
+        "sysctl": options.pop("Sysctls", None),
         "Networks": {
             name: {"static_ips": list(config["IPAMConfig"].values()), "aliases": config["Aliases"]}
-            for name, config in endpoints.items()
+            for name, config in options.pop("networking_config")["EndpointsConfig"].items()
         },
         "portmappings": [
             {
@@ -72,22 +96,29 @@ def _network(host: dict[str, Any], endpoints: dict[str, Any]) -> dict[str, Any]:
                 "container_port": int(port.partition("/")[0]),
                 "protocol": port.partition("/")[2],
             }
-            for port, bindings in host["PortBindings"].items()
+            for port, bindings in options.pop("PortBindings").items()
             for binding in bindings
         ],
     }
 
 
-def _mounts(host: dict[str, Any]) -> list[dict[str, Any]]:
-    rows = [("tmpfs", "tmpfs", path, options.split(",")) for path, options in host["Tmpfs"].items()]
+def _storage(options: dict[str, Any]) -> dict[str, Any]:
+    mounts, tmpfs = options.pop("Mounts"), options.pop("Tmpfs")
+    rows = [("tmpfs", "tmpfs", path, flags.split(",")) for path, flags in tmpfs.items()]
     rows += [
         ("bind", mount["Source"], mount["Target"], ["rbind", "ro" if mount["ReadOnly"] else "rw"])
-        for mount in host["Mounts"]
+        for mount in mounts
         if mount["Type"] == "bind"
     ]
-    return [
-        dict(zip(("type", "source", "destination", "options"), row, strict=True)) for row in rows
-    ]
+    fields = ("type", "source", "destination", "options")
+    return {
+        "mounts": [dict(zip(fields, row, strict=True)) for row in rows],
+        "volumes": [
+            {"Name": mount["Source"], "Dest": mount["Target"], "Options": ["suid", "exec", "dev"]}
+            for mount in mounts
+            if mount["Type"] == "volume"
+        ],
+    }
 
 
 def _device_rule(rule: str) -> dict[str, Any]:
