@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import ast
+import subprocess
+import sys
 from pathlib import Path
 from pkgutil import resolve_name
 from types import ModuleType
@@ -115,3 +117,28 @@ def test_the_most_specific_path_selects_the_groups(file, expected):
 def test_hosted_workflow_runs_every_group():
     jobs = yaml.safe_load((groups.ROOT / ".github/workflows/groups.yml").read_text())["jobs"]
     assert set(jobs["group"]["strategy"]["matrix"]["group"]) == groups.GROUPS
+
+
+def workflow_jobs():
+    for file in sorted((groups.ROOT / ".github/workflows").iterdir()):
+        for name, job in yaml.safe_load(file.read_text())["jobs"].items():
+            yield pytest.param(job["steps"], id=f"{file.stem}-{name}")
+
+
+@pytest.mark.parametrize("steps", list(workflow_jobs()))
+@pytest.mark.parametrize(
+    ("command", "action"), [("./lab test", "set-up-tests"), ("podman.socket", "install-podman")]
+)
+def test_workflow_jobs_install_what_their_commands_need(steps, command, action):
+    for index, step in enumerate(steps):
+        if command in step.get("run", ""):
+            assert f"./.github/actions/{action}" in [s.get("uses") for s in steps[:index]]
+
+
+def test_workflows_pass_every_build_package_to_the_setup_script():
+    action = yaml.safe_load((groups.ROOT / ".github/actions/set-up-tests/action.yml").read_text())
+    script = action["runs"]["steps"][-1]["run"].removeprefix("./lab --version\n")
+    script = script.replace(".venv/bin/python", sys.executable).replace("sudo sh", "echo")
+    setup, *packages = subprocess.check_output(["bash", "-ec", script], text=True).split()
+    assert (groups.ROOT / setup).is_file()
+    assert {"mmdebstrap", "libseccomp-dev"} <= set(packages)

@@ -23,12 +23,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version: stable
-          cache: false
-      - name: Set up the host
-        run: sudo sh labtool/preflight/setup-host.sh
+      - uses: ./.github/actions/set-up-tests
       - run: ./lab test
       - uses: actions/cache/save@v4
         with:
@@ -73,17 +68,20 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0  # for the earlier releases
-      - uses: actions/setup-go@v6
-        with:
-          go-version: stable
-          cache: false
-      - name: Set up the host
-        run: sudo sh labtool/preflight/setup-host.sh
+      - uses: ./.github/actions/set-up-tests
+      - uses: ./.github/actions/install-podman
+        if: matrix.group == 'engines'
       - uses: actions/cache/restore@v4
         with:
           path: ${{ env.LABTOOL_CACHE }}
           key: binaries-${{ github.run_id }}
-      - run: ./lab test ${{ matrix.group }}
+      # Some tests install their own tools, such as QEMU, or are skipped without root. Git rejects
+      # another user's checkout.
+      - name: Run the tests as root
+        run: |
+          trap 'sudo chown -R "$USER:" .' EXIT
+          sudo chown -R root: . "$LABTOOL_CACHE"
+          sudo --preserve-env=LABTOOL_CACHE env "PATH=$PATH" ./lab test ${{ matrix.group }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:

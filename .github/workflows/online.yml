@@ -44,11 +44,11 @@ jobs:
           persist-credentials: false
       - name: Set up the host
         run: sudo sh labtool/preflight/setup-host.sh
+      - uses: ./.github/actions/install-podman
+        if: matrix.lab.name == 'podman'
       - name: Start rootful Podman
         if: matrix.lab.name == 'podman'
         run: |
-          sudo apt-get update
-          sudo apt-get install -y podman netavark aardvark-dns
           sudo mkdir -p /etc/systemd/system/podman.socket.d
           printf '[Socket]\nListenStream=\nListenStream=/run/podman.sock\nSocketUser=%s\n' "$USER" |
             sudo tee /etc/systemd/system/podman.socket.d/user.conf
@@ -56,6 +56,11 @@ jobs:
           sudo systemctl stop podman.service
           sudo systemctl restart podman.socket
           echo DOCKER_HOST=unix:///run/podman.sock >>"$GITHUB_ENV"
+      - name: Check that the packaged Podman serves the socket
+        if: matrix.lab.name == 'podman'
+        run: |
+          version=$(curl -fsS --unix-socket /run/podman.sock http://localhost/version | jq -r .Version)
+          test "podman version $version" = "$(/usr/bin/podman --version)"
       - name: Use Docker Desktop's MTU and a missing credential helper
         if: matrix.lab.name == 'like-docker-desktop'
         run: |
@@ -103,6 +108,7 @@ jobs:
         run: test "$(./lab shell 3-master m1 -- systemd-detect-virt)" = kvm
       - run: ./lab verify
       - run: ./lab delete --yes
+      - uses: ./.github/actions/set-up-tests
       - run: ./lab test tests/e2e/test_real_vm_guest.py tests/e2e/test_real_power_loss.py
 
   # These runners cannot start a VM, so only the client is tested.

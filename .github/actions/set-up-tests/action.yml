@@ -1,0 +1,17 @@
+---
+name: Set up the tests
+description: Installs Go and the packages that labtool needs to build everything from source.
+
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-go@v6
+      with:
+        go-version: stable
+        cache: false
+    - name: Set up the host
+      shell: bash
+      run: |
+        ./lab --version
+        .venv/bin/python -c 'from labtool.host.resources import BUILD_PACKAGES; print(*BUILD_PACKAGES)' |
+          xargs sudo sh labtool/preflight/setup-host.sh
