@@ -728,6 +728,28 @@ def test_ipv6_only_calico_gets_explicit_vxlan_pool(tmp_path: Path) -> None:
     assert (pool["cidr"], pool["vxlanMode"]) == ("fd00:10:244::/56", "Always")
 
 
+@pytest.mark.parametrize(
+    ("family", "flags"),
+    [("ipv4", ["-bird-live"]), ("ipv6", ["-bird6-live"]), ("dual", ["-bird-live", "-bird6-live"])],
+)
+def test_calico_probes_the_bird_of_each_family_and_needs_no_arp_table(
+    tmp_path: Path, family: str, flags: list[str]
+) -> None:
+    options = {"cni": "calico", "calico": {"routing": "bgp"}, "network": {"family": family}}
+    planned = planning.plan(lab_yaml.build(options), HOST, used_subnets=(), api_port=6443)
+    (tmp_path / "pki").mkdir()
+    (tmp_path / "pki" / "ca.crt").write_text("the CA's certificate\n", encoding="ascii")
+    documents = manifests([render_node(planned, planned.masters[0], tmp_path)])
+    (container,) = [
+        d["spec"]["template"]["spec"]["containers"][0]
+        for _, d in documents
+        if d["kind"] == "DaemonSet" and d["metadata"]["name"] == "calico-node"
+    ]
+    assert container["livenessProbe"]["exec"]["command"][2:] == flags
+    override = {"name": "FELIX_FEATUREDETECTOVERRIDE", "value": "NFTablesSupported=false"}
+    assert override in container["env"]
+
+
 def test_kubelet_and_containerd_use_cgroup_driver_for_host_cgroup_version(
     trees: dict[str, list[Rendered]],
 ) -> None:

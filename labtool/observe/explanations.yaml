@@ -232,7 +232,7 @@ vxlan.calico:
       Pods reach only the pods on their own node.
     ru: >-
       Подам доступны только поды на том же узле.
-bird:
+bird: &bird
   purpose:
     en: >-
       Calico's BGP daemon. It announces the node's pod addresses to the other nodes and learns
@@ -244,6 +244,7 @@ bird:
       The other nodes eventually withdraw their routes to this node's pods.
     ru: >-
       Через некоторое время другие узлы удаляют маршруты к подам этого узла.
+bird6: *bird
 calico-kube-controllers:
   purpose:
     en: >-

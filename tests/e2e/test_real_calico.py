@@ -87,6 +87,16 @@ def test_calico_passes_verify_with_cross_subnet_dual_stack_and_ipv6(
 
 
 @pytest.mark.usefixtures("calico_images")
+@pytest.mark.parametrize("family", ["dual", "ipv6"])
+def test_calico_bgp_passes_verify_with_ipv6_and_has_no_arp_table(labs: Labs, family: str) -> None:
+    settings = ("--set", "calico.routing=bgp", "--set", f"network.family={family}")
+    lab = labs.create("1-master-1-worker", "bgp6", "--cni", "calico", *settings)
+    lab.verified()
+    assert "calico-arp" not in lab.script("w1", "nft list tables")
+    lab.delete()
+
+
+@pytest.mark.usefixtures("calico_images")
 def test_node_reset_removes_all_calico_state(labs: Labs) -> None:
     """This runs the reset module that `labtool delete` uses on SSH hosts."""
     lab = labs.create("1-master-1-worker", "left", "--cni", "calico")

@@ -26,8 +26,10 @@ def test_components_on_a_node_have_no_port_conflicts(role: Role) -> None:
             c for other in NETWORKS.values() if other is not network for c in other.components
         }
         present = [c for c in components.for_role(role) if c not in {*others, unused.component}]
-        ports = [(p.number, p.protocol) for c in present for p in c.ports if p.number]
-        assert len(set(ports)) == len(ports)
+        for family in ("ipv4", "ipv6"):
+            in_family = [p for c in present for p in c.for_families([family]).ports]
+            ports = [(p.number, p.protocol) for p in in_family if p.number]
+            assert len(set(ports)) == len(ports)
 
 
 def test_process_names_fit_the_kernel_limit() -> None:

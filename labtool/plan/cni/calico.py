@@ -12,9 +12,11 @@ from __future__ import annotations
 from labtool.plan.cni.pod_network import VXLAN_HEADERS, Crds, PodNetwork, RequiredBinary, Settings
 from labtool.plan.component_types import CLUSTER, Bind, Component, Port, RunsAs
 from labtool.spec.cni_names import CniName
-from labtool.spec.networks import IPV4, IPV6
+from labtool.spec.networks import IPV4, IPV6, families
 
 _NODE = "kube-system/daemonset/calico-node"
+# calico-node runs one BIRD process for each IP family. Only those of the lab's families listen.
+BGP_DAEMONS = {IPV4: "bird", IPV6: "bird6"}
 
 
 def _uses_bgp(settings: Settings) -> bool:
@@ -22,8 +24,11 @@ def _uses_bgp(settings: Settings) -> bool:
 
 
 def _unused_components(settings: Settings) -> frozenset[str]:
-    """Return the component that the routing mode does not use: VXLAN or BIRD."""
-    return frozenset({"vxlan.calico" if _uses_bgp(settings) else "bird"})
+    """Return the components that the routing mode and the IP families do not use."""
+    if not _uses_bgp(settings):
+        return frozenset(BGP_DAEMONS.values())
+    used = families(settings["network"]["pods"])
+    return frozenset({"vxlan.calico", *(BGP_DAEMONS[f] for f in BGP_DAEMONS if f not in used)})
 
 
 def _required_binaries(settings: Settings) -> tuple[RequiredBinary, ...]:
@@ -58,15 +63,18 @@ CALICO = PodNetwork(
             ports=(Port(4789, "VXLAN", Bind.ANY, protocol="udp", tls=False, in_kernel=True),),
             calls=("vxlan.calico",),
         ),
-        Component(
-            name="bird",
-            check="CNI-CALICO",
-            roles=CLUSTER,
-            runs_as=RunsAs.DAEMON_SET,
-            process="bird",
-            where=_NODE,
-            ports=(Port(179, "BGP", Bind.ANY, tls=False),),
-            calls=("bird",),
+        *(
+            Component(
+                name=daemon,
+                check="CNI-CALICO",
+                roles=CLUSTER,
+                runs_as=RunsAs.DAEMON_SET,
+                process=daemon,
+                where=_NODE,
+                ports=(Port(179, "BGP", Bind.ANY, tls=False, family=family),),
+                calls=(daemon,),
+            )
+            for family, daemon in BGP_DAEMONS.items()
         ),
         Component(
             name="calico-kube-controllers",

@@ -9,10 +9,11 @@ The `probes` set runs two test server pods on each node, named `probe` and `peer
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 from labtool.diagnosis.model import Kind, Part
-from labtool.plan.cni.calico import CALICO
+from labtool.plan.cni.calico import BGP_DAEMONS, CALICO
 from labtool.plan.topology import Topology
 from labtool.spec import networks
 from labtool.verify.check_registry import check
@@ -215,9 +216,11 @@ def test_controllers(api: Api) -> None:
     "CNI-CALICO-BGP",
     "the node has a BGP session with every other node",
     component="bird",
-    on=with_calico(with_bgp(cluster)),
+    on=with_calico(with_bgp(per_family(cluster))),
+    subject=lambda topology, where: BGP_DAEMONS[family_of(topology, where)],
 )
-def test_bgp(node: NodeView, api: Api) -> None:
+def test_bgp(node: NodeView, where: str, api: Api) -> None:
+    daemon = BGP_DAEMONS[family_of(node.topology, where)]
     pods = [p for p in _pods_of(api, "calico-node") if p["spec"]["nodeName"] == node.name]
     expect(
         pods,
@@ -226,16 +229,19 @@ def test_bgp(node: NodeView, api: Api) -> None:
         subject=Part("calico-node", node.name),
     )
     path = f"{_PODS}/{pods[0]['metadata']['name']}"
-    output = api.execute(path, ["birdcl", "-s", "/var/run/calico/bird.ctl", "show", "protocols"])
-    # Names look like `Mesh_172_30_0_11`, or `Node_172_30_0_11_port_179` for a custom peer.
+    command = ["birdcl", "-s", f"/var/run/calico/{daemon}.ctl", "show", "protocols"]
+    output = api.execute(path, command)
+    # Names look like `Mesh_fd00__11`, or `Node_172_30_0_11_port_179` for a custom peer.
     names = [line.split()[0] for line in output.splitlines() if "Established" in line]
-    peers = {name.partition("_")[2].partition("_port_")[0].replace("_", ".") for name in names}
+    peers = {name.partition("_")[2].partition("_port_")[0] for name in names}
     others = [n for n in node.topology.cluster_nodes if n.name != node.name]
-    missing = [n.name for n in others if peers.isdisjoint(n.addresses)]
+    missing = [
+        n.name for n in others if peers.isdisjoint(re.sub("[.:]", "_", a) for a in n.addresses)
+    ]
     expect(
         not missing,
-        f"bird on {node.name} has no session with {', '.join(missing)}",
-        tried="birdcl show protocols",
+        f"{daemon} on {node.name} has no session with {', '.join(missing)}",
+        tried=" ".join(command),
         got=output,
         peer=Part("", missing[0]) if missing else None,
     )

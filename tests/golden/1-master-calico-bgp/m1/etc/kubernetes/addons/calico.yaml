@@ -308,6 +308,10 @@ spec:
         # Use the same backend as kube-proxy, so that all of a node's rules are in one place.
         - name: FELIX_NFTABLESMODE
           value: Disabled
+        # Otherwise Felix creates an nftables ARP table in either mode, and panics on a kernel without
+        # CONFIG_NF_TABLES_ARP. Only the live migration of VMs needs it (projectcalico/calico#12146).
+        - name: FELIX_FEATUREDETECTOVERRIDE
+          value: NFTablesSupported=false
         # Kubelet probes come from the node, and pods connect to services that listen on the node.
         - name: FELIX_DEFAULTENDPOINTTOHOSTACTION
           value: ACCEPT
@@ -349,7 +353,7 @@ spec:
           timeoutSeconds: 10
         livenessProbe:
           exec:
-            command: ["/bin/calico-node", "-felix-live", "-bird-live"]
+            command: ["/bin/calico-node", "-felix-live", "-bird-live", "-bird6-live"]
           initialDelaySeconds: 10
           periodSeconds: 30
           timeoutSeconds: 10
