@@ -126,13 +126,10 @@ def test_launcher_path_advice_is_omitted_if_labtool_is_on_the_path(checkout: Che
     )
 
 
-def test_launcher_prints_its_first_run_hint_on_stderr_when_running_tests(
-    checkout: Checkout,
-) -> None:
-    """pytest's summary must be the last line of the output."""
-    result = checkout.run("test", "-x")
-    assert (result.returncode, result.stdout) == (7, "ran:-x\n")
-    assert result.stderr.splitlines()[-1].startswith("To add labtool to your PATH:")
+def test_first_launcher_run_ends_with_the_commands_own_next_step(checkout: Checkout) -> None:
+    script = checkout.python.read_text(encoding="utf-8")
+    checkout.python.write_text(script.replace("exit 7", "echo next: >&2; exit 1"), "utf-8")
+    assert checkout.run("create").stderr.endswith("next:\n")
 
 
 def test_second_launcher_run_starts_the_command_within_a_tenth_of_a_cpu_second(
