@@ -39,6 +39,8 @@ def collect(findings: Iterable[Finding], missing_packages: Sequence[str] = ()) -
     results = list(findings)
     fixable_by_root = [f for f in results if f.fix]
     install = missing_packages if packages.is_apt() else ()
+    if not fixable_by_root and not install:
+        return results
     basic, complete = packages.setup_command(), packages.setup_command(install)
     if fixable_by_root or any(f.cure == basic for f in results):
         results = [

@@ -192,7 +192,7 @@ def _check_go(facts: ResourceFacts) -> Finding:
     if not facts.compiles:
         return Finding(Level.OK, "go", "not needed: the binaries are cached or will be downloaded")
     if toolchain.entry().present:
-        return Finding(Level.OK, "go", f"Go {toolchain.required_version()} is cached")
+        return Finding(Level.OK, "go", f"Go {toolchain.required_version()} in the cache")
     if toolchain.is_sufficient(facts.go_version):
         return Finding(Level.OK, "go", f"Go {facts.go_version}")
     try:

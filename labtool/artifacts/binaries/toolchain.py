@@ -16,6 +16,7 @@ import urllib.parse
 import zipfile
 import zlib
 from contextlib import closing, suppress
+from functools import cache
 from pathlib import Path, PurePosixPath
 
 import platformdirs
@@ -40,10 +41,12 @@ _SUMS = {
 _DIRECTIVE = re.compile(r"^go (\d[\d.]*)", re.MULTILINE)
 
 
+@cache
 def required_version() -> str:
     """Return the newest Go version that a go.mod file requires, such as 1.26.8."""
     files = paths.asset("artifacts").rglob("go.mod")
-    return max((v for f in files for v in _DIRECTIVE.findall(f.read_text("utf-8"))), key=_numbers)
+    versions: list[str] = [v for f in files for v in _DIRECTIVE.findall(f.read_text("utf-8"))]
+    return max(versions, key=_numbers)
 
 
 def _numbers(version: str) -> list[int]:
