@@ -26,7 +26,8 @@ import yaml
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests"))
 from recordings import SUFFIX, Recording
 
-from labtool.diagnosis import collect, display
+from labtool.diagnosis import collect, display, examine
+from labtool.diagnosis.observation import Observation
 from labtool.machines.docker import DockerProvider
 from labtool.plan.topology import Topology
 from labtool.state import lab
@@ -64,6 +65,12 @@ def apply(topology: Topology, accident: dict[str, Any]) -> str:
     return f"not confirmed: {result.stdout[-600:]}{result.stderr[-600:]}"
 
 
+def observe_in_full(topology: Topology) -> Observation:
+    """Observe all details of all nodes."""
+    observer = collect.Observer(topology, DockerProvider())
+    return examine.investigate(topology, observer, [node.name for node in topology.nodes])
+
+
 def record(name: str, accident: dict[str, Any], directory: Path, *, verify: bool) -> str:
     """Apply an accident to a new lab and save the results. Return why that failed, or ""."""
     if (created := labtool("create", accident["lab"], "--name", name)).returncode:
@@ -80,7 +87,7 @@ def record(name: str, accident: dict[str, Any], directory: Path, *, verify: bool
     lines = [f"{key}: {accident[key]}" for key in ("id", "source", "story", "harmless", "cause")]
     for command in commands:
         if command[0] == "diff":
-            observation = collect.observe(topology, DockerProvider(), detailed=True)
+            observation = observe_in_full(topology)
         started, result = time.monotonic(), labtool(*command)
         seconds = time.monotonic() - started
         lines += [

@@ -17,7 +17,7 @@ from plans import HOST, plan
 
 from labtool import artifacts, cli, lifecycle, pki
 from labtool.commands import _labs, create, kubectl, logs, shell
-from labtool.diagnosis import collect
+from labtool.diagnosis import collect, examine
 from labtool.errors import PreflightError, UsageError
 from labtool.host import container_exec, owners
 from labtool.host.owners import Owner
@@ -359,7 +359,7 @@ def test_status_exits_1_while_a_node_or_etcd_member_is_down(
         topology, observation = recordings.load(name)
         engine.own_labs = [topology]
         monkeypatch.setattr(collect, "node_states", lambda *_: observation)
-        monkeypatch.setattr(collect.Observer, "observe", lambda *_, **__: observation)
+        monkeypatch.setattr(examine, "investigate", lambda *_: observation)
         return run(monkeypatch, "status", *options)
 
     assert status_of("node-stopped", "--json") == 1
@@ -376,6 +376,10 @@ def test_status_exits_1_while_a_node_or_etcd_member_is_down(
     assert status_of("healthy") == 0
     assert "load balancer" in capsys.readouterr().out
     assert status_of("two-etcd-members-stopped") == 1
+    assert status_of("corefile-unknown-plugin") == 0
+    assert status_of("corefile-unknown-plugin", "--strict") == 1
+    assert status_of("bind-all-for-prometheus", "--strict") == 0  # it has only notes
+    assert status_of("healthy", "--strict", "--watch") == 2
 
 
 def test_status_of_a_stopped_lab_does_not_query_the_api(

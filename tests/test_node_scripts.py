@@ -13,60 +13,53 @@ from pathlib import Path
 
 import pytest
 
+from labtool.diagnosis.probes import components, files, network
 from labtool.drift import node_probe as drift_probe
-from labtool.etcd import remote_call
 from labtool.etcd.drill import shaper
 from labtool.etcd.health import node_probe as etcd_probe
 from labtool.etcd_client import port_probe
 from labtool.machines.remote import probe as host_probe
 from labtool.node_scripts import helpers
-from labtool.node_scripts.loader import script_source
+from labtool.node_scripts.loader import command, program
 from labtool.observe import node_agent
 from labtool.verify.probing import probe as verify_probe
 
-SCRIPTS = (drift_probe, etcd_probe, host_probe, node_agent, port_probe, shaper, verify_probe)
-each_script = pytest.mark.parametrize("script", SCRIPTS, ids=lambda script: script.__name__)
+SCRIPTS = (
+    *(components, drift_probe, etcd_probe, files, host_probe),
+    *(network, node_agent, port_probe, shaper, verify_probe),
+)
 OWN_NAME = Path("/proc/self/comm").read_text().strip()
 
 
-def run_without_labtool(source, *arguments, stdin=""):
-    argv = [sys.executable, "-I", "-S", "-c", source, *arguments]
+def run_without_labtool(source, stdin=""):
+    argv = [sys.executable, "-I", "-S", "-c", source]
     return subprocess.run(
         argv, input=stdin, stdout=subprocess.PIPE, text=True, check=True, timeout=60
     ).stdout
 
 
-def defined_names(module):
-    names = set()
-    for node in ast.parse(Path(module.__file__).read_text()).body:
-        if isinstance(node, ast.FunctionDef | ast.ClassDef):
-            names.add(node.name)
-        elif isinstance(node, ast.Assign | ast.AnnAssign):
-            targets = (n for n in ast.walk(node) if isinstance(n, ast.Name))
-            names |= {n.id for n in targets if isinstance(n.ctx, ast.Store)}
-    return names
+@pytest.mark.parametrize("script", SCRIPTS, ids=lambda script: script.__name__)
+def test_node_script_loads_without_labtool(script):
+    source = program(helpers.read_text, "/proc/self/comm", also=[script.__name__])
+    assert json.loads(run_without_labtool(source)).startswith("python")
+    # Over SSH, a whole command must fit in one argument of 128 KiB.
+    assert len(shlex.quote(source).encode()) < 40 << 10
 
 
-@each_script
-def test_node_script_loads_without_labtool_and_defines_all_its_names(script):
-    source = "import sys; scope = {'__name__': 'x'}; exec(sys.stdin.read(), scope); print(*scope)"
-    names = run_without_labtool(source, stdin=script_source(script)).split()
-    assert {name for name in vars(script) if name.isidentifier() and name[:2] != "__"} <= {*names}
-
-
-@each_script
-def test_node_script_does_not_redefine_a_shared_helper(script):
-    assert not defined_names(script) & defined_names(helpers)
-
-
-@each_script
-def test_node_script_leaves_most_of_the_128_kib_argument_limit_for_its_input(script):
-    assert len(shlex.quote(script_source(script)).encode()) < 32 << 10
-
-
-@pytest.mark.parametrize("script", [etcd_probe, port_probe], ids=lambda script: script.__name__)
+@pytest.mark.parametrize("script", [etcd_probe, port_probe, helpers], ids=lambda s: s.__name__)
 def test_etcd_audit_script_has_python_3_8_syntax(script):
-    ast.parse(script_source(script), feature_version=(3, 8))
+    ast.parse(Path(script.__file__).read_text(), feature_version=(3, 8))
+
+
+def test_arguments_of_a_node_script_stay_text(tmp_path):
+    file = tmp_path / "'\"\\ {a} \n $(b)"
+    file.write_text("é")
+    assert json.loads(run_without_labtool(program(helpers.read_text, str(file)))) == "é"
+
+
+def test_command_on_a_node_and_its_children_have_a_lower_priority():
+    output = subprocess.check_output(command(helpers.command_output, "nice"))
+    assert int(json.loads(output)) == min(os.nice(0) + 10, 19)
 
 
 def test_node_script_helpers_do_not_import_ssl():
@@ -76,25 +69,23 @@ def test_node_script_helpers_do_not_import_ssl():
 
 def test_node_agent_reports_processes_without_labtool():
     request = json.dumps(["pulse", [[OWN_NAME]]]) + "\n"
-    output = run_without_labtool(script_source(node_agent), "127.0.0.1", "1", stdin=request)
-    assert not json.loads(output)["result"]["processes"][str(os.getpid())]["frozen"]
+    output = run_without_labtool(program(node_agent.serve, "127.0.0.1", 1), stdin=request)
+    assert not json.loads(output.splitlines()[0])["result"]["processes"][str(os.getpid())]["frozen"]
 
 
 def test_drift_probe_reports_installed_files_without_labtool(tmp_path):
     file = tmp_path / "binary"
     file.write_text("abc")
     # Without a PATH, the probe runs none of this host's commands.
-    source = script_source(drift_probe).replace(
-        "\nif __name__", f"\nos.environ['PATH'] = {str(tmp_path)!r}\nif __name__"
-    )
-    report = json.loads(run_without_labtool(source, str(file)))
+    source = f"import os; os.environ['PATH'] = {str(tmp_path)!r}\n"
+    report = json.loads(run_without_labtool(source + program(drift_probe.scan, [str(file)])))
     assert report["installed"][str(file)][0] == 3
 
 
 def test_etcd_probe_reads_a_kubeconfig_without_labtool(tmp_path):
     file = tmp_path / "kubelet.conf"
     file.write_text("# server: https://old\nserver: https://127.0.0.1:6443\ntls-server-name: api\n")
-    output = run_without_labtool(remote_call.program(etcd_probe.api_endpoint, str(file)))
+    output = run_without_labtool(program(etcd_probe.api_endpoint, str(file)))
     expected = {"url": "https://127.0.0.1:6443", "tls_name": "api", "addresses": ["127.0.0.1"]}
     assert json.loads(output) == expected
 

@@ -7,6 +7,7 @@ Each command is defined in `labtool/commands/<verb>.py` and imported only when i
 from __future__ import annotations
 
 import errno
+import gc
 import importlib.util
 import linecache
 import os
@@ -120,6 +121,10 @@ def main(argv: list[str] | None = None) -> None:
 def run_and_exit(command: Callable[[list[str] | None], int], argv: list[str] | None) -> NoReturn:
     """Set up signal handling and PATH, run `command`, and exit with its return code."""
     signals.install_handlers()
+    # With the default threshold, garbage collection takes a fifth of the time of the imports.
+    gc.set_threshold(50_000)
+    # The Docker SDK would import paramiko for ssh:// addresses, which labtool rejects.
+    sys.modules.setdefault("docker.transport.sshconn", None)  # type: ignore[arg-type]
     # On Debian, PATH lacks the directories of dockerd, modprobe and sysctl, even after `su`.
     os.environ["PATH"] = os.pathsep.join([os.environ.get("PATH", os.defpath), *_SBIN_DIRECTORIES])
     try:
@@ -128,6 +133,7 @@ def run_and_exit(command: Callable[[list[str] | None], int], argv: list[str] | N
         code = EXIT_INTERRUPTED
     if code == EXIT_INTERRUPTED:
         signals.ignore_interrupts()
+    gc.freeze()  # or Python would traverse all objects several times while it exits
     sys.exit(code)
 
 

@@ -36,6 +36,7 @@ _HEALTHY_STATES = frozenset({"running", "Ready", "ready", "leader", "follower", 
 Examples:
   labtool status
   labtool status 3-master --json
+  labtool status --strict           in a script, fail on any cause
   labtool status --watch            refresh until you press Ctrl-C"""
 )
 @click.argument("name", metavar="[LAB]", required=False)
@@ -43,13 +44,22 @@ Examples:
     "--json", "as_json", is_flag=True, help="Print JSON (one line per update with --watch)."
 )
 @click.option("-w", "--watch", is_flag=True, help="Watch all components continuously.")
+@click.option("--strict", is_flag=True, help="Also exit with 1 if there is any cause.")
 @click.pass_obj
-def command(console: Console, name: str | None, as_json: bool, watch: bool) -> None:  # noqa: FBT001
+def command(
+    console: Console, name: str | None, *, as_json: bool, watch: bool, strict: bool
+) -> None:
     """Show the status of each node and the likely cause of any failure.
 
     Exits with 1 if a node is not running or not Ready, or if an API server or etcd member is down.
+    With --strict, also exits with 1 if any cause is reported, or if a node could not be observed.
     With --watch, exits with 0.
     """
+    if strict and watch:
+        raise UsageError(
+            "--strict cannot be combined with --watch, which reports no causes",
+            next_step="labtool status --strict",
+        )
     topology, provider = _labs.find(name)
     if watch:
         with suppress(KeyboardInterrupt):
@@ -81,14 +91,15 @@ def command(console: Console, name: str | None, as_json: bool, watch: bool) -> N
         console.show(_table(rows))
         for line in display.note_lines(topology.name, diagnosis.notes):
             console.progress_line(line)
-        if api == "ready" and not diagnosis.causes:
+        if api == "ready" and not (diagnosis.causes or observation.unobserved):
             console.info(display.scope(topology.name))
     healthy = api == "ready" and all(
         r["machine"] == "running" and r["kubernetes"] in {"Ready", "-"} for r in rows
     )
-    click.get_current_context().exit(
-        0 if healthy and summary.control_plane_is_up(topology, observation) else 1
-    )
+    healthy &= summary.control_plane_is_up(topology, observation)
+    if strict and (diagnosis.causes or observation.unobserved):
+        healthy = False
+    click.get_current_context().exit(0 if healthy else 1)
 
 
 def _api_state(topology: Topology, observation: Observation) -> str:
@@ -157,7 +168,7 @@ def _collect(topology: Topology, provider: Provider) -> dict[str, Any]:
     """Collect the current status for one update of `--watch`."""
     from labtool.diagnosis import collect, summary  # noqa: PLC0415 - slow to import
 
-    observation = collect.observe(topology, provider, detailed=False)
+    observation = collect.Observer(topology, provider).health()
     return {
         "time": time.strftime("%Y-%m-%dT%H:%M:%S%z"),
         "lab": topology.name,

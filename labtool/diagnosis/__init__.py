@@ -5,7 +5,9 @@ parts.py            which parts depend on which
 observation.py      the facts about a lab at one moment
 probes/             the scripts that collect the facts on a node
 api_facts.py        collects the facts from the API
-collect.py          runs both, with deadlines
+probe_request.py    what the probes need to know about a node
+collect.py          runs the probes and the API queries, with deadlines
+follow_up.py        decides what to observe a second time, and merges the results
 summary.py          the state of each component, for tables
 upstream_errors.py  finds and classifies errors in logs and responses
 symptoms.py         what does not work

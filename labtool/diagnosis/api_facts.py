@@ -6,7 +6,7 @@ import datetime as dt
 import email.utils
 import time
 from collections.abc import Callable, Sequence
-from concurrent.futures import Future, wait
+from concurrent.futures import wait
 from contextlib import closing, suppress
 from dataclasses import replace
 from typing import Any
@@ -24,13 +24,12 @@ from labtool.kube import api_client
 from labtool.lab_ops.managed_objects import managed_objects
 from labtool.machines import Provider
 from labtool.plan.cni.pod_network import Tunnel
-from labtool.plan.components import CLUSTER, ELECTED, Role
+from labtool.plan.components import CLUSTER, ELECTED
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 
 _FAILURES = (httpx2.HTTPError, OSError, ValueError, LabtoolError)
 _EVENT_SECONDS = 300
-_OBJECTS_TIMEOUTS = 4
 # The restricted Pod Security Standard admits this pod.
 _POD = {
     "metadata": {"generateName": "labtool-status-"},
@@ -51,14 +50,16 @@ _POD = {
 
 
 def collect(
-    topology: Topology,
-    provider: Provider,
-    running: Sequence[Node],
-    timeout: float,
-    *,
-    detailed: bool,
+    topology: Topology, nodes: Sequence[Node], names: Sequence[str], timeout: float
 ) -> ApiFacts:
-    """Query the API. Each request may take `timeout` seconds."""
+    """List the Nodes, and fill the named fields of `ApiFacts`.
+
+    Args:
+        topology: the lab.
+        nodes: the nodes whose kubelets the API server should reach.
+        names: the fields.
+        timeout: how many seconds each request may take.
+    """
     try:
         http = api_client.raw(topology, retry_seconds=0)
     except _FAILURES as error:
@@ -73,32 +74,20 @@ def collect(
             "sandbox_errors": lambda: _sandbox_errors(http),
             "unready": lambda: _unready(http, topology),
             "admission": lambda: _admission(http, timeout),
-            "kubelets": lambda: _kubelets(http, [n for n in running if n.role in CLUSTER]),
+            "kubelets": lambda: _kubelets(http, [n for n in nodes if n.role in CLUSTER]),
+            "events": lambda: _events(http, topology),
+            "pending_csrs": lambda: _pending_csrs(http),
+            "policies": lambda: _policies(http, topology),
         }
-        if detailed:
-            queries["events"] = lambda: _events(http, topology)
-            queries["pending_csrs"] = lambda: _pending_csrs(http)
-            queries["policies"] = lambda: _policies(http, topology)
-        masters = [node for node in running if node.role is Role.MASTER]
-        if detailed and masters and not topology.by_kubeadm:
-            queries["objects"] = lambda: _managed_objects(topology, provider, masters)
         deadline = time.monotonic() + 2.5 * timeout
-        pending = {name: parallel.start(query) for name, query in queries.items()}
+        pending = {name: parallel.start(queries[name]) for name in names}
         facts = _nodes(http, topology.cni.tunnel, is_balanced=len(topology.masters) > 1)
         is_unreachable = classify(facts.error) in CONNECTION_KINDS
         wait(pending.values(), max(0 if is_unreachable else deadline - time.monotonic(), 0.1))
-        if "objects" in pending and not facts.error and _all_respond(pending["kubelets"]):
-            # This comparison is the slowest query, and without it an edited object is not named.
-            wait([pending["objects"]], _OBJECTS_TIMEOUTS * timeout)
         for name, future in pending.items():
             with suppress(*_FAILURES):
                 facts = replace(facts, **{name: future.result(0)})
     return facts
-
-
-def _all_respond(kubelets: Future[dict[str, str]]) -> bool:
-    """Return whether the API server has reached every kubelet, so that nothing hangs."""
-    return kubelets.done() and not kubelets.exception() and not any(kubelets.result().values())
 
 
 def _error(response: httpx2.Response) -> str:
@@ -320,8 +309,12 @@ def _policies(http: httpx2.Client, topology: Topology) -> list[list[str]]:
     ]
 
 
-def _managed_objects(topology: Topology, provider: Provider, masters: Sequence[Node]) -> list[Json]:
-    """Return each managed object, whether it was deleted, and its changed fields."""
+def compare_objects(topology: Topology, provider: Provider, masters: Sequence[Node]) -> list[Json]:
+    """Return each managed object, whether it was deleted, and its changed fields.
+
+    Raises:
+        LabtoolError: no API server responds.
+    """
     for node in masters:
         with suppress(LabtoolError):
             compared = managed_objects(topology, provider, node).compare()

@@ -46,7 +46,15 @@ def diagnose(
     for first in explanations[:1]:
         _suspect_other_changes(first, _unused(all_clues, explanations))
     notes = dict.fromkeys(map(messages.to_note, _unused(all_clues, explanations)))
-    return Diagnosis(messages.to_causes(topology, explanations, facts), tuple(notes))
+    unobserved = [messages.unobserved(topology, *item) for item in observation.unobserved.items()]
+    return Diagnosis(messages.to_causes(topology, explanations, facts), (*unobserved, *notes))
+
+
+def is_explained(topology: Topology, observation: Observation) -> bool:
+    """Return whether every failure has a confirmed cause, so that no more evidence is needed."""
+    all_clues = clues.find(topology, observation)
+    explanations, _ = _explain(topology, observation, all_clues, CheckResults())
+    return all(e.is_node_down or e.fit >= Fit.RELATED_QUOTED for e in explanations)
 
 
 def _explain(

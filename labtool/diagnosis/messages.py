@@ -243,6 +243,12 @@ def to_note(clue: Clue) -> Note:
     return Note("warning", f"{clue.what}; {outlook}" if outlook else clue.what, clue.command)
 
 
+def unobserved(topology: Topology, node: str, reason: str) -> Note:
+    """Say that the diagnosis does not cover a node."""
+    what = f"labtool could not observe {node}, although the node responds: {reason}"
+    return Note("warning", what, f"labtool shell {topology.name} {node}")
+
+
 # --- describing a cause ----------------------------------------------------------------------
 
 

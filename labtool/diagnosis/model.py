@@ -174,6 +174,7 @@ class Symptom:
         observed: whether it comes from the observation rather than from a check.
         error: the response or error of the component or the kernel.
         starting: whether the component has only just started, and may yet become ready.
+        sender: the node whose probes observed it, if any.
     """
 
     id: str
@@ -189,6 +190,7 @@ class Symptom:
     observed: bool = False
     error: str = ""
     starting: bool = False
+    sender: str = ""
 
 
 @dataclass(frozen=True, slots=True)

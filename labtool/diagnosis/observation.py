@@ -138,6 +138,8 @@ class Observation:
         nodes: the facts of each running node that responded.
         api: None if the API was not queried, because no node runs or there is no cluster yet.
         load: this host's load average per CPU.
+        unobserved: why there are no facts about a node that does respond, by node. Any other
+            running node without facts has failed to run even a trivial command.
     """
 
     states: dict[str, str]
@@ -145,6 +147,12 @@ class Observation:
     nodes: dict[str, NodeFacts] = field(default_factory=dict)
     api: ApiFacts | None = None
     load: float = 0.0
+    unobserved: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def unavailable(self) -> set[str]:
+        """The nodes that are not running or do not respond."""
+        return self.states.keys() - self.nodes.keys() - self.unobserved.keys()
 
     def as_dict(self) -> Json:
         """Return the observation as plain data."""

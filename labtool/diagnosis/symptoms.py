@@ -51,12 +51,15 @@ def observed(topology: Topology, observation: Observation) -> list[Symptom]:
     symptoms: list[Symptom] = []
     for node in topology.nodes:
         if facts := observation.nodes.get(node.name):
-            symptoms += _components(topology, node, facts)
-            symptoms += _kubeconfigs(topology, node, facts)
-            symptoms += _connections(topology, node, facts)
-            symptoms += _queries(topology, node, observation)
-            symptoms += _tunnels(topology, node, observation)
-        elif observation.states.get(node.name) == RUNNING:
+            on_node = (
+                *_components(topology, node, facts),
+                *_kubeconfigs(topology, node, facts),
+                *_connections(topology, node, facts),
+                *_queries(topology, node, observation),
+                *_tunnels(topology, node, observation),
+            )
+            symptoms += (replace(symptom, sender=node.name) for symptom in on_node)
+        elif observation.states.get(node.name) == RUNNING and node.name in observation.unavailable:
             what = f"{node.name} is running but not responding"
             symptoms.append(_symptom(what, Kind.TIMEOUT, Part(NODE, node.name), down=True))
     if api := observation.api:
@@ -195,8 +198,7 @@ def _queries(topology: Topology, node: Node, observation: Observation) -> Iterat
     unreachable = [
         Part(NODE, pod["node"])
         for pod in (observation.api or ApiFacts()).pods or ()
-        if pod["name"].startswith(f"kube-system_{DNS}-")
-        and pod["node"] in observation.states.keys() - observation.nodes.keys()
+        if pod["name"].startswith(f"kube-system_{DNS}-") and pod["node"] in observation.unavailable
     ]
     for query in (query for query in observation.nodes[node.name].queries if query["error"]):
         what = f"{node.name} cannot resolve {query['name']}"

@@ -1,9 +1,8 @@
-"""A read-only script that runs on a node and prints its manual changes as JSON.
+"""A read-only script that runs on a node and reports its manual changes.
 
 `labtool diff` and `labtool create` use it. It compares the node with the records in
 /var/lib/labtool, in which each Ansible role lists the files (one `row` each) and units that it
-deployed. The arguments are the paths of the node image's files. The script uses only the standard
-library and labtool's node script helpers.
+deployed.
 """
 
 from __future__ import annotations
@@ -14,7 +13,6 @@ import hashlib
 import json
 import os
 import re
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -166,8 +164,8 @@ def collect(request: dict[str, Any]) -> dict[str, Any]:
     return {"drift": facts}
 
 
-def main() -> None:
-    """Print the report."""
+def scan(image_files: list[str]) -> dict[str, Any]:
+    """Return the report. `image_files` are the paths of the node image's files."""
     command_output("sh", "-c", WAIT_FOR_BOOT)
     roles, rows, units = read_records()
     images = (
@@ -176,7 +174,7 @@ def main() -> None:
         else {}
     )
     tags = [tag for image in images["images"] for tag in image["repoTags"]] if images else None
-    report = changes(rows, units, sys.argv[1:])
+    report = changes(rows, units, image_files)
     unedited = {row["path"] for row in rows} - {row["path"] for row in report["files"]}
     report |= {
         "roles": roles,
@@ -187,8 +185,4 @@ def main() -> None:
         "encryption": encryption_configs(unedited),
         "etcd_data": has_etcd_data(rows),
     }
-    sys.stdout.write(json.dumps(report))
-
-
-if __name__ == "__main__":
-    main()
+    return report

@@ -162,7 +162,7 @@ class Repair:
         installed = installed_files(self.topology, node)
         for difference in to_repair:
             if source := installed.get(difference.name):
-                self._install(node, difference, source)
+                self._install(node, difference, source())
             elif difference.kind == "sysctl":
                 value = self._scan.reports[node]["sysctls"][difference.name][0]
                 self._run(node, ["sysctl", "-w", f"{difference.name}={value}"])
@@ -180,7 +180,7 @@ class Repair:
             if not source.exists():
                 runtime = self.topology.runtime(node.name)
                 missing_parts.build_parts(self.topology.versions, self._console, runtime)
-                source = installed_files(self.topology, node)[file.name]
+                source = installed_files(self.topology, node)[file.name]()
             # Packaged binaries are symlinks to /usr/bin.
             target = self._run(node, ["readlink", "-m", file.name]).strip()
             self._require(node, put_file(self._provider, self.topology, node, source, target))

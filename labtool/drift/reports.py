@@ -6,6 +6,8 @@ A `Report` is the JSON that the script node_probe.py (the "probe") prints on a n
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +17,7 @@ from labtool.artifacts.node import node_archive
 from labtool.drift import node_probe
 from labtool.errors import ProviderError
 from labtool.machines import Provider
-from labtool.node_scripts.loader import script_source
+from labtool.node_scripts import loader
 from labtool.plan.components import Role
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -31,7 +33,7 @@ def probe(topology: Topology, provider: Provider) -> dict[Node, Report]:
     """
 
     def run(node: Node) -> Report:
-        argv = ["python3", "-c", script_source(node_probe), *installed_files(topology, node)]
+        argv = loader.command(node_probe.scan, list(installed_files(topology, node)))
         result = provider.execute(topology, node, argv)
         if result.code:
             raise ProviderError(
@@ -52,18 +54,20 @@ def edited(report: Report) -> dict[str, dict[str, Any]]:
     return {row["path"]: row for row in report["files"] if "current" in row}
 
 
-def installed_files(topology: Topology, node: Node) -> dict[str, Path]:
-    """Map each file that a node gets from its image or archive to its source on this host."""
+def installed_files(topology: Topology, node: Node) -> dict[str, Callable[[], Path]]:
+    """Map each file that a node gets from its image or archive to its source on this host.
+
+    The sources are functions, because locating a binary in the cache hashes its build inputs.
+    """
     versions = topology.versions
     if node.role is Role.LOAD_BALANCER or not older_releases.is_offered(versions):
         return {}
     runtime = topology.runtime(node.name)
-    binaries = node_archive.binaries_for(versions, node.role, runtime)
-    config_files = node_archive.config_files(node.role, runtime)
-    files = {
-        f"/{binary.path}": older_releases.tool_path(versions, binary.part, binary.binary)
-        for binary in binaries
+    files: dict[str, Callable[[], Path]] = {
+        f"/{binary.path}": partial(older_releases.tool_path, versions, binary.part, binary.binary)
+        for binary in node_archive.binaries_for(versions, node.role, runtime)
     }
     return files | {
-        f"/{path}": paths.asset("templates") / "node_image" / path for path in config_files
+        f"/{path}": partial(paths.asset("templates").joinpath, "node_image", path)
+        for path in node_archive.config_files(node.role, runtime)
     }

@@ -78,7 +78,8 @@ def scan(topology: Topology, provider: Provider, *, wait_for_quorum: bool = True
             result.unchecked.append(f"node {node.name} is not running or has not been deployed")
     if topology.by_kubeadm:
         return result
-    members = collect.etcd_members(topology, provider, _with_etcd_data(topology, result.reports))
+    observer = collect.Observer(topology, provider)
+    members = observer.etcd_members(_with_etcd_data(topology, result.reports))
     roles = {member["role"] for member in summary.members(topology, members).values()}
     if summary.NO_LEADER in roles and "leader" not in roles and not wait_for_quorum:
         result.unchecked.append(
@@ -145,7 +146,7 @@ def _installed(topology: Topology, node: Node, report: Report) -> Iterator[Diffe
             yield Difference(node.name, kind, path, "missing")
         elif kind == "binary" and not mode & 0o100:
             yield Difference(node.name, kind, path, "modified", "not executable")
-        elif source.exists() and size != source.stat().st_size:
+        elif source().exists() and size != source().stat().st_size:
             # Possibly a manual upgrade, which must not be rolled back.
             yield Difference(node.name, kind, path, "modified", "differs from the cache", kept=True)
 

@@ -7,19 +7,16 @@ for what can only be observed on the node.
 from __future__ import annotations
 
 import json
-import sys
 from collections.abc import Callable
 from typing import Any
 
 from labtool.errors import ProviderError
 from labtool.machines import Provider
-from labtool.node_scripts.loader import script_source
+from labtool.node_scripts.loader import PYTHON, program
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.process import ExecResult
 
-# Python in isolated mode, without site packages, and without writing bytecode files.
-PYTHON = ("python3", "-ISB")
 # Runs Python source as root on one node.
 Python = Callable[[str], ExecResult]
 
@@ -27,13 +24,6 @@ Python = Callable[[str], ExecResult]
 def on_lab(topology: Topology, provider: Provider, node: Node) -> Python:
     """Return the interpreter of a lab's node."""
     return lambda source: provider.execute(topology, node, [*PYTHON, "-c", source])
-
-
-def program(function: Callable[..., Any], *arguments: Any) -> str:
-    """Return a script that prints the function's result. Arguments and result are JSON data."""
-    source = script_source(sys.modules[function.__module__])
-    result = f"{function.__name__}(*json.loads({json.dumps(arguments)!r}))"
-    return f"{source}\nimport json\nprint(json.dumps({result}))\n"
 
 
 def call(python: Python, function: Callable[..., Any], *arguments: Any) -> Any:

@@ -1,4 +1,4 @@
-"""The functions that the scripts on nodes share. loader.py copies them into each script.
+"""The functions that the scripts on nodes share. loader.py sends them with each script.
 
 They use only the standard library of Python 3.8, because the etcd audit runs on hosts that labtool
 did not set up. Every script pays for these imports at start-up, so avoid slow ones, such as `ssl`.
@@ -8,18 +8,23 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import functools
 import itertools
 import os
 import re
 import subprocess
+import sys
+import threading
 import time
-from collections.abc import Container, Iterator
+import urllib.parse
+from collections.abc import Callable, Container, Iterable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     import ssl
 
+_MAX_RESPONSE_BYTES = 1 << 16
 # The common name of the client certificate that kubeadm puts in each kubeconfig.
 _KUBEADM_USERS = {
     "admin.conf": b"kubernetes-admin",
@@ -46,6 +51,77 @@ def command_output(*argv: str, timeout: float = 30) -> str:
     except (OSError, ValueError, subprocess.SubprocessError):
         return ""
     return process.stdout.decode(errors="replace")
+
+
+def concurrently(calls: Iterable[Callable[[], Any]]) -> list[Any]:
+    """Make each call in its own thread, and return the results or raise the first error.
+
+    Importing concurrent.futures would take longer than most of the calls.
+    """
+    results: dict[int, Any] = {}
+    errors: list[Exception] = []
+
+    def run(index: int, call: Callable[[], Any]) -> None:
+        try:
+            results[index] = call()
+        except Exception as error:  # noqa: BLE001 - raised again below
+            errors.append(error)
+
+    threads = [threading.Thread(target=run, args=item) for item in enumerate(calls)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    if errors:
+        raise errors[0]
+    return [results[index] for index in range(len(threads))]
+
+
+def gather(functions: list[tuple[str, str]], request: dict[str, Any]) -> dict[str, Any]:
+    """Merge the facts of several functions. The facts of one that fails stay unknown."""
+    facts: dict[str, Any] = {}
+
+    def call(module: str, name: str) -> None:
+        try:
+            facts.update(getattr(sys.modules[module], name)(request))
+        except Exception as error:  # noqa: BLE001 - reported as a fact
+            facts.setdefault("errors", []).append(repr(error))
+
+    concurrently(functools.partial(call, *function) for function in functions)
+    return facts
+
+
+def http_request(
+    url: str, timeout: float, context: ssl.SSLContext | None = None, body: bytes = b""
+) -> dict[str, Any]:
+    """Send a GET, or a POST if there is a body. The status is 0 if there is no response.
+
+    HTTP/1.0 needs no parser, and importing http.client would take longer than the request.
+    """
+    import socket  # noqa: PLC0415 - slow to import
+    import ssl  # noqa: PLC0415 - slow to import
+
+    parts = urllib.parse.urlsplit(url)
+    if parts.scheme == "https" and context is None:
+        # Health endpoints are anonymous, and some have a certificate that exists only in memory.
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    head = (
+        f"{'POST' if body else 'GET'} {url.partition(parts.netloc)[2] or '/'} HTTP/1.0\r\n"
+        f"Host: {parts.netloc}\r\nContent-Length: {len(body)}\r\n\r\n"
+    )
+    try:
+        with socket.create_connection((parts.hostname, parts.port or 443), timeout) as plain:
+            sock = context.wrap_socket(plain, server_hostname=parts.hostname) if context else plain
+            with sock, sock.makefile("rb") as stream:
+                sock.sendall(head.encode() + body)
+                response = stream.read(_MAX_RESPONSE_BYTES).decode(errors="replace")
+    except OSError as error:
+        refused = isinstance(error, ConnectionRefusedError)
+        return {"url": url, "status": 0, "text": str(error), "refused": refused}
+    if not (status := re.match(r"HTTP/\S+ (\d+)", response)):
+        return {"url": url, "status": 0, "text": "connection closed without an HTTP response"}
+    return {"url": url, "status": int(status[1]), "text": response.partition("\r\n\r\n")[2]}
 
 
 def find_processes(names: Container[str]) -> Iterator[tuple[str, str, str, int]]:

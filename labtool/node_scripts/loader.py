@@ -1,51 +1,69 @@
-"""Returns the source of a script in a form that runs on a node, where labtool is not installed."""
+"""Calls a function of a script on a node, where labtool is not installed.
+
+This is the only calling convention: a top-level function takes JSON data, and its result is printed
+as JSON. A script imports only the standard library and, with `from labtool.… import NAME`, names of
+other scripts.
+"""
 
 from __future__ import annotations
 
 import functools
 import json
 import re
-from collections.abc import Mapping, Sequence
+import sys
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
-from types import ModuleType
+from typing import Any
 
-_HELPERS = Path(__file__).with_name("helpers.py")
-_HELPERS_IMPORT = re.compile(
-    r"^from labtool\.node_scripts\.helpers import (?:\([^)]*\)|.*)$", re.MULTILINE
-)
-_FUTURE_IMPORT = "from __future__ import annotations\n"
-# Runs each script in its own namespace and thread. The facts of a script that fails stay unknown.
-_COLLECT = """import json, sys, threading
-facts, threads = {}, []
-def run(script):
-    try:
-        facts.update(script["collect"](json.loads(sys.argv[1])))
-    except Exception as error:
-        facts.setdefault("errors", []).append(repr(error))
-for source in sys.argv[2:]:
-    script = {"__name__": "labtool_probe"}
-    exec(source, script)
-    threads.append(threading.Thread(target=run, args=(script,)))
-    threads[-1].start()
-for thread in threads:
-    thread.join()
-print(json.dumps(facts))
+from labtool.node_scripts import helpers
+
+# Python in isolated mode, without site packages, and without writing bytecode files.
+PYTHON = ("python3", "-ISB")
+# On a container node with cgroup v1, each thread of a command has half the CPU weight of all pods
+# together. This reduces it to a twentieth, which is still enough on a node that pods keep busy.
+LOW_PRIORITY = ("nice", "-n10")
+# A function that returns facts about its node.
+Collector = Callable[[dict[str, Any]], dict[str, Any]]
+
+_IMPORT = re.compile(r"^from (labtool\.[\w.]+) import ", re.MULTILINE)
+# A normal exit would spend more time on freeing the modules than most scripts need to run.
+_PROGRAM = """import json, os, sys
+for name, source in {sources!r}.items():
+    sys.modules[name] = type(sys)(name)
+    exec(compile(source, name, "exec"), vars(sys.modules[name]))
+print(json.dumps(sys.modules[{module!r}].{function}(*json.loads({arguments!r}))), flush=True)
+os._exit(0)
 """
 
 
 @functools.cache
-def script_source(script: ModuleType) -> str:
-    """Return a module's source, with its import of the helpers replaced by their code.
-
-    The module may import only the standard library and, in one top-level statement without `as`,
-    names from `labtool.node_scripts.helpers`. It must not redefine any name of the helpers.
-    """
-    source = Path(str(script.__file__)).read_text(encoding="utf-8")
-    # A __future__ import is valid only at the start of a file, where the script has its own.
-    helpers = _HELPERS.read_text(encoding="utf-8").partition(_FUTURE_IMPORT)[2]
-    return _HELPERS_IMPORT.sub(lambda _: helpers, source, count=1)
+def _source(module: str) -> str:
+    return Path(str(sys.modules[module].__file__)).read_text(encoding="utf-8")
 
 
-def collector_command(scripts: Sequence[ModuleType], request: Mapping[str, object]) -> list[str]:
-    """Return a command that calls `collect(request)` of each script and prints all results."""
-    return ["python3", "-ISc", _COLLECT, json.dumps(request), *map(script_source, scripts)]
+def _with_imports(modules: Iterable[str]) -> Iterator[str]:
+    """Yield each script after those that it imports."""
+    for module in modules:
+        yield from _with_imports(_IMPORT.findall(_source(module)))
+        yield module
+
+
+def program(function: Callable[..., Any], *arguments: Any, also: Iterable[str] = ()) -> str:
+    """Return Python source that prints the function's result. `also` names more scripts to load."""
+    return _PROGRAM.format(
+        sources={name: _source(name) for name in _with_imports([function.__module__, *also])},
+        module=function.__module__,
+        function=function.__name__,
+        arguments=json.dumps(arguments),
+    )
+
+
+def command(function: Callable[..., Any], *arguments: Any, also: Iterable[str] = ()) -> list[str]:
+    """Return a command that runs `program`, with a lower priority than the cluster."""
+    return [*LOW_PRIORITY, *PYTHON, "-c", program(function, *arguments, also=also)]
+
+
+def collector_command(functions: Sequence[Collector], request: dict[str, Any]) -> list[str]:
+    """Return a command that calls each function with the request, and prints all results."""
+    names = [(function.__module__, function.__name__) for function in functions]
+    return command(helpers.gather, names, request, also=(module for module, _ in names))

@@ -15,13 +15,11 @@ from typing import Any
 from labtool import process
 from labtool.errors import ProviderError
 from labtool.machines import Provider
-from labtool.node_scripts.loader import script_source
+from labtool.node_scripts import loader
 from labtool.observe import node_agent
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 
-# Reads the agent's source code from the first line of stdin, as a JSON string, and runs it.
-_BOOTSTRAP = "import json,sys;exec(json.loads(sys.stdin.readline()))"
 _TIMEOUT_SECONDS = 20
 
 
@@ -30,9 +28,7 @@ class Agent:
 
     def __init__(self, topology: Topology, provider: Provider, node: Node) -> None:
         self.node = node
-        # `patience` is the lab's timeout multiplier.
-        settings = (topology.loopback, str(topology.patience))
-        command = ["python3", "-ISc", _BOOTSTRAP, "labtool-observe", *settings]
+        command = loader.command(node_agent.serve, topology.loopback, topology.patience)
         self._socket, remote = socket.socketpair()
         self._socket.settimeout(_TIMEOUT_SECONDS * topology.patience)
         with remote:
@@ -45,8 +41,6 @@ class Agent:
                 start_new_session=True,
             )
         self._responses = self._socket.makefile("rb")
-        with suppress(OSError):  # If this fails, the first `call` reports the failure.
-            self._send(script_source(node_agent))
 
     def call(self, method: str, *arguments: Any) -> Any:
         """Call a method of `node_agent.NodeAgent`.
@@ -55,16 +49,13 @@ class Agent:
             ProviderError: the node is unreachable, or the request failed there.
         """
         try:
-            self._send([method, arguments])
+            self._socket.sendall(json.dumps([method, arguments]).encode() + b"\n")
             response = json.loads(self._responses.readline())
         except (OSError, ValueError) as error:
             raise ProviderError(f"node {self.node.name} does not respond") from error
         if "error" in response:
             raise ProviderError(f"{method} failed on {self.node.name}", cause=response["error"])
         return response["result"]
-
-    def _send(self, value: Any) -> None:
-        self._socket.sendall(json.dumps(value).encode() + b"\n")
 
     def close(self) -> None:
         """Stop the agent."""

@@ -341,10 +341,9 @@ class NodeAgent:
         return ""
 
 
-def main() -> None:
-    """Serve requests. The last two arguments are the loopback address and a timeout multiplier."""
-    *_, loopback, patience = sys.argv
-    socket.setdefaulttimeout(_TIMEOUT_SECONDS * int(patience))
+def serve(loopback: str, patience: int) -> None:
+    """Respond to requests until standard input closes."""
+    socket.setdefaulttimeout(_TIMEOUT_SECONDS * patience)
     agent = NodeAgent(loopback)
     for line in sys.stdin:
         method, arguments = json.loads(line)
@@ -354,7 +353,3 @@ def main() -> None:
             response = {"error": f"{type(error).__name__}: {error}"}
         sys.stdout.write(json.dumps(response) + "\n")
         sys.stdout.flush()
-
-
-if __name__ == "__main__":
-    main()

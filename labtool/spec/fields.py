@@ -22,7 +22,9 @@ _GROUP_AND_OTHERS = stat.S_IRWXG | stat.S_IRWXO
 class Strict(BaseModel):
     """An immutable lab.yaml section that rejects unknown fields."""
 
-    model_config = ConfigDict(extra="forbid", frozen=True, str_strip_whitespace=True)
+    model_config = ConfigDict(
+        extra="forbid", frozen=True, str_strip_whitespace=True, defer_build=True
+    )
 
     @model_validator(mode="before")
     @classmethod

@@ -1,6 +1,6 @@
 """Decides when the web UI diagnoses the lab, and shares the result between all pages.
 
-A diagnosis takes about one CPU second per node. Only a page's request starts one, so nothing runs
+A diagnosis takes about a CPU second. Only a page's request starts one, so nothing runs
 while no page shows the Cluster view.
 """
 

@@ -3,7 +3,6 @@
 import copy
 import json
 from dataclasses import asdict, fields, replace
-from unittest.mock import MagicMock
 
 import pytest
 import recordings
@@ -490,19 +489,6 @@ def test_unready_workload_of_the_user_is_a_note_and_never_a_cause(lab):
         "labtool explain lab deployment/web -n shop"
     ]
     assert "web" not in diagnosis.causes[0].what
-
-
-@pytest.mark.parametrize(
-    ("slow", "previous", "count"), [(1, 0, 2), (2, 0, 2), (1, 1, 1), (0, 0, 1)]
-)
-def test_new_timeout_is_observed_again_before_it_is_reported(lab, slow, previous, count):
-    lab.m2["components"]["kube-apiserver"]["health"].update(status=0, text="timed out")
-    timed_out = Observation.from_dict(lab.data)
-    observer = MagicMock()
-    observer.observe.side_effect = [timed_out] * slow + [HEALTHY]
-    result = examine.observe_in_detail(TOPOLOGY, observer, timed_out if previous else HEALTHY)
-    assert observer.observe.call_count == count
-    assert (result is timed_out) == (slow + previous == 2)
 
 
 def test_unit_that_exits_after_an_ordinary_error_is_quoted():

@@ -4,13 +4,13 @@ import json
 import socket
 import subprocess
 import threading
-import types
 
 import pytest
 
 from labtool.diagnosis import upstream_errors
 from labtool.diagnosis.observation import Instance
 from labtool.diagnosis.probes import components, files, network
+from labtool.node_scripts.helpers import http_request
 from labtool.node_scripts.loader import collector_command
 
 
@@ -67,14 +67,34 @@ def test_referenced_paths_include_the_source_of_a_mounted_file():
     assert files._referenced_paths(manifest) == {"/in/a.yaml", "/in", "/srv/out", "/srv/out/a.yaml"}
 
 
-def test_probe_that_fails_leaves_the_facts_of_the_others(tmp_path):
-    scripts = []
-    for name, body in (("good", "return {'echo': request}"), ("bad", "raise KeyError('x')")):
-        scripts.append(types.ModuleType(name))
-        scripts[-1].__file__ = str(tmp_path / f"{name}.py")
-        (tmp_path / f"{name}.py").write_text(f"def collect(request):\n    {body}\n")
-    output = subprocess.check_output(collector_command(scripts, {"a": 1}))
-    assert json.loads(output) == {"echo": {"a": 1}, "errors": ["KeyError('x')"]}
+def test_probe_that_fails_leaves_the_facts_of_the_others():
+    command = collector_command([files.inspect, network.inspect], {"kubeconfigs": {}})
+    facts = json.loads(subprocess.check_output(command))
+    assert facts == {"kubeconfigs": {}, "errors": ["KeyError('timeout')"]}
+
+
+@pytest.mark.parametrize(
+    ("response", "status", "text"),
+    [
+        (b"HTTP/1.0 500 Oops\r\nA: b\r\n\r\n[-]etcd\r\n\r\nfailed", 500, "[-]etcd\r\n\r\nfailed"),
+        (b"SSH-2.0\r\n", 0, "connection closed without an HTTP response"),
+        (None, 0, "timed out"),
+    ],
+)
+def test_http_request_returns_the_status_and_the_body(response, status, text):
+    with socket.create_server(("127.0.0.1", 0)) as server:
+
+        def respond():
+            with server.accept()[0] as client:
+                if client.recv(4096).startswith(b"GET /readyz?verbose HTTP/1.0\r\n"):
+                    client.sendall(response)
+
+        if response:
+            threading.Thread(target=respond, daemon=True).start()
+        url = f"http://127.0.0.1:{server.getsockname()[1]}/readyz?verbose"
+        result = http_request(url, 10 if response else 0.2)
+    assert (result["status"], result["text"]) == (status, text)
+    assert http_request(url, 10)["refused"]
 
 
 @pytest.mark.parametrize(("sandboxes", "stale"), [("aaa\nccc\n", 2), ("", None)])

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import sys
-import threading
 import time
 from typing import Any
 
@@ -98,7 +97,8 @@ def watched(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
     holder = {"pid": 1, "command": ["load", "whole"], "seconds": 3.0}
     monkeypatch.setattr(_labs, "find", find)
-    monkeypatch.setattr(collect, "observe", lambda *_, **__: observation)
+    monkeypatch.setattr(collect, "node_states", lambda *_: observation)
+    monkeypatch.setattr(collect.Observer, "health", lambda _: observation)
     monkeypatch.setattr(operations, "lock_holder", lambda _: holder)
     monkeypatch.setattr(time, "sleep", lambda _: None)
     return ends
@@ -165,27 +165,6 @@ def test_api_that_serves_requests_is_not_ready_if_all_servers_fail_readyz(unread
     for node in unready:
         data["nodes"][node]["components"]["kube-apiserver"]["health"]["status"] = 500
     assert status._api_state(topology, Observation.from_dict(data)) == state
-
-
-def test_second_observation_does_not_wait_for_a_node_that_still_hangs(monkeypatch):
-    topology, healthy = recordings.load("healthy")
-    release = threading.Event()
-
-    def probe(_topology, _provider, node, _request):
-        if node.name == "m2":
-            release.wait(60)
-        return healthy.nodes[node.name]
-
-    monkeypatch.setattr(collect, "_node_facts", probe)
-    monkeypatch.setattr(api_facts, "collect", lambda *_, **__: healthy.api)
-    observer = collect.Observer(topology, None, Observation(healthy.states))
-    try:
-        monkeypatch.setattr(collect, "_NODE_SECONDS", 0.5)
-        observer.observe(detailed=False)
-        monkeypatch.setattr(collect, "_NODE_SECONDS", 120)
-        assert healthy.nodes.keys() - observer.observe(detailed=True).nodes.keys() == {"m2"}
-    finally:
-        release.set()
 
 
 def test_only_the_workloads_that_lack_ready_pods_are_listed():

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from labtool.node_scripts.loader import script_source
+from labtool.node_scripts.loader import program
 from labtool.pki import Store
 from labtool.pki.cert_specs import identity_leaves
 from labtool.verify.probing import probe
@@ -58,9 +58,9 @@ def server() -> Iterator[int]:
 def test_verify_probe_runs_as_standalone_script() -> None:
     """Nodes do not have labtool installed."""
     jobs = {"a": {"kind": "run", "argv": ["echo", "hello"]}, "clock": {"kind": "clock"}}
-    source = script_source(probe)
+    source = program(probe.run_jobs, jobs)
     process = subprocess.run(
-        [sys.executable, "-I", "-S", "-c", source, json.dumps(jobs)],
+        [sys.executable, "-I", "-S", "-c", source],
         capture_output=True,
         text=True,
         check=True,

@@ -3,21 +3,22 @@
 from __future__ import annotations
 
 import contextlib
-import http.client
 import json
 import re
 import socket
 import ssl
 import time
 import urllib.parse
-from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from labtool.node_scripts.helpers import (
     command_line,
     command_output,
+    concurrently,
     find_processes,
+    http_request,
     read_text,
     ticks_to_epoch,
 )
@@ -30,49 +31,20 @@ _PLUGIN = re.compile(r" id=io\.containerd\.\S+ type=\S+$")
 _INFO = re.compile(r'^(I\d{4} |\[INFO\]|\s|$)|level"?[:=]"?(info|debug)|\[INFO\]')
 _FIRST_LINES, _LAST_LINES, _LINE_LENGTH, _TAIL_BYTES = 5, 30, 900, 1 << 18
 _NEW_SECONDS = 60
-
-
-def _request(
-    url: str, timeout: float, context: ssl.SSLContext | None = None, body: bytes | None = None
-) -> dict[str, Any]:
-    """Send an HTTP request. The status is 0 if there is no response."""
-    parts = urllib.parse.urlsplit(url)
-    if parts.scheme == "https" and context is None:
-        # Health endpoints are anonymous, and some have a certificate that exists only in memory.
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    connection = (
-        http.client.HTTPSConnection(parts.netloc, timeout=timeout, context=context)
-        if context
-        else http.client.HTTPConnection(parts.netloc, timeout=timeout)
-    )
-    try:
-        connection.request("POST" if body else "GET", url.partition(parts.netloc)[2], body)
-        response = connection.getresponse()
-        text = response.read(1 << 16).decode(errors="replace")
-    except (OSError, http.client.HTTPException) as error:
-        return {
-            "url": url,
-            "status": 0,
-            "text": str(error),
-            "refused": isinstance(error, ConnectionRefusedError),
-        }
-    finally:
-        connection.close()
-    return {"url": url, "status": response.status, "text": text}
+_OK = 200
 
 
 def _health(url: str, pid: str, timeout: float) -> dict[str, Any]:
     """Query a health endpoint. If it has moved, look for it on the process's other ports."""
-    result = _request(url, timeout)
+    result = http_request(url, timeout)
     if not (pid and result.pop("refused", False)):
         return result
     parts = urllib.parse.urlsplit(url)
     for line in command_output("ss", "-Hlntp", timeout=timeout).splitlines():
         address = re.sub(r"^(\*|0\.0\.0\.0|\[::\]):", "localhost:", line.split()[3])
         if f"pid={pid}," in line and not address.endswith(f"localhost:{parts.port}"):
-            moved = _request(parts._replace(netloc=address).geturl(), timeout / 4)
-            if moved["status"] == http.HTTPStatus.OK:
+            moved = http_request(parts._replace(netloc=address).geturl(), timeout / 4)
+            if moved["status"] == _OK:
                 return moved
     return result
 
@@ -96,8 +68,8 @@ def _etcd(address: str, timeout: float) -> dict[str, Any]:
         return {"error": f"cannot load {_ETCD_PKI}/healthcheck-client.crt: {error}"}
     view: dict[str, Any] = {}
     for key, path in (("status", "maintenance/status"), ("members", "cluster/member/list")):
-        response = _request(f"https://{address}/v3/{path}", timeout, context, b"{}")
-        if response["status"] != http.HTTPStatus.OK:
+        response = http_request(f"https://{address}/v3/{path}", timeout, context, b"{}")
+        if response["status"] != _OK:
             return {**view, "error": response["text"]}
         view[key] = json.loads(response["text"])
     return view
@@ -233,10 +205,9 @@ def _journal(unit: str, timeout: float) -> list[tuple[float, str]]:
 
 
 def _instance(
-    component: dict[str, Any], processes: list[dict[str, Any]], request: dict[str, Any]
+    component: dict[str, Any], processes: list[dict[str, Any]], timeout: float, *, detailed: bool
 ) -> dict[str, Any]:
     """Return the facts about one component, except for its unit and containers."""
-    timeout = request["timeout"]
     pod = _newest_pod(component["pods"]) if component["pods"] else None
     name, _, uid = pod.name.rpartition("_") if pod else ("", "", "")
     # A second scheduler, for example, has the same process name but belongs to another pod.
@@ -248,46 +219,53 @@ def _instance(
         facts["health"] = _health(url, process["pid"] if process else "", timeout)
     # Only its log and exit codes show whether a new or unhealthy container is failing.
     is_new = process and time.time() - process["started"] < _NEW_SECONDS
-    is_unhealthy = url and facts["health"]["status"] != http.HTTPStatus.OK
-    if pod and (request["detailed"] or is_new or is_unhealthy):
+    is_unhealthy = url and facts["health"]["status"] != _OK
+    if pod and (detailed or is_new or is_unhealthy):
         facts["log"] = _pod_log(pod)
-    elif request["detailed"] and not component["pods"]:
+    elif detailed and not component["pods"]:
         facts["log"] = _journal(component["name"], timeout)
     return facts
 
 
-def collect(request: dict[str, Any]) -> dict[str, Any]:
+def query_members(request: dict[str, Any]) -> dict[str, Any]:
+    """Return etcd's view of its members, and HAProxy's view of the API servers."""
+    etcd, haproxy, timeout = request["etcd"], request["haproxy"], request["timeout"]
+    return {
+        "time": time.time(),
+        "etcd": _etcd(_client_address(etcd), timeout) if etcd else None,
+        "haproxy": http_request(haproxy, timeout)["text"] if haproxy else None,
+    }
+
+
+def collect(request: dict[str, Any], *, detailed: bool = False) -> dict[str, Any]:
     """Return the facts about the components in the request."""
     components, timeout = request["components"], request["timeout"]
     processes = _processes({component["process"] for component in components})
     has_pods = any(component["pods"] for component in components)
-    with ThreadPoolExecutor(16) as pool:
-        units = pool.submit(_units, [c["name"] for c in components if not c["pods"]], timeout)
-        listed = pool.submit(_list_containers, timeout) if has_pods else None
-        etcd = (
-            pool.submit(_etcd, _client_address(request["etcd"]), timeout)
-            if request["etcd"]
-            else None
-        )
-        stats = pool.submit(_request, request["haproxy"], timeout) if request["haproxy"] else None
-        instances = {c["name"]: pool.submit(_instance, c, processes, request) for c in components}
-    facts = {name: instance.result() for name, instance in instances.items()}
-    containers = listed.result().get("containers") if listed else None
-
-    def complete(name: str) -> None:
-        instance = facts[name]
-        instance["unit"], uid = (units.result() or {}).get(name), instance.pop("uid")
-        if containers is not None:
-            needs_exit_codes = request["detailed"] or bool(instance.get("log"))
-            instance["containers"] = _containers(containers, uid, timeout * needs_exit_codes)
-
-    with ThreadPoolExecutor(16) as pool:
-        list(pool.map(complete, facts))
+    units, listed, members, *instances = concurrently(
+        [
+            partial(_units, [c["name"] for c in components if not c["pods"]], timeout),
+            partial(_list_containers, timeout) if has_pods else dict,
+            partial(query_members, request),
+            *(partial(_instance, c, processes, timeout, detailed=detailed) for c in components),
+        ]
+    )
+    facts = {c["name"]: instance for c, instance in zip(components, instances)}  # noqa: B905
+    for name, instance in facts.items():
+        instance["unit"], uid = (units or {}).get(name), instance.pop("uid")
+        if "containers" in listed:
+            needs_exit_codes = detailed or bool(instance.get("log"))
+            seconds = timeout * needs_exit_codes
+            instance["containers"] = _containers(listed["containers"], uid, seconds)
     return {
+        **members,
         "time": time.time(),
         "hostname": socket.gethostname(),
         "components": facts,
-        "cri_timed_out": bool(listed and listed.result().get("timed_out")),
-        "etcd": etcd.result() if etcd else None,
-        "haproxy": stats.result()["text"] if stats else None,
+        "cri_timed_out": bool(listed.get("timed_out")),
     }
+
+
+def inspect(request: dict[str, Any]) -> dict[str, Any]:
+    """Like `collect`, with the logs and exit codes of a suspect node's components."""
+    return collect(request, detailed=True)

@@ -11,13 +11,16 @@ import socket
 import ssl
 import subprocess
 import urllib.parse
-from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from labtool.node_scripts.helpers import (
+    concurrently,
+    http_request,
     kubeconfig_credentials,
     kubeconfig_values,
+    load_client_certificate,
     pem_certificates,
     read_text,
 )
@@ -146,23 +149,47 @@ def _kubelet_flags_error(text: str, timeout: float) -> str | None:
     return _error_of(["kubelet", "--version", *flags], timeout) if flags else ""
 
 
-def _kubeconfig(path: Path, resource: str, request: dict[str, Any]) -> dict[str, Any]:
+def _kubeconfig(path: Path, resource: str, timeout: float, *, detailed: bool) -> dict[str, Any]:
     """Return a kubeconfig's servers and certificates, and kubectl's error if it does not work."""
-    facts: dict[str, Any] = {
-        "servers": kubeconfig_values(path, "server"),
-        "pem": [pem.decode() for pem in kubeconfig_credentials(path, "client-certificate") if pem],
-        "error": None,
+    servers, modified = kubeconfig_values(path, "server"), path.stat().st_mtime
+    is_recent, error = _last_deployed() < modified, None
+    if detailed or is_recent:
+        is_direct = len(servers) == 1 and not kubeconfig_values(path, "proxy-url")
+        error = _connection_error(servers[0], timeout) if is_direct else ""
+        # Starting kubectl is expensive. It is needed only to parse an edited file, or for an error.
+        if not error and (is_recent or not is_direct or _is_rejected(path, resource, timeout)):
+            argv = ["kubectl", f"--kubeconfig={path}", f"--request-timeout={timeout}s", "get"]
+            error = _error_of([*argv, f"--raw={resource}"], timeout + 0.5)
+    pems = [pem.decode() for pem in kubeconfig_credentials(path, "client-certificate") if pem]
+    return {
+        "servers": servers,
+        "pem": pems,
+        "error": error,
+        "modified": modified,
+        "recent": is_recent,
     }
-    # Starting kubectl is expensive, so a quick observation tests only recently written files.
-    facts["modified"] = path.stat().st_mtime
-    facts["recent"] = _last_deployed() < facts["modified"]
-    if request["detailed"] or facts["recent"]:
-        timeout = request["timeout"]
-        argv = ["kubectl", f"--kubeconfig={path}", f"--request-timeout={timeout}s", "get"]
-        is_direct = len(facts["servers"]) == 1 and not kubeconfig_values(path, "proxy-url")
-        unreachable = _connection_error(facts["servers"][0], timeout) if is_direct else ""
-        facts["error"] = unreachable or _error_of([*argv, f"--raw={resource}"], timeout + 0.5)
-    return facts
+
+
+def _is_rejected(path: Path, resource: str, timeout: float) -> bool:
+    """Return whether the server of a kubeconfig rejects its credentials, or is not trusted."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    try:
+        authorities = b"".join(kubeconfig_credentials(path, "certificate-authority"))
+        context.load_verify_locations(cadata=authorities.decode())
+        load_client_certificate(context, str(path))
+    except (OSError, ValueError):
+        return True
+    response = http_request(kubeconfig_values(path, "server")[0] + resource, timeout, context)
+    return response["status"] in {401, 403} or "[SSL" in response["text"]
+
+
+def _kubeconfigs(request: dict[str, Any], *, detailed: bool) -> dict[str, dict[str, Any]]:
+    def test(path: str) -> tuple[str, dict[str, Any]]:
+        resource, timeout = request["kubeconfigs"][path], request["timeout"]
+        return path, _kubeconfig(Path(path), resource, timeout, detailed=detailed)
+
+    present = filter(os.path.isfile, request["kubeconfigs"])
+    return dict(concurrently(partial(test, path) for path in present))
 
 
 def _connection_error(url: str, timeout: float) -> str:
@@ -196,22 +223,24 @@ def _disks() -> dict[str, dict[str, Any]]:
 
 
 def collect(request: dict[str, Any]) -> dict[str, Any]:
-    """Return the facts about the node's files."""
-    present = {path: url for path, url in request["kubeconfigs"].items() if Path(path).is_file()}
-    with ThreadPoolExecutor(8) as pool:
-        tests = {p: pool.submit(_kubeconfig, Path(p), url, request) for p, url in present.items()}
-        files = _configuration()
-        for file in (files[path] for path in _KUBELET_FLAG_FILES if path in files):
-            if file["modified"] > _last_deployed():
-                file["error"] = _kubelet_flags_error(file["text"], request["timeout"])
-        paths = {path for file in files.values() for path in _referenced_paths(file["text"])}
-        paths |= {*request["kubeconfigs"], *request["paths"]}
-        paths |= {*map(str, Path("/opt/cni/bin").glob("*"))}
-        facts = {
-            "files": files,
-            "paths": {path: _path_type(Path(path)) for path in sorted(paths)},
-            "certificates": _certificates(),
-            "disks": _disks(),
-            "digests": {p: _digest(p) for p in _SHARED_KEYS if Path(p).is_file()},
-        }
-    return {**facts, "kubeconfigs": {path: test.result() for path, test in tests.items()}}
+    """Return the facts about the node's files. Only edited kubeconfigs are tested."""
+    files = _configuration()
+    for file in (files[path] for path in _KUBELET_FLAG_FILES if path in files):
+        if file["modified"] > _last_deployed():
+            file["error"] = _kubelet_flags_error(file["text"], request["timeout"])
+    paths = {path for file in files.values() for path in _referenced_paths(file["text"])}
+    paths |= {*request["kubeconfigs"], *request["paths"]}
+    paths |= {*map(str, Path("/opt/cni/bin").glob("*"))}
+    return {
+        "files": files,
+        "paths": {path: _path_type(Path(path)) for path in sorted(paths)},
+        "certificates": _certificates(),
+        "disks": _disks(),
+        "digests": {p: _digest(p) for p in _SHARED_KEYS if Path(p).is_file()},
+        "kubeconfigs": _kubeconfigs(request, detailed=False),
+    }
+
+
+def inspect(request: dict[str, Any]) -> dict[str, Any]:
+    """Test all kubeconfigs of a suspect node."""
+    return {"kubeconfigs": _kubeconfigs(request, detailed=True)}

@@ -7,11 +7,11 @@ import json
 import re
 import socket
 import struct
-from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from labtool.node_scripts.helpers import command_output, read_text
+from labtool.node_scripts.helpers import command_output, concurrently, read_text
 
 _RESPONSE_CODES = {0: "", 2: "SERVFAIL", 3: "NXDOMAIN", 5: "REFUSED"}
 _MAX_RULES = 50
@@ -43,14 +43,14 @@ def _query(server: tuple[str, int], name: str, timeout: float) -> str:
     return _RESPONSE_CODES.get(code, f"response code {code}")
 
 
-def _ip(timeout: float, *arguments: str) -> list[dict[str, Any]] | None:
+def _ip(*arguments: str) -> list[dict[str, Any]] | None:
     with contextlib.suppress(ValueError):
-        return list(json.loads(command_output("ip", "-j", *arguments, timeout=timeout)))
+        return list(json.loads(command_output("ip", "-j", *arguments)))
     return None
 
 
-def _interfaces(timeout: float) -> dict[str, dict[str, Any]] | None:
-    links = _ip(timeout, "address")
+def _interfaces() -> dict[str, dict[str, Any]] | None:
+    links = _ip("address")
     if links is None:
         return None
     return {
@@ -65,9 +65,9 @@ def _interfaces(timeout: float) -> dict[str, dict[str, Any]] | None:
     }
 
 
-def _listeners(timeout: float) -> list[dict[str, Any]]:
+def _listeners() -> list[dict[str, Any]]:
     pattern = r'(?m)^(\w+) +\S+ +\d+ +\d+ +(\S+):(\d+) +\S+ +users:\(\("([^"]+)",pid=(\d+)'
-    rows = re.findall(pattern, command_output("ss", "-Hlntup", timeout=timeout))
+    rows = re.findall(pattern, command_output("ss", "-Hlntup"))
     return [
         {"protocol": protocol, "address": address, "port": int(port), "process": name, "pid": pid}
         for protocol, address, port, name, pid in rows
@@ -76,12 +76,12 @@ def _listeners(timeout: float) -> list[dict[str, Any]]:
 
 def _firewall(request: dict[str, Any]) -> list[dict[str, Any]]:
     """Return the rules and policies that drop packets, except those of Kubernetes and the CNI."""
-    own, timeout, rules = tuple(request["own_chains"]), request["timeout"], []
+    own, rules = tuple(request["own_chains"]), []
     programs = ["iptables", "ip6tables"]
     if read_text("/proc/net/ip_tables_names"):
         programs.append("iptables-legacy")
     for program in programs:
-        saved = command_output(f"{program}-save", "-c", timeout=timeout)
+        saved = command_output(f"{program}-save", "-c")
         for chain, packets in re.findall(r"(?m)^:(\S+) DROP \[(\d+):", saved):
             rules.append((f"{program} -P {chain} DROP", packets, f"{program}-save -c"))
         drops = re.findall(r"(?m)^\[(\d+):\d+\] (-A (\S+) .*-j (?:DROP|REJECT).*)$", saved)
@@ -90,9 +90,7 @@ def _firewall(request: dict[str, Any]) -> list[dict[str, Any]]:
             for packets, rule, chain in drops
             if not chain.startswith(own) and not any(f'"{prefix}' in rule for prefix in own)
         ]
-    tables = re.findall(
-        r"table (\w+) (\S+)", command_output("nft", "list", "tables", timeout=timeout)
-    )
+    tables = re.findall(r"table (\w+) (\S+)", command_output("nft", "list", "tables"))
     for family, table in tables:
         from_iptables = family != "inet" and table in {"filter", "nat", "mangle", "raw"}
         if not from_iptables and not table.startswith(tuple(request["own_tables"])):
@@ -121,37 +119,38 @@ def _stale_addresses(timeout: float) -> dict[str, int] | None:
     return {directory: stale.count(directory) for directory in set(stale)}
 
 
+def send_requests(request: dict[str, Any]) -> dict[str, Any]:
+    """Test the node's connections to other nodes, through the tunnel, and to the DNS Service."""
+    timeout, tunnel = request["timeout"], request.get("tunnel") or {"devices": ()}
+    routes = [route for family in request["families"] for route in _ip(family, "route") or ()]
+    tunneled = (route for route in routes if route.get("dev") in tunnel["devices"])
+    gateways = [route["gateway"] for route in tunneled if "gateway" in route]
+    tests = [
+        *(partial(_connect, t["host"], t["port"], timeout) for t in request["connect"]),
+        *(partial(_query, (q["host"], 53), q["name"], timeout) for q in request["resolve"]),
+        *(partial(_connect, gateway, tunnel["port"], timeout) for gateway in gateways),
+    ]
+    errors = iter(concurrently(tests))
+    return {
+        "routes": routes,
+        "connections": [{**target, "error": next(errors)} for target in request["connect"]],
+        "queries": [{**query, "error": next(errors)} for query in request["resolve"]],
+        "tunnels": {gateway: next(errors) for gateway in gateways},
+    }
+
+
 def collect(request: dict[str, Any]) -> dict[str, Any]:
     """Return the facts about the node's network."""
-    timeout = request["timeout"]
-    with ThreadPoolExecutor(32) as pool:
-        connections = [
-            (t, pool.submit(_connect, t["host"], t["port"], timeout)) for t in request["connect"]
-        ]
-        queries = [
-            (q, pool.submit(_query, (q["host"], 53), q["name"], timeout))
-            for q in request["resolve"]
-        ]
-        stale = pool.submit(_stale_addresses, timeout) if request.get("detailed") else None
-        routes = [r for family in request["families"] for r in _ip(timeout, family, "route") or ()]
-        tunnel = request.get("tunnel") or {"devices": ()}
-        tunnels = {
-            route["gateway"]: pool.submit(_connect, route["gateway"], tunnel["port"], timeout)
-            for route in routes
-            if route.get("dev") in tunnel["devices"] and "gateway" in route
-        }
-        facts = {
-            "interfaces": _interfaces(timeout),
-            "routes": routes,
-            "listeners": _listeners(timeout),
-        }
     return {
-        **facts,
-        "connections": [{**target, "error": result.result()} for target, result in connections],
-        "queries": [{**query, "error": result.result()} for query, result in queries],
-        "tunnels": {address: result.result() for address, result in tunnels.items()},
-        "stale_addresses": stale.result() if stale else None,
-        # Read the counters last, so that they include the test connections.
+        **send_requests(request),
+        "interfaces": _interfaces(),
+        "listeners": _listeners(),
+        # The counters include the test connections.
         "firewall": _firewall(request),
         "queueing": re.findall(r"(?m)^qdisc (?:netem|tbf) .*$", command_output("tc", "qdisc")),
     }
+
+
+def inspect(request: dict[str, Any]) -> dict[str, Any]:
+    """Return the details of a suspect node."""
+    return {"stale_addresses": _stale_addresses(request["timeout"])}

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from labtool.etcd import remote_call
 from labtool.etcd.drill import shaper
 from labtool.etcd.drill.shaper import Shape
 from labtool.etcd.drill.timed_faults import NETWORK_UNIT, NodeFault
+from labtool.node_scripts import loader
 from labtool.plan.node import PEER_PORT
 
 _TABLE = "inet labtool_drill"
@@ -53,14 +53,14 @@ def shaped(peers: Mapping[str, Shape]) -> NodeFault:
     queues = dict(enumerate(peers, _FIRST_QUEUE))
     # More kernels have iptables' NFQUEUE target than nftables' queue statement.
     iptables = f"{'ip6tables' if any(':' in a for a in peers) else 'iptables'} -w -t mangle"
-    script = remote_call.program(shaper.serve, {q: peers[a] for q, a in queues.items()})
+    script = loader.program(shaper.serve, {q: peers[a] for q, a in queues.items()})
     rules = (
         f"{iptables} -A {_CHAIN} -d {address} -p tcp --{end} {PEER_PORT} "
         f"-j NFQUEUE --queue-num {queue} --queue-bypass"
         for queue, address in queues.items()
         for end in _PORT_FIELDS
     )
-    python = " ".join(remote_call.PYTHON)
+    python = " ".join(loader.PYTHON)
     shaper_is_ready = f"grep -qs '^ *{max(queues)} ' /proc/net/netfilter/nfnetlink_queue"
     inject_commands = [
         f"cat >{_SCRIPT} <<'END_OF_SCRIPT'\n{script}END_OF_SCRIPT",

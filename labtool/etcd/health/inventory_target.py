@@ -20,7 +20,7 @@ from labtool import parallel, process
 from labtool.errors import LabtoolError
 from labtool.etcd.health import node_facts, node_probe
 from labtool.etcd.health.node_facts import ZONE_LABEL, NodeFacts
-from labtool.etcd.remote_call import PYTHON, Python, call
+from labtool.etcd.remote_call import Python, call
 from labtool.etcd.target import Target
 from labtool.etcd_client import port_probe
 from labtool.etcd_client.credentials import ClientTLS
@@ -29,6 +29,7 @@ from labtool.machines.remote import ansible_inventory, connection, ssh_config
 from labtool.machines.remote.ansible_inventory import Host
 from labtool.machines.remote.groups import describe_unused
 from labtool.machines.remote.layout import MissingRoleError
+from labtool.node_scripts.loader import PYTHON
 from labtool.plan.components import Role
 
 

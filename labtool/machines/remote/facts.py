@@ -22,7 +22,7 @@ from labtool.host.kernel import KernelFacts, proxy_facts
 from labtool.machines.remote import conflicts, probe
 from labtool.machines.remote.connection import Connection
 from labtool.machines.remote.hosts import RemoteHost
-from labtool.node_scripts.loader import script_source
+from labtool.node_scripts import loader
 from labtool.parallel import each
 from labtool.plan.components import CLUSTER, Role
 from labtool.spec import names
@@ -198,7 +198,7 @@ def _run_probe(connection: Connection) -> Facts:
     probe_started = time.time()
     # The extra time that `sudo true` took, compared with the plain command before it.
     sudo_delay = max(probe_started - logged_in - (logged_in - started), 0) if sudo else 0
-    script = script_source(probe).encode()
+    script = loader.program(probe.collect).encode()
     if sudo:
         result = connection.run(["python3", "-"], script)
     else:

@@ -1,4 +1,4 @@
-"""Prints facts about a host as one JSON object. This script runs on the host itself.
+"""Collects facts about a host. This script runs on the host itself.
 
 facts.py sends it over SSH, and uses the output to check that a lab can be created there. It uses
 only the distribution's Python, the standard library and kernel interfaces, because a stock
@@ -12,15 +12,14 @@ import contextlib
 import fcntl
 import gzip
 import hashlib
-import json
 import platform
 import re
 import shutil
 import socket
 import struct
-import sys
 import time
 from pathlib import Path
+from typing import Any
 
 from labtool.node_scripts.helpers import command_output, read_text
 
@@ -166,12 +165,12 @@ def kernel(root: str = "") -> dict[str, str]:
     }
 
 
-def main() -> None:
-    """Print all facts as JSON."""
+def collect() -> dict[str, Any]:
+    """Return all facts."""
     os_release = release()
     disk = shutil.disk_usage("/var")
     cluster_files = [str(path) for pattern in CLUSTER_FILES for path in Path("/").glob(pattern)]
-    facts = {
+    return {
         "hostname": socket.gethostname(),
         "machine_id": read_text("/etc/machine-id").strip(),
         "architecture": platform.machine(),
@@ -200,8 +199,3 @@ def main() -> None:
         "clusters": cluster_files,
         "engines": [f"/{path}" for path in ENGINE_FILES if Path("/", path).exists()],
     }
-    json.dump(facts, sys.stdout)
-
-
-if __name__ == "__main__":
-    main()

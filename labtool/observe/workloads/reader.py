@@ -9,7 +9,7 @@ from typing import Any
 
 from labtool.errors import ProviderError
 from labtool.machines import Provider
-from labtool.node_scripts.loader import script_source
+from labtool.node_scripts import loader
 from labtool.observe.api import Api, Json, resource_path
 from labtool.plan.topology import Topology
 from labtool.verify.probing import probe
@@ -118,11 +118,9 @@ class LabReader:
         if node is None:
             return {}
         enter = ["sh", "-euc", _ENTER, "labtool-explain", uid] if uid else []
-        script = ["python3", "-ISc", script_source(probe), json.dumps({"job": job})]
+        script = loader.command(probe.run_jobs, {"job": job}, topology.patience)
         try:
-            output = self._provider.execute(
-                topology, node, [*enter, *script, str(topology.patience)]
-            )
+            output = self._provider.execute(topology, node, [*enter, *script])
             result: Json = json.loads(output.output)["job"]
         except (ProviderError, ValueError):
             return {}

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import base64
 import json
+import math
 import shlex
 import threading
 import time
@@ -25,7 +26,7 @@ from testinfra.modules.file import File
 
 from labtool.diagnosis.model import Kind, Part
 from labtool.diagnosis.upstream_errors import command_kind
-from labtool.node_scripts.loader import script_source
+from labtool.node_scripts import loader
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.spec.networks import in_url
@@ -49,16 +50,14 @@ def run_probe(topology: Topology, node: Node, probe_jobs: Jobs) -> dict[str, Any
     Raises:
         CheckFailed: the node did not respond.
     """
-    line = shlex.join(
-        ["python3", "-c", script_source(probe), json.dumps(probe_jobs), str(topology.patience)]
-    )
+    line = shlex.join(loader.command(probe.run_jobs, probe_jobs, topology.patience))
     # PYTEST_HOSTS holds the connections given with `pytest --hosts`, which may use Ansible.
     if node.machine in PYTEST_HOSTS:  # Ansible would take the script's braces for a template
         line = f"echo {base64.b64encode(line.encode()).decode()} | base64 -d | sh"
     # SSH hosts have their own CPUs.
     with _PROBE_SLOTS if topology.capabilities(node).has_container else nullcontext():
         sent, result = _send(topology, node, line)
-        if result.rc == 0 and not str(result.stdout).endswith("}"):
+        if result.rc == 0 and not str(result.stdout).endswith("}\n"):
             # `docker exec` occasionally loses output (github.com/moby/moby/issues/27289).
             sent, result = _send(topology, node, line)
     if result.rc != 0:
@@ -84,14 +83,16 @@ class ProbeRun:
         self._deadline = time.monotonic() + self._seconds
         self._future = background(run_probe, topology, node, probe_jobs)
 
-    def results(self) -> dict[str, Any]:
+    def results(self, until: float = math.inf) -> dict[str, Any]:
         """Wait for the probe, and return its results by job key.
 
         Raises:
             CheckFailed: the node did not respond in time.
         """
         try:
-            return self._future.result(timeout=max(self._deadline - time.monotonic(), 0))
+            return self._future.result(
+                timeout=max(min(self._deadline, until) - time.monotonic(), 0)
+            )
         except TimeoutError as error:
             raise unreachable(self._node, f"timed out after {self._seconds:.0f} s") from error
 
@@ -179,11 +180,11 @@ class NodeView:
                 probe_run = ProbeRun(self.topology, self.node, {key: all_jobs[key] for key in new})
                 self._probe_runs |= dict.fromkeys(new, probe_run)
 
-    def settle(self) -> None:
-        """Wait until all started probes have finished, ignoring failures."""
+    def settle(self, until: float = math.inf) -> None:
+        """Wait until all started probes have finished or failed, or until a `time.monotonic()`."""
         for probe_run in set(self._probe_runs.values()):
             with suppress(CheckFailed):
-                probe_run.results()
+                probe_run.results(until)
 
     def __getitem__(self, key: str) -> Any:
         """Return the result of a job, running it first if necessary."""

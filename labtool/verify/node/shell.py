@@ -20,6 +20,7 @@ from labtool.diagnosis.model import NODE, Kind, Part
 from labtool.errors import ProviderError
 from labtool.host import container_exec
 from labtool.machines.remote.connection import Connection
+from labtool.node_scripts.loader import LOW_PRIORITY
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.process import clean_environment
@@ -57,8 +58,9 @@ def node_pipe(topology: Topology, node: Node, cleanup: ExitStack) -> Pipe:
     capabilities = topology.capabilities(node)
     if not capabilities.has_container:
         connection = Connection(node.machine, lab.state(topology) / "ssh_config")
-        return process_pipe(connection.command(["sh"]), cleanup)
-    shell = container_exec.Exec(node.machine, [*capabilities.exec_prefix, "/bin/sh"], stdin=True)
+        return process_pipe(connection.command([*LOW_PRIORITY, "sh"]), cleanup)
+    command = [*capabilities.exec_prefix, *LOW_PRIORITY, "/bin/sh"]
+    shell = container_exec.Exec(node.machine, command, stdin=True)
     cleanup.callback(shell.close)
     cleanup.callback(shell.close_stdin)
     return shell.send, (chunk for _, chunk in shell.frames())

@@ -17,7 +17,6 @@ import concurrent.futures
 import contextlib
 import hashlib
 import http.client
-import json
 import os
 import pathlib
 import socket
@@ -25,7 +24,6 @@ import ssl
 import stat
 import struct
 import subprocess
-import sys
 import time
 import urllib.parse
 from typing import Any
@@ -43,8 +41,8 @@ from labtool.node_scripts.helpers import (
 Job = dict[str, Any]
 Result = dict[str, Any]
 WORKERS = 6
-# The factor by which timeouts are multiplied, from the second command-line argument.
-PATIENCE = int(sys.argv[2]) if __name__ == "__main__" and len(sys.argv) > 2 else 1  # noqa: PLR2004
+# The factor by which timeouts are multiplied. `run_jobs` sets it.
+PATIENCE = 1
 MAX_DIGEST_BYTES = 1_000_000
 # A and AAAA: RFC 1035, 3.2.2, and RFC 3596, 2.1.
 _RECORDS = {socket.AF_INET: 1, socket.AF_INET6: 28}
@@ -397,17 +395,14 @@ def run_job(job: Job) -> Result:
         return {"failed": f"{type(error).__name__}: {error}"}
 
 
-def main(text: str) -> str:
-    """Run a JSON object of jobs in parallel, and return the results as JSON."""
-    jobs = json.loads(text)
+def run_jobs(jobs: dict[str, Job], patience: int = 1) -> Result:
+    """Run jobs in parallel, and return their results by key."""
+    global PATIENCE  # noqa: PLW0603 - the process runs only this batch
+    PATIENCE = patience
     with concurrent.futures.ThreadPoolExecutor(WORKERS) as pool:
         results = dict(zip(jobs, pool.map(run_job, jobs.values())))  # noqa: B905
     if "clock" in results:
         # Record the end time too. The other jobs take seconds, which could hide a clock that is
         # ahead.
         results["clock"]["end"] = time.time()
-    return json.dumps(results)
-
-
-if __name__ == "__main__":
-    sys.stdout.write(main(sys.argv[1]))
+    return results

@@ -10,7 +10,7 @@ from typing import Any
 
 from labtool.errors import ProviderError
 from labtool.machines import Provider
-from labtool.node_scripts.loader import script_source
+from labtool.node_scripts import loader
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.verify.probing import probe
@@ -25,9 +25,7 @@ def run_probe_jobs(
     Raises:
         ProviderError: the node is not running or has no Python.
     """
-    executed = provider.execute(
-        topology, node, ["python3", "-c", script_source(probe), json.dumps(jobs)]
-    )
+    executed = provider.execute(topology, node, loader.command(probe.run_jobs, jobs))
     try:
         results: dict[str, Any] = json.loads(executed.output)
     except ValueError as error:

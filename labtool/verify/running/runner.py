@@ -198,15 +198,18 @@ def _stopped_nodes(topology: Topology) -> dict[str, UnavailableNode]:
 
 def _observe_after(topology: Topology, results: Sequence[Result]) -> Observation:
     """Observe the lab. If the provider fails, the failed checks are the only evidence."""
-    has_failed = any(result.failure and not result.by_user for result in results)
+    failed = [result for result in results if result.failure and not result.by_user]
+    names = {node.name for node in topology.nodes}
+    # A label is a node, or a pair such as `m1>m2:ipv6`. Any other check may have involved any node.
+    labels = (set(result.label.partition(":")[0].split(">")) for result in failed)
+    suspects = {name for label in labels for name in label & names or names}
     try:
-        provider = _provider(topology)
-        if not has_failed:
-            return collect.observe(topology, provider, detailed=False)
+        if not failed:
+            return collect.Observer(topology, _provider(topology)).survey()
         # The host is still busy, and the checks have already taken much longer.
         topology = replace(topology, spec={**topology.spec, "patience": 2 * topology.patience})
-        observer = collect.Observer(topology, provider, collect.node_states(topology, provider))
-        return examine.observe_in_detail(topology, observer)
+        observer = collect.Observer(topology, _provider(topology))
+        return examine.investigate(topology, observer, suspects)
     except LabtoolError:
         return Observation({})
 

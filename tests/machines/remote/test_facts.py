@@ -23,7 +23,7 @@ from labtool.machines.remote import facts, probe, ssh_topology
 from labtool.machines.remote.facts import Facts
 from labtool.machines.remote.hosts import RemoteHost
 from labtool.machines.ssh import SshProvider
-from labtool.node_scripts.loader import script_source
+from labtool.node_scripts.loader import program
 from labtool.pki.cert_specs import identity_leaves
 from labtool.plan.components import Role
 from labtool.spec import lab_spec, lab_yaml
@@ -32,7 +32,7 @@ from labtool.state import lab
 
 def test_ssh_host_probe_runs_with_only_the_standard_library() -> None:
     """Hosts receive the probe on standard input, and do not have the labtool package."""
-    argv, script = [sys.executable, "-I", "-S", "-"], script_source(probe).encode()
+    argv, script = [sys.executable, "-I", "-S", "-"], program(probe.collect).encode()
     result = subprocess.run(argv, input=script, capture_output=True, check=True)
     host_facts = Facts.parse(result.stdout.decode(), uid=0, sudo=True, clock=0.0)
     assert host_facts.architecture == SUITABLE.architecture
@@ -50,7 +50,7 @@ def test_ssh_host_probe_reports_every_address_of_an_interface() -> None:
         pytest.skip("this user cannot create a network namespace")
     argv = [*unshare, f"{add} && exec {sys.executable} -I -S -"]
     result = subprocess.run(
-        argv, input=script_source(probe).encode(), capture_output=True, check=True
+        argv, input=program(probe.collect).encode(), capture_output=True, check=True
     )
     expected = [["lo", "192.0.2.10/24"], ["lo", "10.0.0.10/16"]]
     assert json.loads(result.stdout)["addresses"] == expected

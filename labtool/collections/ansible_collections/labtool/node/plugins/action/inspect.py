@@ -12,7 +12,7 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
 from labtool.machines.remote import probe
-from labtool.node_scripts.loader import script_source
+from labtool.node_scripts import loader
 
 
 class ActionModule(ActionBase):
@@ -24,7 +24,7 @@ class ActionModule(ActionBase):
         uid = self._low_level_execute_command("id -u", sudoable=False)["stdout"].split()[-1]
         started = time.time()
         completed = self._low_level_execute_command(
-            "python3 -", in_data=script_source(probe).encode()
+            "python3 -", in_data=loader.program(probe.collect).encode()
         )
         if completed["rc"]:
             raise AnsibleActionFail(f"failed to run python3 as root: {completed['stderr']}")

@@ -1,0 +1,153 @@
+"""Decides what to observe again after a survey, and merges the two observations. Does no I/O.
+
+Every request that shows a symptom is sent again, and a timeout never replaces an earlier result.
+A timeout in the merged observation has therefore occurred twice.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass, fields, replace
+from typing import Any
+
+from labtool.diagnosis import clues, summary, symptoms
+from labtool.diagnosis.model import NODE, Kind, Part, Symptom, Weight
+from labtool.diagnosis.observation import ApiFacts, Instance, Json, NodeFacts, Observation
+from labtool.diagnosis.parts import Dependencies
+from labtool.diagnosis.upstream_errors import classify
+from labtool.plan.topology import Topology
+
+# The fields of ApiFacts that a survey fills, and those that only explain a failure.
+SURVEY_QUERIES = (
+    *("pods", "leases", "unavailable_apis", "webhooks"),
+    *("sandbox_errors", "unready", "admission", "kubelets"),
+)
+DETAIL_QUERIES = ("events", "pending_csrs", "policies")
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """What to observe again.
+
+    Attributes:
+        suspects: the nodes whose details are needed.
+        senders: the nodes that only repeat their requests.
+        queries: the fields of `ApiFacts` to fill.
+    """
+
+    suspects: frozenset[str]
+    senders: frozenset[str]
+    queries: tuple[str, ...]
+
+
+def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -> Plan | None:
+    """Return what to observe again, or None if there is no need. `known` are suspect nodes."""
+    unexplained = list(_unexplained(topology, survey))
+    defects = [clue for clue in clues.find(topology, survey) if clue.weight > Weight.CHANGE]
+    parts = [symptom.suspects[0] for symptom in unexplained]
+    parts += [part for clue in defects for part in (Part(NODE, clue.node), *clue.parts[:1])]
+    suspects = {*known, *(node for part in parts for node in _hosts(part, survey))}
+    senders = {symptom.sender for symptom in unexplained}
+    for name, facts in survey.nodes.items():
+        # Its log shows whether a running component that is unhealthy is only starting.
+        if not survey.unavailable and any(map(_is_unhealthy, facts.components.values())):
+            suspects.add(name)
+        if _timed_out((facts.etcd or {}).get("error")):
+            senders.add(name)
+    suspects, senders = suspects & survey.nodes.keys(), senders & survey.nodes.keys()
+    if not (suspects or senders or unexplained or defects):
+        return None
+    return Plan(frozenset(suspects), frozenset(senders), (*SURVEY_QUERIES, *DETAIL_QUERIES))
+
+
+def _unexplained(topology: Topology, survey: Observation) -> Iterator[Symptom]:
+    """Yield the symptoms that do not follow from a node that is off or does not respond."""
+    dependencies = Dependencies(topology)
+    lost = dependencies.unavailable_parts([Part(NODE, node) for node in survey.unavailable])
+    for symptom in symptoms.observed(topology, survey):
+        has_exited = symptom.down and symptom.kind in {Kind.ABSENT, Kind.NOT_STARTED}
+        if has_exited or all(dependencies.needs(p).isdisjoint(lost) for p in symptom.suspects):
+            yield symptom
+
+
+def _hosts(part: Part, survey: Observation) -> list[str]:
+    """Return the node of a part or, for a whole component, the nodes that have run it."""
+    instances = {n: f.components.get(part.component) for n, f in survey.nodes.items()}
+    return (
+        [part.node] if part.node else [n for n, i in instances.items() if i and (i.pod or i.unit)]
+    )
+
+
+def _is_unhealthy(instance: Instance) -> bool:
+    health = instance.health
+    return bool(instance.process and health and health["status"] not in summary.SERVING)
+
+
+def merge(survey: Observation, second: Observation) -> Observation:
+    """Update a survey with the facts of a second observation."""
+    nodes = {name: _node(survey.nodes[name], facts) for name, facts in second.nodes.items()}
+    api = _api(survey.api, second.api) if survey.api and second.api else survey.api
+    return replace(survey, nodes=survey.nodes | nodes, api=api)
+
+
+def _timed_out(error: str | None) -> bool:
+    return classify(error or "") is Kind.TIMEOUT
+
+
+def _errors(old: dict[str, str], new: dict[str, str]) -> dict[str, str]:
+    """Merge the errors of requests, by target."""
+    return old | {
+        key: error for key, error in new.items() if not (key in old and _timed_out(error))
+    }
+
+
+def _tests(old: list[Json], new: list[Json]) -> list[Json]:
+    """Merge the results of connection tests or DNS queries."""
+    errors = {(t["host"], t.get("port")): t["error"] for t in new if not _timed_out(t["error"])}
+    return [t | {"error": errors.get((t["host"], t.get("port")), t["error"])} for t in old]
+
+
+def _node(old: NodeFacts, new: NodeFacts) -> NodeFacts:
+    components = {
+        name: _instance(old.components.get(name, Instance()), instance)
+        for name, instance in new.components.items()
+    }
+    kubeconfigs = {
+        path: test
+        for path, test in new.kubeconfigs.items()
+        if test["error"] is not None and not _timed_out(test["error"])
+    }
+    return replace(
+        old,
+        time=new.time or old.time,
+        components=old.components | components,
+        cri_timed_out=new.cri_timed_out if components else old.cri_timed_out,
+        etcd=new.etcd if new.etcd and not _timed_out(new.etcd.get("error")) else old.etcd,
+        haproxy=new.haproxy if new.haproxy and not _timed_out(new.haproxy[:80]) else old.haproxy,
+        kubeconfigs=old.kubeconfigs | kubeconfigs,
+        connections=_tests(old.connections, new.connections),
+        queries=_tests(old.queries, new.queries),
+        tunnels=_errors(old.tunnels, {a: e for a, e in new.tunnels.items() if a in old.tunnels}),
+        stale_addresses=new.stale_addresses,
+        errors=list(dict.fromkeys([*old.errors, *new.errors])),
+    )
+
+
+def _instance(old: Instance, new: Instance) -> Instance:
+    """Merge the facts of a component. A process is unhealthy only if it failed both checks."""
+    is_same = old.process and new.process and old.process["pid"] == new.process["pid"]
+    if is_same and old.health and new.health:
+        is_silent = not new.health["status"] and _timed_out(new.health["text"])
+        if is_silent or not _is_unhealthy(old):
+            new = replace(new, health=old.health)
+    return replace(new, unit=new.unit or old.unit)
+
+
+def _api(old: ApiFacts, new: ApiFacts) -> ApiFacts:
+    if _timed_out(new.error):
+        return old
+    values: dict[str, Any] = {field.name: getattr(new, field.name) for field in fields(new)}
+    values["kubelets"] = _errors(old.kubelets, new.kubelets)
+    if old.admission == "" and _timed_out(new.admission):
+        del values["admission"]
+    return replace(old, **{name: value for name, value in values.items() if value is not None})
