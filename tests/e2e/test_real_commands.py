@@ -321,8 +321,8 @@ def test_verify_passes_checks_that_succeed_on_retry(ha_lab: Lab, tmp_path: Path)
     """A node that responds slowly while its pods start is not broken."""
     fail_once = r"printf '#!/bin/sh\nrm $0; exit 1\n' >$0; chmod 755 $0"
     docker_cli("exec", ha_lab.machine("m1"), "sh", "-c", fail_once, "/usr/local/sbin/kubectl")
-    drop_one_packet = f"{PRELUDE}\ndrop 'forward: udp dport 8081 quota until 60 bytes drop'"
-    ha_lab.on("m1", "bash", "-c", drop_one_packet)
+    drop_two_packets = f"{PRELUDE}\ndrop 'forward: udp dport 8081 quota until 90 bytes drop'"
+    ha_lab.on("m1", "bash", "-c", drop_two_packets)
     try:
         result = ha_lab.run("verify", "SKEW-KUBECTL", "V-CNI-UDP[m1>m2]", "--report", str(tmp_path))
     finally:

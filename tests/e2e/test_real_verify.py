@@ -7,8 +7,9 @@ from contextlib import closing, contextmanager
 import pytest
 from breaks import customizations
 from breaks.injection import failure_messages, inject
-from harness import execute
+from harness import execute, until
 
+from labtool import parallel
 from labtool.plan.topology import Topology
 from labtool.verify.cluster.api import Api
 from labtool.verify.cluster.fixtures import Cluster, NoResponse
@@ -23,6 +24,14 @@ openssl req -x509 -newkey rsa:2048 -nodes -keyout dev.key -out dev.crt -subj /CN
   -CA ca.crt -CAkey ca.key
 kubectl config set-credentials dev --client-key dev.key --client-certificate dev.crt --embed-certs
 kubectl config set-context dev --cluster kubernetes --user dev
+"""
+# Unregistering any netfilter hook, as kube-network-policies does, drops the packets in its queue.
+LOSE_QUEUED_PACKET = """
+queued() { awk '$3 {n++} END {exit !n}' /proc/net/netfilter/nfnetlink_queue; }
+pkill -STOP -x netpol; trap 'pkill -CONT -x netpol' EXIT
+for _ in $(seq 100); do queued && break; sleep 0.1; done; queued
+nft 'add table ip t; add chain ip t c { type filter hook input priority 0; }'; nft delete table ip t
+sleep 0.5; ! queued
 """
 EDITS = {
     "another-user": "",
@@ -130,7 +139,7 @@ def test_verify_suite_runs_under_plain_pytest(worker_lab, backend, tmp_path):
     assert "/var/lib/etcd on m1 has mode 0755" in out
 
 
-def test_udp_request_waits_for_a_pod_that_listens_late(worker_lab, monkeypatch):
+def test_udp_request_survives_a_pod_that_listens_late_and_a_lost_packet(worker_lab, monkeypatch):
     """The kernel refuses only the first few requests to a closed port, and drops the others."""
     monkeypatch.setenv("LABTOOL_HOME", str(worker_lab.cli.home))
     topology = Topology.from_dict(worker_lab.topology)
@@ -145,6 +154,12 @@ def test_udp_request_waits_for_a_pod_that_listens_late(worker_lab, monkeypatch):
             assert cluster.dial(*request, 9081, protocol="udp") == ["probe-w1"]
             with pytest.raises(NoResponse):
                 cluster.dial(*request, 9082, protocol="udp")
+            resources = cluster.ready_pod("probe-w1")["spec"]["containers"][0]["resources"]
+            assert resources["requests"]["cpu"] == "50m"
+            lost = parallel.start(worker_lab.script, "m1", LOSE_QUEUED_PACKET)
+            until(lambda: "T" in worker_lab.script("m1", "ps -o stat= -C netpol"), 20, "a pause")
+            assert cluster.dial(*request, 8081, protocol="udp") == ["probe-w1"]
+            lost.result()
         finally:
             cluster.clean_up()
 

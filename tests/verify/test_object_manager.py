@@ -88,3 +88,29 @@ def test_requiring_verify_objects_reports_why_their_namespace_was_rejected(
     cluster.start()
     with pytest.raises(CheckFailed, match="rejected Namespace labtool-verify: denied by a webhook"):
         cluster.require(["secret"])
+
+
+@pytest.mark.parametrize(("used", "expected"), [("1", "50m"), ("1900m", "25m"), ("2", None)])
+def test_test_servers_request_only_the_cpu_that_their_node_has_free(
+    three_masters, mock_api, used, expected
+):
+    requests = {}
+    user_pod = {"nodeName": "m1", "containers": [{"resources": {"requests": {"cpu": used}}}]}
+    lists = {
+        "/api/v1/nodes": [{"metadata": {"name": "m1"}, "status": {"allocatable": {"cpu": "2"}}}],
+        "/api/v1/pods": [{"spec": user_pod}, {"spec": {"containers": [{}]}}],
+    }
+
+    def handler(request):
+        if request.method != "POST":
+            status = 404 if request.url.path in NAMESPACE_PATHS else 200
+            return httpx2.Response(status, json={"items": lists.get(request.url.path, [])})
+        if (body := json.loads(request.content))["kind"] == "Pod":
+            resources = body["spec"]["containers"][0]["resources"]
+            requests[body["metadata"]["name"]] = resources["requests"].get("cpu")
+        return httpx2.Response(201, json=body)
+
+    cluster = Cluster(three_masters, mock_api(handler), ["probes"])
+    cluster.start()
+    cluster.require(["probes"])
+    assert (requests["probe-m1"], requests["peer-m1"]) == (expected, expected)

@@ -261,8 +261,8 @@ class Cluster:
             pod: the client pod.
             host: the target's address or name.
             port: the target's port.
-            once: fail immediately on "connection refused". By default the request is retried,
-                because a container is running shortly before its server listens.
+            once: send only one request. By default it is repeated if it is refused, because a
+                container is running shortly before its server listens, or if UDP times out.
             query: netexec's parameters `protocol` (http or udp), `request` and `tries`.
 
         Raises:
@@ -275,8 +275,8 @@ class Cluster:
             **query,
         }
         tried = f"{params['protocol']} from pod {pod} to {host}:{port}"
+        self.ready_pod(pod)
         deadline = time.monotonic() + (0 if once else self.listen_seconds)
-        was_refused = False
         while True:
             try:
                 result = json.loads(self.request(pod, "dial", host=host, port=port, **params))
@@ -286,10 +286,10 @@ class Cluster:
             if not result.get("errors") and result.get("responses"):
                 return list(result["responses"])
             reason = (result.get("errors") or ["empty response"])[0]
-            was_refused |= "connection refused" in reason
-            # The kernel rate-limits ICMP errors, so later requests to a closed UDP port time out.
-            is_closed = "connection refused" in reason or (was_refused and "i/o timeout" in reason)
-            if not is_closed or time.monotonic() > deadline:
+            # The kernel drops a packet that is queued for kube-network-policies whenever that
+            # rewrites its rules, and rate-limits the ICMP errors of a closed port.
+            may_be_lost = params["protocol"] == "udp" and "i/o timeout" in reason
+            if not (may_be_lost or "connection refused" in reason) or time.monotonic() > deadline:
                 raise self._no_response(pod, tried, reason)
             time.sleep(STEP)
 

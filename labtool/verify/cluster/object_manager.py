@@ -11,11 +11,12 @@ import time
 from collections.abc import Collection, Iterable
 from concurrent import futures
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
 
 from labtool.diagnosis.model import Kind
 from labtool.diagnosis.upstream_errors import rejected_by
 from labtool.plan.topology import Topology
-from labtool.verify.cluster import admission, leftovers
+from labtool.verify.cluster import admission, cpu_requests, leftovers
 from labtool.verify.cluster.api import Api, ApiRejected, Json
 from labtool.verify.model import CheckFailed
 from labtool.verify.node.connect import background
@@ -163,6 +164,12 @@ class ObjectManager:
         manifests_to_create = [
             (n, *item) for n in self.uses for item in manifests.SETS[n](self._topology)
         ]
+        with suppress(CheckFailed):  # the checks report a fault of the API
+            cpu = cpu_requests.per_pod(self._api, (body for *_, body in manifests_to_create))
+            manifests_to_create = [
+                (name, path, cpu_requests.added(body, cpu))
+                for name, path, body in manifests_to_create
+            ]
         if self._slow:
             self._create_sequentially(manifests_to_create)
         else:

@@ -14,8 +14,9 @@ from labtool.verify.waits import LISTEN_SECONDS
 
 def jobs(topology: Topology, targets: dict[str, tuple[str, int]]) -> Jobs:
     """Return the jobs for one node, given the addresses of the test pods and Services."""
-    # A pod is Ready shortly before its server listens.
-    retry = {"until": 200, "seconds": LISTEN_SECONDS, "timeout": 2}
+    # A pod is Ready shortly before its server listens. kube-proxy requests no CPU, so it may add
+    # the pod to a Service only when the other test pods have started.
+    retry = {"until": 200, "seconds": 2 * LISTEN_SECONDS, "timeout": 2}
     first = topology.cluster_nodes[0].name
     return {
         **{

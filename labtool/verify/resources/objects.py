@@ -47,8 +47,8 @@ _WORKERS = {"matchExpressions": [{"key": _CONTROL_PLANE, "operator": "DoesNotExi
 _PREFER_WORKERS = {
     "preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": _WORKERS}]
 }
-# All BestEffort pods of a node share the lowest CPU weight, so on a busy host a server took over
-# 10 s to listen. A limit makes a pod Burstable, and a zero request still fits on a full node.
+# All BestEffort pods of a node share the lowest CPU weight. A limit makes a pod Burstable, and a
+# zero request still fits on a full node.
 _BURSTABLE = {"requests": {"memory": "0"}, "limits": {"memory": "1Gi"}}
 # The file that the readiness probes of the set `gate` request.
 READY_FILE = "/tmp/ready"  # noqa: S108 - a path inside the test container

@@ -118,7 +118,8 @@ def _wait_and_report(verify_session: Session, row: Row) -> None:
         seconds, failure = verify_session.outcome(row), None
     except Exception as error:  # noqa: BLE001 - any error is the check's result
         if verify_session.queue_retry(row, error):
-            verify_session.emit("first_error", id=row.id, what=str(error).partition("\n")[0])
+            lines = (text.partition("\n")[0] for text in (str(error), getattr(error, "got", "")))
+            verify_session.emit("first_error", id=row.id, what=": ".join(filter(None, lines))[:400])
             return
         seconds = getattr(error, "seconds", 0.0)
         failure = asdict(verify_session.failures.describe(row, error))

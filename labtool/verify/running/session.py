@@ -41,6 +41,8 @@ THREADS_ON_SLOW_NODES = 2
 SELECTIVE_PROBE_LIMIT = 60
 # The timeout of one row. The autoscaler check alone takes over a minute.
 ROW_SECONDS = 150.0
+# How long the test objects of a small lab wait for the probes to finish.
+HEAD_START_SECONDS = 15.0
 # No API check starts later than this in the retry round, because a badly broken lab has many.
 RETRY_ROUND_SECONDS = 20.0
 
@@ -222,10 +224,12 @@ class Session:
         if not api_rows:
             return
         slow = self.topology.patience > 1
-        # On many or slow nodes, the probes and the starting pods would starve each other.
-        if slow or len(self.nodes) > MAX_FULL_MESH_NODES:
-            for view in self.nodes.values():
-                view.settle()
+        # Starting pods would starve the probes, and kube-proxy, which requests no CPU. On a few
+        # fast nodes, a probe that takes long is only waiting for something broken.
+        is_small = not slow and len(self.nodes) <= MAX_FULL_MESH_NODES
+        until = time.monotonic() + HEAD_START_SECONDS if is_small else math.inf
+        for view in self.nodes.values():
+            view.settle(until)
         try:
             uses = [name for row in api_rows for name in row.check.uses]
             self._cluster = Cluster(self._running_topology(), self.api, uses, self._off)
