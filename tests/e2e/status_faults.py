@@ -35,7 +35,7 @@ FAULTS = {
     "cni-configuration": Fault(
         "m2",
         "cp -r /etc/cni/net.d /root; rm -r /etc/cni/net.d",
-        "mkdir -p /etc/cni/net.d; mv /root/net.d/* /etc/cni/net.d; rm -r /root/net.d",
+        "mkdir -p /etc/cni/net.d; cp /root/net.d/* /etc/cni/net.d; rm -r /root/net.d",
         "/etc/cni/net.d on m2 has no CNI configuration",
     ),
     "kubelet": Fault(
