@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from labtool.host.host_facts import HostFacts
 from labtool.plan import planning
+from labtool.plan.host import HostFacts
 from labtool.plan.topology import Topology
 from labtool.spec import lab_yaml
 

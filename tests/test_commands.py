@@ -16,13 +16,14 @@ import recordings
 from plans import HOST, plan
 
 from labtool import artifacts, cli, lifecycle, pki
-from labtool.commands import _labs, create, kubectl, logs, shell
+from labtool.commands import create, kubectl, logs, shell
 from labtool.diagnosis import collect, examine
 from labtool.errors import PreflightError, UsageError
 from labtool.host import container_exec, owners
 from labtool.host.owners import Owner
 from labtool.kubeconfig import user_config
 from labtool.kubeconfig.user_config import MergeResult
+from labtool.lab_ops import lookup
 from labtool.lifecycle import Created
 from labtool.machines.removed import Removed
 from labtool.plan import planning
@@ -69,7 +70,7 @@ def engine(monkeypatch: pytest.MonkeyPatch) -> type[FakeProvider]:
     """Replace the Docker provider for every command."""
     FakeProvider.own_labs, FakeProvider.foreign_labs, FakeProvider.state = [], {}, {}
     FakeProvider.disks = {}
-    monkeypatch.setattr(_labs, "DockerProvider", FakeProvider)
+    monkeypatch.setattr(lookup, "DockerProvider", FakeProvider)
     return FakeProvider
 
 

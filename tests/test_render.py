@@ -28,8 +28,8 @@ from plans import HOST, plan
 from labtool import render
 from labtool.ansible import inventory
 from labtool.errors import LabtoolError
-from labtool.host.host_facts import HostFacts
 from labtool.plan import planning
+from labtool.plan.host import HostFacts
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.render import NodeFile

@@ -14,10 +14,10 @@ from typing import Any, Self
 from testinfra.host import Host
 
 from labtool import lifecycle, parallel, verify
-from labtool.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.etcd.drill import timed_faults
+from labtool.lab_ops import lookup
 from labtool.machines import Provider, guest_faults
 from labtool.machines.docker import DockerProvider
 from labtool.plan.node import Node
@@ -65,9 +65,9 @@ class Lab:
         """
         name = name or f"test-{secrets.token_hex(3)}"
         spec = lab_yaml.build({"topology": topology, "name": name, **fields}, "Lab.create")
-        console, providers = Console(quiet=quiet), _labs.all_providers()
+        console, providers = Console(quiet=quiet), lookup.all_providers()
         taken = {existing for p in providers for existing in (*p.names(), *p.other_users_labs())}
-        if spec.lab_name in taken | set(_labs.labs()):
+        if spec.lab_name in taken | set(lookup.labs()):
             raise UsageError(
                 f"lab {name} already exists",
                 next_step=f"use Lab.open({name!r}), or choose another name",
@@ -77,12 +77,13 @@ class Lab:
             on_failure.callback(lifecycle.delete, spec.lab_name, providers, console)
             created = lifecycle.create(spec, console).topology
             on_failure.pop_all()
-        return cls(created, _labs.provider_for(created), console, owned=True)
+        return cls(created, lookup.provider_for(created), console, owned=True)
 
     @classmethod
     def open(cls, name: str | None = None, *, quiet: bool = False) -> Self:
         """Use an existing lab. A `with` statement restores it afterwards, and keeps it."""
-        return cls(*_labs.find(name), Console(quiet=quiet), owned=False)
+        topology = lookup.select(name)
+        return cls(topology, lookup.prepare(topology), Console(quiet=quiet), owned=False)
 
     def __enter__(self) -> Self:
         return self

@@ -22,10 +22,10 @@ from labtool.pki import Store
 from labtool.pki.cert_specs import KUBELET_PKI, PKI, identity_leaves
 from labtool.pki.consumers import read_at_start
 from labtool.pki.files import kubelet_client_path
+from labtool.plan import urls
 from labtool.plan.components import CLUSTER, KUBELET_PORT, Component, RunsAs
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.verify import configuration
 from labtool.verify.probing.probe_client import run_probe_jobs
 from labtool.verify.probing.probe_job import Jobs
 
@@ -122,9 +122,9 @@ def probe_jobs(topology: Topology, node: Node, watched: dict[str, tuple[str, ...
 def _urls(topology: Topology, node: Node) -> dict[int, str]:
     """The URL of each TLS port, by its configured number."""
     return {
-        port.number: configuration.url(topology, node, default)
+        port.number: urls.url(topology, node, default)
         for default in (*SERVING_CERTS, *_SELF_SIGNED_PORTS)
-        if (port := configuration.port(topology, node, default)) and port.tls
+        if (port := urls.port(topology, node, default)) and port.tls
     }
 
 

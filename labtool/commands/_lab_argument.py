@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from labtool.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.lab_ops import lookup
 from labtool.machines import Provider, removed
 from labtool.plan.topology import Topology
 from labtool.state import lab
@@ -24,9 +25,9 @@ def split_lab(args: Sequence[str], usage: str) -> tuple[Topology, tuple[str, ...
     Raises:
         UsageError: no lab exists, or the choice is ambiguous.
     """
-    labs = _labs.labs()
+    labs = lookup.labs()
     if args and len(labs) != 1:
-        _labs.reject_foreign_lab(args[0], labs)
+        lookup.reject_foreign_lab(args[0], labs)
     # If no labs exist, treat the first argument as a lab name, so that the error names it.
     starts_with_lab = bool(args) and (args[0] in labs or not labs)
     if args and not starts_with_lab and len(labs) > 1:

@@ -11,6 +11,7 @@ from labtool.commands import _labs
 from labtool.commands._lab_argument import split_lab
 from labtool.console import Console, table
 from labtool.errors import UsageError
+from labtool.lab_ops import lookup
 from labtool.plan.addons import ADD_ONS, AddOn
 from labtool.plan.topology import Topology
 from labtool.preflight import image_access
@@ -37,7 +38,7 @@ Examples:
 @click.pass_obj
 def list_command(console: Console, lab: str | None, *, as_json: bool) -> None:
     """List the available add-ons, their memory use and the labs that have them."""
-    labs = _labs.labs()
+    labs = lookup.labs()
     chosen = [_labs.find(lab)[0]] if lab else list(labs.values())
     installed_in = {
         name: [t.name for t in chosen if add_on in t.addons] for name, add_on in ADD_ONS.items()
@@ -130,7 +131,7 @@ def _change(console: Console, topology: Topology, select: Callable[[set[str]], s
     from labtool.lab_ops import addon_change  # noqa: PLC0415 - the Kubernetes client is slow to import
 
     started = time.monotonic()
-    updated, changed = addon_change.change(topology, _labs.provider_for(topology), console, select)
+    updated, changed = addon_change.change(topology, lookup.provider_for(topology), console, select)
     installed = ", ".join(add_on.name for add_on in updated.addons) or "none"
     outcome = f"{time.monotonic() - started:.1f} s" if changed else "0 changed"
     console.info(f"Add-ons of lab {updated.name}: {installed} ({outcome}).")

@@ -12,6 +12,7 @@ from labtool.commands import _labs
 from labtool.commands._lab_argument import split_lab
 from labtool.console import Console, counted, table
 from labtool.errors import UsageError
+from labtool.lab_ops import lookup
 from labtool.plan.topology import Topology
 
 if TYPE_CHECKING:
@@ -108,7 +109,7 @@ def renew_command(
             "--ca rotates a CA on all nodes and cannot be combined with NAME or --node",
             next_step=f"labtool certs renew {topology.name} --ca {ca}",
         )
-    stale_pods = rotate(topology, _labs.provider_for(topology), console, ca)
+    stale_pods = rotate(topology, lookup.provider_for(topology), console, ca)
     console.info(f"Lab {topology.name} now trusts only the new CA.")
     if stale_pods:
         console.info(f"next: restart the pods that still use the old CA: {', '.join(stale_pods)}")
@@ -148,6 +149,6 @@ def _renew(console: Console, topology: Topology, request: RenewalRequest) -> Non
     from labtool.certs.renew import renew  # noqa: PLC0415 - as above
 
     request = replace(request, nodes=tuple(map(topology.node_name, request.nodes)))
-    renewals = renew(topology, _labs.provider_for(topology), console, request)
+    renewals = renew(topology, lookup.provider_for(topology), console, request)
     issued = counted(sum(len(renewal.issued) for renewal in renewals), "certificate")
     console.info(f"Lab {topology.name}: {issued} issued on {counted(len(renewals), 'node')}.")

@@ -24,8 +24,8 @@ from labtool.commands.scenario import language_option
 from labtool.console import Console, counted, table
 from labtool.courses import catalog
 from labtool.errors import LabtoolError, UsageError
-from labtool.host import location
 from labtool.machines.docker import DockerProvider
+from labtool.plan.host import in_controller
 from labtool.saves.catalog import Save
 from labtool.scenarios import phrases
 from labtool.ui import server, site
@@ -214,7 +214,7 @@ def serve(  # noqa: PLR0913 - one per option
     Each link gives root access to one lab. The links stay the same when you serve the class again.
     """
     address, name = site.configure(listen, host, tls_cert, tls_key), record.select(name)
-    if address.address != site.LOOPBACK and location.in_controller():
+    if address.address != site.LOOPBACK and in_controller():
         raise UsageError(
             f"cannot listen on {listen}, because the Docker daemon runs in a VM",
             next_step="omit --listen and use SSH tunnels, or run the class on a Linux host",

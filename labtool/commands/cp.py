@@ -7,6 +7,7 @@ import click
 from labtool.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.lab_ops import lookup
 from labtool.machines import copy, require_running
 
 _MIN_PATHS = 2  # a source and a destination
@@ -27,7 +28,7 @@ def command(console: Console, args: tuple[str, ...]) -> None:
 
     Write a path on a node as NODE:PATH, and a local path that contains a colon as ./PATH.
     """
-    has_lab = len(args) > _MIN_PATHS and args[0] in _labs.labs()
+    has_lab = len(args) > _MIN_PATHS and args[0] in lookup.labs()
     paths = args[1:] if has_lab else args
     topology, provider = _labs.find(args[0] if has_lab else None)
     locations = [copy.Location.parse(topology, path) for path in paths]

@@ -12,17 +12,17 @@ from typing import Any
 import click
 
 from labtool import lifecycle
-from labtool.commands import _dry_run_text, _labs
+from labtool.commands import _dry_run_text
 from labtool.commands._group_option import group_option
 from labtool.commands._renamed_option import RenamedOption
 from labtool.commands.kubeconfig import report
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.host import location
 from labtool.kubeconfig import user_config
-from labtool.lab_ops import blank
+from labtool.lab_ops import blank, lookup
 from labtool.lifecycle import dry_run
 from labtool.paths import asset
+from labtool.plan.host import in_controller
 from labtool.spec import downloads, host_access, lab_yaml
 from labtool.spec.lab_spec import LabSpec
 from labtool.state import lab
@@ -148,7 +148,7 @@ def command(console: Console, /, *, no_kubeconfig: bool, nodes_only: bool, **opt
             topology.context,
             user_config.merge(lab.published_kubeconfig(topology), topology.context),
         )
-    if topology.virtual_address and location.in_controller():
+    if topology.virtual_address and in_controller():
         console.warn("the virtual IP is reachable only inside the Docker VM; use labtool kubectl")
     for port in topology.published_ports:
         console.info(
@@ -157,7 +157,7 @@ def command(console: Console, /, *, no_kubeconfig: bool, nodes_only: bool, **opt
     elapsed = time.monotonic() - started
     state = "ready" if created.changed else "already running, 0 changed"
     console.info(f"Lab {topology.name} is {state} ({elapsed:.1f} s).")
-    if topology.blank and not blank.connect(topology, _labs.provider_for(topology)):
+    if topology.blank and not blank.connect(topology, lookup.provider_for(topology)):
         console.info(f"Control-plane endpoint: {topology.endpoint}   pod CIDR: {topology.pod_cidr}")
         console.info(f"next: {blank.init_command(topology)}")
         return

@@ -8,6 +8,7 @@ from labtool import lifecycle
 from labtool.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.lab_ops import lookup
 from labtool.machines import Provider
 from labtool.saves import catalog
 from labtool.scenarios import score_history
@@ -37,7 +38,7 @@ def command(  # noqa: PLR0913 - one per option
 
     SSH hosts are reset. The command also succeeds if the lab is incomplete or does not exist.
     """
-    providers = _labs.all_providers()
+    providers = lookup.all_providers()
     own_names = {*(n for p in providers for n in p.names()), *lab.directory_names()}
     names = _select_labs(providers, own_names, name, everything=everything, others=others)
     if not names:

@@ -18,6 +18,7 @@ from labtool.errors import PreflightError
 from labtool.host import engine, host_facts, owners
 from labtool.lab_ops import host_ports
 from labtool.plan import planning
+from labtool.plan.host import HostFacts
 from labtool.plan.topology import Topology
 from labtool.preflight import inspection, proxy_mode
 from labtool.preflight.inspection import Finding, Level
@@ -82,9 +83,7 @@ def examine(topology_name: str, name: str = "", console: Console | None = None) 
     return _inspect(planned, host, daemon)
 
 
-def _inspect(
-    planned: Topology, host: host_facts.HostFacts, daemon: engine.EngineFacts
-) -> list[Finding]:
+def _inspect(planned: Topology, host: HostFacts, daemon: engine.EngineFacts) -> list[Finding]:
     present = engine.has_image(node_image_tag(planned.versions, planned.spec["cni"]))
     return inspection.inspect(planned, host, daemon, image_present=present)
 

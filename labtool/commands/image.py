@@ -6,11 +6,10 @@ from contextlib import ExitStack
 
 import click
 
-from labtool.commands import _labs
 from labtool.commands._lab_argument import split_lab
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.lab_ops import image_load
+from labtool.lab_ops import image_load, lookup
 from labtool.state import operations
 from labtool.state.operations import Kind
 
@@ -41,7 +40,7 @@ def load(console: Console, args: tuple[str, ...]) -> None:
         raise UsageError("missing image or archive", next_step="labtool image load my/app:1.2")
     # The last argument is always an image, even if a lab has the same name.
     topology, first = split_lab(args[:-1], "labtool image load LAB IMAGE...")
-    provider = _labs.provider_for(topology)
+    provider = lookup.provider_for(topology)
     # These operations do not affect images, so they may be unfinished.
     compatible = {Kind.RESTORE, Kind.NODES, Kind.MEMBER, Kind.UPGRADE}
     with operations.lock(topology.name, compatible), ExitStack() as stack:

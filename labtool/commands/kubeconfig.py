@@ -8,6 +8,7 @@ import click
 
 from labtool.console import Console
 from labtool.kubeconfig import user_config
+from labtool.lab_ops import lookup
 from labtool.plan.topology import Topology
 from labtool.state import lab
 
@@ -36,10 +37,9 @@ def find_cluster(name: str | None) -> Topology:
     """
     topology = lab.find(name)
     if topology.by_kubeadm:
-        from labtool.commands import _labs  # noqa: PLC0415 - the Docker SDK is slow to import
         from labtool.lab_ops import blank  # noqa: PLC0415
 
-        blank.require_cluster(topology, _labs.provider_for(topology))
+        blank.require_cluster(topology, lookup.provider_for(topology))
     return topology
 
 

@@ -18,6 +18,7 @@ from labtool.commands.kubeconfig import find_cluster
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.kubeconfig import namespace, user_config
+from labtool.lab_ops import lookup
 from labtool.plan.topology import Topology
 from labtool.process import clean_environment
 from labtool.state import lab
@@ -100,11 +101,10 @@ def _find_kubectl(topology: Topology, console: Console) -> Path:
 
 def _copy_from_node(topology: Topology, file: Path) -> dict[str, object]:
     """Copy kubectl from the first reachable control-plane node, and return its origin."""
-    from labtool.commands import _labs
     from labtool.machines import start_hint
     from labtool.machines.files import get_output
 
-    provider, errors = _labs.provider_for(topology), ""
+    provider, errors = lookup.provider_for(topology), ""
     for node in topology.masters:
         result = get_output(provider, topology, node, ["cat", f"/usr/local/bin/{_NAME}"], file)
         if result.code == 0:

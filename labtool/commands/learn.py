@@ -8,11 +8,12 @@ from pathlib import Path
 import click
 from rich.text import Text
 
-from labtool.commands import _labs, _scenario_text
+from labtool.commands import _scenario_text
 from labtool.commands._lab_argument import split_lab
 from labtool.commands.scenario import language_option, path_option
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
+from labtool.lab_ops import lookup
 from labtool.machines import Provider
 from labtool.plan.topology import Topology
 from labtool.scenarios import attempts, exam, library, phrases, play, progress
@@ -68,7 +69,7 @@ class _Lesson:
         self._topology = topology
         self._extra_dirs = extra_dirs
         self._language = language
-        self._provider: Provider = _labs.provider_for(topology)
+        self._provider: Provider = lookup.provider_for(topology)
         self._results: list[CheckResult] = []
         self._message = Text()
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import click
 
-from labtool.commands import _labs
 from labtool.console import Console, table
 from labtool.host import owners
 from labtool.host.owners import Owner
+from labtool.lab_ops import lookup
 from labtool.plan.topology import Topology
 from labtool.saves import catalog
 from labtool.state import lab, operations
@@ -32,10 +32,10 @@ def command(console: Console, as_json: bool) -> None:  # noqa: FBT001
 
     A lab is partial if its creation did not finish. Run `labtool create` again, or delete it.
     """
-    own_labs = _labs.labs()
+    own_labs = lookup.labs()
     foreign_labs = {
         name: (topology, owner)
-        for provider in _labs.all_providers()
+        for provider in lookup.all_providers()
         for name, (owner, topology) in provider.other_users_labs().items()
         if topology and name not in own_labs
     }
@@ -45,7 +45,7 @@ def command(console: Console, as_json: bool) -> None:  # noqa: FBT001
     rows = [
         {
             "name": t.name,
-            "state": summary(t, _labs.provider_for(t).states(t)),
+            "state": summary(t, lookup.provider_for(t).states(t)),
             "nodes": len(t.nodes),
             "kubernetes": t.versions.kubernetes,
             "subnet": t.subnet,

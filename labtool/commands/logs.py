@@ -10,9 +10,9 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
-from labtool.commands import _labs
 from labtool.console import Console, counted
 from labtool.errors import UsageError
+from labtool.lab_ops import lookup
 from labtool.observe.logs import reader
 from labtool.state import lab
 
@@ -48,7 +48,7 @@ def command(
     topology = lab.find(args[0] if len(args) == 3 else None)  # noqa: PLR2004 - [LAB] NODE COMPONENT
     node = topology.node(args[-2])
     log_command = reader(topology, node, args[-1], lines, follow=follow)
-    argv = _labs.provider_for(topology).argv(topology, node, log_command)
+    argv = lookup.provider_for(topology).argv(topology, node, log_command)
     sys.stdout.flush()
     os.execvp(argv[0], argv)  # noqa: S606 - replaces this process on purpose
 
@@ -73,7 +73,7 @@ def _export(console: Console, args: tuple[str, ...], file: str) -> None:
     if file == _DEFAULT_ARCHIVE:
         file = f"{topology.name}-logs-{time.strftime('%Y%m%d-%H%M%S')}.tar.gz"
     with console.step(f"Export the logs of lab {topology.name}") as step:
-        archive = log_export.export(topology, _labs.provider_for, Path(file))
+        archive = log_export.export(topology, lookup.provider_for, Path(file))
         step.update(counted(archive.files, "file"))
     for line in archive.missing:
         console.warn(f"incomplete: {line}")

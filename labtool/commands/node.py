@@ -6,12 +6,11 @@ import time
 
 import click
 
-from labtool.commands import _labs
 from labtool.commands._lab_argument import split_lab
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.kube.drain import DRAIN_SECONDS, DrainOptions
-from labtool.lab_ops import manual_upgrade
+from labtool.lab_ops import lookup, manual_upgrade
 from labtool.plan.components import Role
 from labtool.plan.topology import Topology
 
@@ -76,8 +75,8 @@ def add_command(
             next_step="repeat --name for each new node, and omit --count",
         )
     started = time.monotonic()
-    manual_upgrade.require_recorded(topology, _labs.provider_for(topology))
-    context = ChangeContext(_labs.provider_for(topology), console, timeout)
+    manual_upgrade.require_recorded(topology, lookup.provider_for(topology))
+    context = ChangeContext(lookup.provider_for(topology), console, timeout)
     nodes = add(topology, context, Role(role), count or len(names) or 1, names)
     _report(console, topology, f"{', '.join(n.name for n in nodes)} added", started)
 
@@ -116,8 +115,10 @@ def remove_command(
     console.confirm(f"Remove {name} and all its data from lab {topology.name}?", yes=yes)
     started = time.monotonic()
     draining = DrainOptions(f"labtool node remove {topology.name} {name}", timeout, force)
-    manual_upgrade.require_recorded(topology, _labs.provider_for(topology))
-    removed = remove(topology, ChangeContext(_labs.provider_for(topology), console), name, draining)
+    manual_upgrade.require_recorded(topology, lookup.provider_for(topology))
+    removed = remove(
+        topology, ChangeContext(lookup.provider_for(topology), console), name, draining
+    )
     _report(console, topology, f"{', '.join(n.name for n in removed)} removed", started)
 
 
@@ -154,7 +155,7 @@ def replace_command(
     question = f"Replace {name} in lab {topology.name} and delete all its data?"
     console.confirm(question, yes=yes)
     started = time.monotonic()
-    context = ChangeContext(_labs.provider_for(topology), console, timeout)
+    context = ChangeContext(lookup.provider_for(topology), console, timeout)
     draining = DrainOptions(f"labtool node replace {topology.name} {name}", timeout, force)
     node = replace(topology, context, name, draining)
     _report(console, topology, f"{node.name} replaced", started)

@@ -5,10 +5,10 @@ from __future__ import annotations
 import click
 
 from labtool.artifacts import patch_releases
-from labtool.commands import _labs
 from labtool.commands._lab_argument import split_lab
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.lab_ops import lookup
 from labtool.spec.versions import RELEASES, resolve
 from labtool.state import operations
 
@@ -40,6 +40,6 @@ def add(console: Console, args: tuple[str, ...]) -> None:
         )
     versions = patch_releases.choose(release, console)
     with operations.lock(topology.name):
-        packages.add(topology, _labs.provider_for(topology), console, versions)
+        packages.add(topology, lookup.provider_for(topology), console, versions)
     number = versions.kubernetes.removeprefix("v")
     console.info(f"next, on a node: apt-get install -y kubeadm='{number}-*'")

@@ -16,6 +16,7 @@ from labtool.courses import attempts as course_attempts
 from labtool.courses import play as course_play
 from labtool.courses.scripts import SETUP_SECONDS, VERIFY_SECONDS
 from labtool.errors import SpecError, UsageError
+from labtool.lab_ops import lookup
 from labtool.paths import asset
 from labtool.plan.topology import Topology
 from labtool.scenarios import attempts, exam, library, phrases, play
@@ -167,7 +168,7 @@ def start(  # noqa: PLR0913 - one per option
         raise UsageError("specify exactly one scenario", next_step="labtool scenario list")
     if imported := _course.find(rest[0], extra_dirs):
         exam.reject_help(topology)
-        provider = _labs.provider_for(topology)
+        provider = lookup.provider_for(topology)
         if yes and no_open:
             course_play.start(topology, provider, imported, console, block_network=bool(offline))
         else:
@@ -176,7 +177,7 @@ def start(  # noqa: PLR0913 - one per option
         return
     scenario, language = library.find(rest[0], extra_dirs), phrases.language(lang)
     _reject_course_options(offline=offline, timeout=timeout)
-    scenario = play.start(topology, _labs.provider_for(topology), scenario, console).scenario
+    scenario = play.start(topology, lookup.provider_for(topology), scenario, console).scenario
     if as_json:
         title, text = scenario.title.in_language(language), scenario.story.in_language(language)
         console.data(
@@ -395,7 +396,7 @@ def test(
     topology, names = split_lab(args, "labtool scenario test LAB SCENARIO")
     scenarios = [library.find(name, extra_dirs) for name in names]
     console.confirm(f"Run {len(scenarios)} scenarios on lab {topology.name}?", yes=yes)
-    provider, failures = _labs.provider_for(topology), 0
+    provider, failures = lookup.provider_for(topology), 0
     for scenario in scenarios:
         for result in selftest.run_all(topology, provider, scenario, console):
             if result.problem:

@@ -8,10 +8,10 @@ import sys
 import click
 
 from labtool import machines
-from labtool.commands import _labs
 from labtool.commands._empty_values import require_name
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.lab_ops import lookup
 from labtool.machines import guests
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
@@ -51,7 +51,7 @@ def command(console: Console, /, args: tuple[str, ...], *, serial: bool) -> None
     node = topology.node(node_name)
     terminal = sys.stdin.isatty() and sys.stdout.isatty()
     node_command = ["sh", "-c", _RUN, node.name, *(rest or ["bash", "-l"])]
-    provider = _labs.provider_for(topology)
+    provider = lookup.provider_for(topology)
     if serial:
         _require_console(topology, node, has_command=bool(rest), terminal=terminal)
         machines.require_running(topology, provider, [node.name])

@@ -8,10 +8,9 @@ from pathlib import Path
 import click
 
 from labtool import verify
-from labtool.commands import _labs
 from labtool.commands._lab_argument import split_lab, warn_if_removed
 from labtool.console import Console, table
-from labtool.lab_ops import blank, manual_upgrade
+from labtool.lab_ops import blank, lookup, manual_upgrade
 from labtool.plan.topology import Topology
 
 
@@ -69,16 +68,16 @@ def command(  # noqa: PLR0913 - one per option
     if only_list:
         _list(topology, selection, also, console, as_json=as_json)
         return 0
-    warn_if_removed(console, topology, _labs.provider_for(topology))
+    warn_if_removed(console, topology, lookup.provider_for(topology))
     if topology.by_kubeadm:
-        topology = blank.require_cluster(topology, _labs.provider_for(topology))
+        topology = blank.require_cluster(topology, lookup.provider_for(topology))
     report = verify.run(topology, selection, console, report_dir, also, show_all=every)
     if as_json:
         console.data(report.as_dict())
     if not (as_json or topology.by_kubeadm) and "APISERVER-VERSION" in {
         r.name for r in report.failed
     }:
-        manual_upgrade.require_recorded(topology, _labs.provider_for(topology))
+        manual_upgrade.require_recorded(topology, lookup.provider_for(topology))
     return 0 if report.passed else 1
 
 

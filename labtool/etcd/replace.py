@@ -11,18 +11,17 @@ import dataclasses
 
 from labtool.errors import UsageError
 from labtool.etcd.backup.restore_steps import RestoreSteps
-from labtool.etcd.health.node_facts import DATA
 from labtool.lab_ops import power
 from labtool.nodes import retire, voter_change
 from labtool.nodes.add import JoinState, join_state, prepare_etcd_for_join, promote
 from labtool.nodes.change import ChangeContext, lock_lab, run_playbook, save_keys
 from labtool.nodes.etcd_members import Etcd
-from labtool.plan.node import Node, initial_cluster
+from labtool.plan.node import ETCD_DATA, Node, initial_cluster
 from labtool.plan.topology import Topology
 from labtool.state import lab, operations
 from labtool.state.operations import Kind
 
-_DELETE_DATA = f"! pidof etcd || {{ echo 'etcd did not exit'; exit 1; }}; rm -rf {DATA}/member"
+_DELETE_DATA = f"! pidof etcd || {{ echo 'etcd did not exit'; exit 1; }}; rm -rf {ETCD_DATA}/member"
 
 
 def replace(topology: Topology, work: ChangeContext, name: str) -> Node:

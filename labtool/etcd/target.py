@@ -6,10 +6,12 @@ The cluster is a lab's, or any other that the user selects with --endpoints or -
 from __future__ import annotations
 
 import shlex
+from abc import ABC, abstractmethod
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
+
+import httpx2
 
 from labtool.errors import LabtoolError, ProviderError, UsageError
 from labtool.etcd import remote_call
@@ -23,8 +25,13 @@ from labtool.plan.node import Node, client_url
 from labtool.plan.topology import Topology
 from labtool.state import lab
 
-if TYPE_CHECKING:
-    from labtool.etcd.health.inventory_target import Nodes
+
+class NodeRelay(httpx2.BaseTransport, ABC):
+    """Sends requests to etcd from its nodes, instead of from this host."""
+
+    @abstractmethod
+    def inspect(self, url: str) -> PortProbe:
+        """Probe a port without credentials."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +53,7 @@ class Target:
     provider: Provider | None = None
     session: Session | None = None
     metrics_urls: tuple[str, ...] = ()
-    nodes: Nodes | None = None
+    nodes: NodeRelay | None = None
 
     @property
     def routable(self) -> bool:

@@ -16,7 +16,8 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Any
 
 from labtool.errors import PreflightError
-from labtool.host import endpoint, location, suitability
+from labtool.host import endpoint, suitability
+from labtool.plan.host import in_controller
 
 if TYPE_CHECKING:
     import docker
@@ -152,7 +153,7 @@ def facts(address: str | None = None, *, timeout: float = 10) -> EngineFacts:
     except (OSError, http.client.HTTPException, ValueError) as error:
         return EngineFacts(url=daemon_url, answer=PingResult.SILENT, detail=str(error))
     # A container's root file system is on the daemon's disk.
-    root_dir = "/" if location.in_controller() else str(info.get("DockerRootDir", ""))
+    root_dir = "/" if in_controller() else str(info.get("DockerRootDir", ""))
     return EngineFacts(
         url=daemon_url,
         podman=is_podman(daemon_url),

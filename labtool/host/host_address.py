@@ -10,7 +10,7 @@ import ipaddress
 import socket
 
 from labtool import parallel
-from labtool.host import location
+from labtool.plan.host import in_controller
 
 # The VM's DNS server resolves these in Docker Desktop and Colima, Podman machine, and Lima.
 _NAMES = ("host.docker.internal", "host.containers.internal", "host.lima.internal")
@@ -19,7 +19,7 @@ _NAMES = ("host.docker.internal", "host.containers.internal", "host.lima.interna
 def outside_vm() -> str:
     """Return the computer's IPv4 address as seen from the VM, or "" if unknown or not in a VM."""
     # If Docker is in a VM, labtool runs in a container there, called the controller.
-    if not location.in_controller():
+    if not in_controller():
         return ""
     return next(filter(None, parallel.each(_resolve, _NAMES)), "")
 

@@ -14,41 +14,19 @@ import secrets
 import shutil
 import socket
 from collections.abc import Collection
-from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
 
 from labtool import process
 from labtool.errors import PreflightError
+from labtool.plan.host import DOCKER_DNS, HostFacts
 from labtool.spec import networks
 
-DOCKER_DNS = "127.0.0.11"
 # Ports that labtool may choose. They are below the NodePort range and all ephemeral ranges. On
 # Windows, Hyper-V reserves blocks of ephemeral ports, so Docker Desktop could not publish them even
 # though they are free in its VM.
 _PORTS = range(20000, 30000)
 _RESOLVERS = (Path("/etc/resolv.conf"), Path("/run/systemd/resolve/resolv.conf"))
-
-
-@dataclass(frozen=True, slots=True)
-class HostFacts:
-    """Facts about the local host.
-
-    Attributes:
-        cgroup_version: 1 (including hybrid mode) or 2.
-        memory_bytes: the available memory, not the total.
-        routes: the destination networks in the host's routing tables, except the default route.
-        nameservers: as returned by `nameservers`.
-    """
-
-    cgroup_version: int
-    memory_bytes: int
-    inotify_instances: int
-    inotify_watches: int
-    routes: tuple[str, ...]
-    nameservers: tuple[str, ...]
-    kernel: str
-    cpus: int = 0  # unknown
 
 
 def gather() -> HostFacts:
@@ -147,16 +125,6 @@ def nameservers() -> tuple[str, ...]:
     if not usable:
         usable = tuple(s for servers in fallback_lists for s in servers if _reachable(s))
     return (DOCKER_DNS, *usable)
-
-
-def pod_nameservers(servers: tuple[str, ...], gateway: str) -> tuple[str, ...]:
-    """Return the DNS servers for the pods of a lab with these gateway addresses.
-
-    Nodes redirect queries for the gateway to Docker (templates/kubelet, labtool-dns-relay).
-    """
-    gateways = networks.by_family(gateway)
-    usable = networks.filter_by_family(servers, gateways)
-    return (gateways[networks.IPV4],) if DOCKER_DNS in usable else usable
 
 
 def _listed_servers(path: Path) -> list[str]:

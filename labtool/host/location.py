@@ -1,8 +1,7 @@
 """Determines whether the Docker daemon runs on this host or in a VM.
 
 Nodes in a VM are unreachable from the host, so labtool then runs its commands in a container in
-that VM, called the controller (see labtool.controller). This module also detects whether the
-current process is that container.
+that VM, called the controller (see labtool.controller).
 """
 
 from __future__ import annotations
@@ -19,17 +18,16 @@ from typing import Any
 
 from labtool.errors import UsageError
 from labtool.host import endpoint
+from labtool.plan.host import CLIENT_KERNEL, in_controller
 
 _MODE = "LABTOOL_CONTROLLER"
-# Set only in the controller container: the kernel release of the user's host.
-_CLIENT_KERNEL = "LABTOOL_CLIENT_KERNEL"
 # Set only in the controller container: where this package is on the user's host.
 _CLIENT_PACKAGE = "LABTOOL_CLIENT_PACKAGE"
 
 
 def controller_environment() -> dict[str, str]:
     """Return the variables that tell labtool that it runs in the controller container."""
-    return {_MODE: "never", _CLIENT_KERNEL: platform.release(), _CLIENT_PACKAGE: str(package())}
+    return {_MODE: "never", CLIENT_KERNEL: platform.release(), _CLIENT_PACKAGE: str(package())}
 
 
 def package() -> Path:
@@ -37,17 +35,12 @@ def package() -> Path:
     return Path(os.environ.get(_CLIENT_PACKAGE) or Path(__file__).parents[1])
 
 
-def in_controller() -> bool:
-    """Return whether this process runs in the controller container."""
-    return _CLIENT_KERNEL in os.environ
-
-
 def in_dedicated_vm() -> bool:
     """Return whether this is the controller, on a different kernel from the user's host.
 
     If so, changing kernel settings does not affect the user's host.
     """
-    return in_controller() and os.environ[_CLIENT_KERNEL] != platform.release()
+    return in_controller() and os.environ[CLIENT_KERNEL] != platform.release()
 
 
 def mode() -> str:

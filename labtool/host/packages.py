@@ -16,6 +16,7 @@ from pathlib import Path
 
 from labtool import process
 from labtool.host import location
+from labtool.plan.host import in_controller
 
 ENGINE = "docker.io"
 _CLIENT = "docker-cli"
@@ -60,7 +61,7 @@ def as_root(command: str) -> str:
     if os.geteuid() == 0:
         return command
     # The controller container cannot see what is installed on the user's host.
-    if shutil.which("sudo") or not shutil.which("su") or location.in_controller():
+    if shutil.which("sudo") or not shutil.which("su") or in_controller():
         return f"sudo {command}"
     return f"su - -c {shlex.quote(f'SUDO_USER={getpass.getuser()} {command}')}"
 

@@ -12,6 +12,7 @@ from labtool.ansible import inventory
 from labtool.ansible.playbook import Playbook
 from labtool.console import Console
 from labtool.host import host_facts
+from labtool.plan.host import pod_nameservers
 from labtool.plan.topology import Topology
 from labtool.state import lab, operations
 
@@ -20,7 +21,7 @@ def wanted_servers(topology: Topology) -> tuple[str, ...]:
     """Return the DNS servers that the lab should use: the host's, or else its current ones."""
     if topology.over_ssh:
         return topology.nameservers
-    servers = host_facts.pod_nameservers(host_facts.nameservers(), topology.gateway)
+    servers = pod_nameservers(host_facts.nameservers(), topology.gateway)
     return servers or topology.nameservers
 
 

@@ -15,6 +15,7 @@ from labtool.machines import ssh
 from labtool.machines.remote import hosts
 from labtool.plan import planning, vm_sizes
 from labtool.plan.components import Role
+from labtool.plan.host import HostFacts
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.spec import settings
@@ -23,7 +24,7 @@ from labtool.spec.versions import RELEASES, is_later
 from labtool.state import lab, operations
 
 # Planning needs only a host's routes, and these can be read only on Linux.
-_UNKNOWN_HOST = host_facts.HostFacts(2, 0, 0, 0, (), (), "")
+_UNKNOWN_HOST = HostFacts(2, 0, 0, 0, (), (), "")
 _ROLE_NAMES = {Role.MASTER: "control-plane", Role.LOAD_BALANCER: "load-balancer"}
 
 

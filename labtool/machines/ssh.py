@@ -19,7 +19,7 @@ from labtool.console import Console, Step
 from labtool.errors import PreflightError, ProviderError, UsageError
 from labtool.host.owners import Owner
 from labtool.machines.archives import RECORDS, unpack
-from labtool.machines.remote import claims, facts, hosts, ssh_config, without_greeting
+from labtool.machines.remote import claims, facts, host_checks, hosts, ssh_config, without_greeting
 from labtool.machines.remote.connection import START_MARKER, Connection, ssh_command
 from labtool.machines.remote.facts import InspectedHost
 from labtool.machines.remote.hosts import RemoteHost
@@ -270,14 +270,14 @@ def preflight(
         PreflightError: lists every failed check.
     """
     claims.reject_foreign_cluster(inspected, name, state_dir / "pki")
-    if failures := facts.preflight_failures(inspected, name):
+    if failures := host_checks.preflight_failures(inspected, name):
         raise PreflightError(
             f"{len(failures)} preflight check{'s' if len(failures) > 1 else ''} failed; "
             "nothing was changed",
             cause="\n".join(failures),
             next_step="fix these problems and retry",
         )
-    for warning in facts.warnings(inspected):
+    for warning in host_checks.warnings(inspected):
         console.warn(warning)
 
 

@@ -21,9 +21,8 @@ from labtool.plan.components import ETCD_READY
 from labtool.plan.node import Node, peer_url
 from labtool.plan.topology import Topology
 from labtool.spec.quorum import quorum_size
-from labtool.verify.probing.etcd_jobs import etcdctl
 from labtool.verify.probing.probe_client import run_probe_jobs
-from labtool.verify.probing.probe_job import ETCD_CLIENT, ETCD_PKI, web
+from labtool.verify.probing.probe_job import ETCD_CLIENT, ETCD_PKI, etcdctl, web
 from labtool.wait import poll
 
 # etcd rejects a new member until all voters have been connected for 5 s, such as after a restart

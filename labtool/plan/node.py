@@ -14,6 +14,7 @@ API_PORT = 6443
 NODE_PROXY_PORT = 6444
 NODE_PROXY_ENDPOINT = f"127.0.0.1:{NODE_PROXY_PORT}"
 PEER_PORT = 2380
+ETCD_DATA = "/var/lib/etcd"
 CLIENT_PORT = 2379
 # Each role's name prefix and address offset in the node subnet. Nodes are sorted in this order.
 ROLE_LAYOUT = {

@@ -11,11 +11,11 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from labtool.errors import UsageError
-from labtool.host.host_facts import HostFacts, pod_nameservers
 from labtool.plan import subnets
 from labtool.plan.addons import ADD_ONS
 from labtool.plan.addons.registry import REGISTRY
 from labtool.plan.components import Role
+from labtool.plan.host import HostFacts, pod_nameservers
 from labtool.plan.node import API_PORT, ROLE_LAYOUT, Node, build_node
 from labtool.plan.topology import Topology, with_initial_cluster
 from labtool.spec import networks, node_names

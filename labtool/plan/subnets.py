@@ -6,7 +6,7 @@ import ipaddress
 from collections.abc import Iterable
 
 from labtool.errors import PreflightError
-from labtool.host.host_facts import HostFacts
+from labtool.plan.host import HostFacts
 from labtool.spec import networks
 from labtool.spec.lab_spec import LabSpec
 

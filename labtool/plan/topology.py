@@ -12,12 +12,12 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
 from labtool.errors import PreflightError
-from labtool.host import location
 from labtool.plan import capabilities
 from labtool.plan.addons import ADD_ONS, AddOn
 from labtool.plan.capabilities import Capabilities
 from labtool.plan.cni import NETWORKS, PodNetwork
 from labtool.plan.components import CLUSTER, COMPONENTS, Component, Role
+from labtool.plan.host import in_controller
 from labtool.plan.listeners import configured
 from labtool.plan.node import (
     API_PORT,
@@ -213,7 +213,7 @@ class Topology:
         """The API's URL for this process. Ports may be published only outside the daemon's VM."""
         # The controller is the container that runs labtool inside that VM.
         # kubeadm's API server certificate is not valid for 127.0.0.1.
-        direct = self.stock or (location.in_controller() and not self.over_ssh)
+        direct = self.stock or (in_controller() and not self.over_ssh)
         return f"https://{self.endpoint}" if direct else self.published_api
 
     @property

@@ -21,9 +21,9 @@ from labtool.errors import LabtoolError, PreflightError
 from labtool.host import engine as docker_engine
 from labtool.host import host_facts, kernel, kvm, location, resources
 from labtool.host.engine import EngineFacts, PingResult
-from labtool.host.host_facts import HostFacts
 from labtool.host.kernel import KernelFacts
 from labtool.host.resources import ResourceFacts
+from labtool.plan.host import HostFacts
 from labtool.plan.topology import Topology
 from labtool.preflight import (
     host_access,

@@ -10,11 +10,11 @@ from collections.abc import Sequence
 
 from labtool.host import packages
 from labtool.host.engine import EngineFacts, PingResult
-from labtool.host.host_facts import HostFacts
 from labtool.host.kernel import KernelFacts
 from labtool.host.resources import ResourceFacts
 from labtool.plan import vm_sizes
 from labtool.plan.components import Role
+from labtool.plan.host import HostFacts
 from labtool.plan.topology import Topology
 from labtool.preflight.findings import Finding, Level
 from labtool.spec import networks

@@ -12,9 +12,9 @@ from labtool.artifacts.releases import failures
 from labtool.errors import ArtifactError
 from labtool.host import packages, suitability
 from labtool.host.engine import EngineFacts, PingResult
-from labtool.host.host_facts import HostFacts
 from labtool.host.kernel import FEATURES, KernelFacts, major_minor
 from labtool.host.resources import ResourceFacts
+from labtool.plan.host import HostFacts
 from labtool.plan.topology import Topology
 from labtool.preflight import proxy_mode, root_step
 from labtool.preflight.findings import Finding, Level

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from labtool.host.host_facts import HostFacts
 from labtool.plan import vm_sizes
+from labtool.plan.host import HostFacts
 from labtool.plan.topology import Topology
 from labtool.preflight.findings import Finding, Level
 from labtool.preflight.resource_checks import GIB

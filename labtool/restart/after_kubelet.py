@@ -13,10 +13,10 @@ from typing import Any
 
 from labtool.errors import WaitTimeoutError
 from labtool.machines import Provider
+from labtool.plan import urls
 from labtool.plan.components import KUBELET_PORT, RunsAs
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.verify import configuration
 from labtool.verify.probing.probe_client import run_probe_jobs
 from labtool.verify.probing.probe_job import ADMIN, command, web
 from labtool.wait import poll
@@ -52,7 +52,7 @@ def wait(provider: Provider, topology: Topology, node: Node) -> None:
 def _jobs(topology: Topology, node: Node) -> dict[str, dict[str, Any]]:
     return {
         "pods": web(
-            f"{configuration.url(topology, node, KUBELET_PORT)}/pods",
+            f"{urls.url(topology, node, KUBELET_PORT)}/pods",
             limit=_MAX_OUTPUT_BYTES,
             **ADMIN,
         ),

@@ -19,9 +19,8 @@ from labtool.etcd_client.responses import Status, members_of
 from labtool.machines import Provider
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.verify.probing.etcd_jobs import etcdctl
 from labtool.verify.probing.probe_client import run_probe_jobs
-from labtool.verify.probing.probe_job import command
+from labtool.verify.probing.probe_job import command, etcdctl
 
 HOLD_SECONDS = 1.5
 # The time that in-flight requests get to complete after the load balancers pause.

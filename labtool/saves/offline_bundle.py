@@ -35,8 +35,9 @@ from labtool.artifacts.releases import xterm
 from labtool.console import Console
 from labtool.controller import image as controller_image
 from labtool.errors import LabtoolError, UsageError
-from labtool.host import engine, location
+from labtool.host import engine
 from labtool.host.resources import require_disk_space
+from labtool.plan.host import in_controller
 from labtool.saves import archive, outdated_image
 from labtool.saves.catalog import FileEntry, Save
 from labtool.spec.untrusted import Rule
@@ -131,7 +132,7 @@ def create(  # noqa: PLR0913 - one for each kind of content
     tags |= {tag for save in saves for tag in outdated_image.node_images(save, console).values()}
     artifacts.build_parts(versions, console)
     # The controller container runs labtool when Docker is in a VM.
-    if location.in_controller():
+    if in_controller():
         tags.add(controller_image.tag())
     with _scratch() as scratch, ThreadPoolExecutor(1) as pool:
         # Hash the binaries in the background while the Docker daemon exports the images.

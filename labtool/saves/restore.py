@@ -20,6 +20,7 @@ from labtool.host.resources import require_disk_space
 from labtool.lab_ops import host_ports, local_registry, name_servers, power
 from labtool.machines.docker import DockerProvider
 from labtool.machines.docker_disks import PausedNodes
+from labtool.plan.host import HostFacts
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.preflight import host_access, inspection
@@ -137,9 +138,7 @@ def _require_compatible_host(save: Save, provider: DockerProvider) -> None:
         require_disk_space(Path(facts.root_dir), save.size, f"lab {save.lab}")
 
 
-def _subnet_conflicts(
-    topology: Topology, host: host_facts.HostFacts, provider: DockerProvider
-) -> list[str]:
+def _subnet_conflicts(topology: Topology, host: HostFacts, provider: DockerProvider) -> list[str]:
     """Return conflicts with the lab's subnet, which its certificates and etcd data depend on."""
     # The load removes the current lab's network, so that cannot conflict.
     own_subnets = provider.subnets(topology.name)

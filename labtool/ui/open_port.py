@@ -8,7 +8,7 @@ from http import HTTPStatus
 from typing import Any
 
 from labtool.errors import LabtoolError, UsageError
-from labtool.host import location
+from labtool.plan.host import in_controller
 from labtool.ui.security import Guarded
 from labtool.ui.session import Parameters, Session
 
@@ -38,7 +38,7 @@ class OpenPort(Guarded):
             self.set_status(HTTPStatus.BAD_REQUEST if invalid else HTTPStatus.SERVICE_UNAVAILABLE)
             self.write({"error": str(error)})
             return
-        if location.in_controller():
+        if in_controller():
             await asyncio.sleep(_FORWARDING_SECONDS)
         self.write({"port": listener.local_port, "entry": listener.entry})
 

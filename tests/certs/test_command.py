@@ -13,7 +13,8 @@ from labtool import cli
 from labtool.certs import renew, rotate, show
 from labtool.certs.renew import RenewalRequest, Renewed
 from labtool.certs.rows import CertRow
-from labtool.commands import _labs, certs
+from labtool.commands import certs
+from labtool.lab_ops import lookup
 from labtool.plan.topology import Topology
 from labtool.state import lab
 
@@ -29,7 +30,7 @@ ROW = CertRow(
 def run(planned: Topology, monkeypatch: pytest.MonkeyPatch) -> Callable[..., int]:
     """A function that runs `labtool certs` against a fake provider with one lab, `lab`."""
     OneLab.topology = planned
-    monkeypatch.setattr(_labs, "DockerProvider", OneLab)
+    monkeypatch.setattr(lookup, "DockerProvider", OneLab)
     monkeypatch.setattr(lab, "known", list)
     return lambda *args: cli.run(["certs", *args])
 

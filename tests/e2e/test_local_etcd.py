@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 from harness import CommandLine, CommandResult, execute, until
 
+from labtool.artifacts.binaries import local_etcd
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.etcd import executables
@@ -30,7 +31,6 @@ from labtool.etcd.health.checks import members
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level
 from labtool.etcd.health.observe import inspect_cluster
-from labtool.etcd_client import standalone
 from labtool.etcd_client.client import Client
 from labtool.etcd_client.etcd_errors import EtcdError
 from labtool.etcd_client.responses import Hash, Json
@@ -381,7 +381,7 @@ def test_etcd_snapshot_is_kept_if_the_test_restore_times_out(
     shared_cluster: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The snapshot may be the only remaining copy of the data."""
-    monkeypatch.setattr(standalone, "START_SECONDS", 0)
+    monkeypatch.setattr(local_etcd, "START_SECONDS", 0)
     saved = snapshot.save(shared_cluster.target, tmp_path / "s.db", Console(quiet=True))
     assert saved.unproven.startswith(
         "the test restore could not run: etcd did not become ready within"

@@ -20,6 +20,7 @@ from labtool.etcd.drill import local
 from labtool.etcd.target import of_endpoints
 from labtool.etcd_client.credentials import Session
 from labtool.host.host_facts import free_port
+from labtool.lab_ops import lookup
 
 pytestmark = [pytest.mark.e2e, pytest.mark.etcd]
 
@@ -109,9 +110,9 @@ def test_etcd_check_downloads_a_snapshot_only_if_that_check_is_selected(cluster,
 def test_etcdctl_variables_select_the_cluster_only_if_no_lab_exists(cluster, monkeypatch):
     args = access(cluster)
     env = {f"ETCDCTL_{k[2:].upper()}": str(v) for k, v in zip(args[::2], args[1::2], strict=True)}
-    monkeypatch.setattr(_labs, "labs", dict)
+    monkeypatch.setattr(lookup, "labs", dict)
     assert etcd("status", env=env)[0] == etcd("alarm", env=env)[0] == 0
-    monkeypatch.setattr(_labs, "labs", lambda: {"mine": None})
+    monkeypatch.setattr(lookup, "labs", lambda: {"mine": None})
     assert etcd("status", *args[:2], env=env)[0] == 0
     monkeypatch.setattr(_labs, "find", lambda _: pytest.fail("the lab was selected"))
     with pytest.raises(pytest.fail.Exception, match="the lab was selected"):

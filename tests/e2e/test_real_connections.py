@@ -15,7 +15,7 @@ import yaml
 from harness import ROOT, Labs
 
 from labtool.errors import ProviderError
-from labtool.machines.remote import facts, hosts, ssh_config, without_greeting
+from labtool.machines.remote import facts, host_checks, hosts, ssh_config, without_greeting
 from labtool.machines.remote.connection import START_MARKER, Connection, ssh_command
 
 sys.path.insert(0, str(ROOT / "molecule" / "ssh"))
@@ -219,7 +219,7 @@ def test_slow_sudo_on_ssh_host_is_reported_and_not_mistaken_for_clock_skew(conne
     connection = connector.connect()
     inventory_hosts = hosts.read(tmp_path / "hosts.yml").hosts
     connection.run_as_user("true")
-    assert "sudo" not in str(facts.warnings(facts.gather([connection], inventory_hosts)))
+    assert "sudo" not in str(host_checks.warnings(facts.gather([connection], inventory_hosts)))
     slow = "/usr/local/bin/sudo"
     script = '#!/bin/sh\nsleep 10; exec /usr/bin/sudo "$@"'
     connector.on("m1", f"echo '{script}' >{slow}; chmod +x {slow}")
@@ -227,5 +227,5 @@ def test_slow_sudo_on_ssh_host_is_reported_and_not_mistaken_for_clock_skew(conne
         (machine,) = facts.gather([connection], inventory_hosts)
     finally:
         connector.on("m1", f"rm {slow}")
-    assert "m1: sudo takes" in str(facts.warnings([machine]))
+    assert "m1: sudo takes" in str(host_checks.warnings([machine]))
     assert abs(machine.facts.clock) < 3

@@ -17,7 +17,7 @@ from labtool.commands import _labs, addon
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.kube import readiness
-from labtool.lab_ops import addon_change, image_load
+from labtool.lab_ops import addon_change, image_load, lookup
 from labtool.machines import Provider, binaries
 from labtool.plan.addons import ADD_ONS
 from labtool.plan.node import Node
@@ -355,9 +355,9 @@ def test_addon_command_accepts_several_names_and_sets(
     three_masters: Topology, actions: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab.save(three_masters)
-    monkeypatch.setattr(_labs, "labs", lambda: {three_masters.name: lab.current(three_masters)})
+    monkeypatch.setattr(lookup, "labs", lambda: {three_masters.name: lab.current(three_masters)})
     monkeypatch.setattr(_labs, "prepare", lambda _: None)
-    monkeypatch.setattr(_labs, "provider_for", lambda _: FakeProvider())
+    monkeypatch.setattr(lookup, "provider_for", lambda _: FakeProvider())
     monkeypatch.setattr(addon_images, "ensure_binaries", lambda *_: [])
     monkeypatch.setattr(binaries, "are_installed", lambda *_: True)
 
@@ -377,7 +377,7 @@ def test_addon_add_keeps_addon_installed_by_concurrent_process(
 ) -> None:
     """The second process read the lab before the first one finished."""
     lab.save(three_masters)
-    monkeypatch.setattr(_labs, "provider_for", lambda _: FakeProvider())
+    monkeypatch.setattr(lookup, "provider_for", lambda _: FakeProvider())
     monkeypatch.setattr(addon, "split_lab", lambda args, _: (three_masters, args))
     for name in ("metrics", "storage"):
         CliRunner().invoke(addon.command, ["add", name], obj=QUIET, catch_exceptions=False)
@@ -389,7 +389,7 @@ def test_addon_command_rejects_unknown_or_missing_name(
     three_masters: Topology, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab.save(three_masters)
-    monkeypatch.setattr(_labs, "labs", lambda: {three_masters.name: three_masters})
+    monkeypatch.setattr(lookup, "labs", lambda: {three_masters.name: three_masters})
     monkeypatch.setattr(_labs, "prepare", lambda _: None)
     for args, message in ((["add", "thing"], "unknown add-on 'thing'; available: metrics, "),
                         (["add", "ingress-nginx"], "archived upstream in March 2026"),

@@ -9,10 +9,10 @@ import pytest
 from plans import OneLab, plan
 
 from labtool import cli
-from labtool.commands import _labs
 from labtool.commands import node as commands
 from labtool.etcd import replace as member
 from labtool.kube.drain import DrainOptions
+from labtool.lab_ops import lookup
 from labtool.nodes import add, etcd_members, remove
 from labtool.plan.components import Role
 from labtool.plan.node import Node
@@ -30,7 +30,7 @@ def planned() -> Topology:
 def recorded_calls(planned: Topology, monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     """The arguments that the command passes to the stubbed node operations."""
     OneLab.topology = planned
-    monkeypatch.setattr(_labs, "DockerProvider", OneLab)
+    monkeypatch.setattr(lookup, "DockerProvider", OneLab)
     monkeypatch.setattr(lab, "known", list)
     calls: list[Any] = []
 

@@ -14,7 +14,7 @@ from plans import HOST, plan
 from labtool import paths, render
 from labtool.ansible import inventory
 from labtool.errors import UsageError
-from labtool.host import host_address, location
+from labtool.host import host_address
 from labtool.plan import planning
 from labtool.plan.topology import Topology
 from labtool.spec import lab_yaml, settings
@@ -87,7 +87,7 @@ def test_users_host_address_is_resolved_only_inside_the_controller_container(
 
     monkeypatch.setattr(socket, "gethostbyname", resolve)
     assert host_address.outside_vm() == ""
-    monkeypatch.setattr(location, "in_controller", lambda: True)
+    monkeypatch.setenv("LABTOOL_CLIENT_KERNEL", "25.0.0")
     assert host_address.outside_vm() == expected
 
 

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from labtool import cli, lifecycle, paths
-from labtool.commands import _labs
 from labtool.kubeconfig import user_config
+from labtool.lab_ops import lookup
 from labtool.plan.topology import Topology
 from labtool.saves import catalog, create, restore
 from labtool.saves.catalog import Save
@@ -46,7 +46,7 @@ def calls(monkeypatch: pytest.MonkeyPatch, make_save: Callable[..., Save]) -> li
         recorded.append((save.lab, save.name))
         return Loaded(save.topology, waited=not save.lacks)
 
-    monkeypatch.setattr(_labs, "DockerProvider", FakeProvider)
+    monkeypatch.setattr(lookup, "DockerProvider", FakeProvider)
     monkeypatch.setattr(create, "save_lab", fake_save)
     monkeypatch.setattr(restore, "load", fake_load)
     monkeypatch.setattr(user_config, "refresh", lambda *_: None)

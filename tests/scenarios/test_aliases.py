@@ -10,8 +10,9 @@ import pytest
 from plans import plan
 
 from labtool import cli, paths
-from labtool.commands import _labs, learn
+from labtool.commands import learn
 from labtool.console import Console
+from labtool.lab_ops import lookup
 from labtool.scenarios import attempts, exam, library, progress, results
 from labtool.scenarios.aliases import RENAMED
 from labtool.scenarios.attempts import Attempt
@@ -86,7 +87,7 @@ def test_learn_resumes_a_scenario_started_under_a_former_id(
         library.copy_to_lab(lab.name, directory)
     shutil.rmtree(directory)
     attempt = Attempt(str(directory), "shop", began=1).save(lab.name)
-    monkeypatch.setattr(_labs, "provider_for", lambda _: None)
+    monkeypatch.setattr(lookup, "provider_for", lambda _: None)
     learn._Lesson(Console(), lab, (), "en").open(library.find(requested))
     assert attempts.current(lab.name) == attempt
     assert library.find(NEW).title.en in capsys.readouterr().out

@@ -23,6 +23,7 @@ from labtool.commands import scenario as commands
 from labtool.commands.scenario import command
 from labtool.console import Console, Step
 from labtool.errors import LabBusyError, LabtoolError, ProviderError, SpecError, UsageError
+from labtool.lab_ops import lookup
 from labtool.machines.docker import DockerProvider
 from labtool.plan import planning
 from labtool.plan.node import Node
@@ -404,7 +405,7 @@ def test_scenario_help_example_names_an_existing_scenario() -> None:
 
 
 def test_learn_picks_the_shortest_unsolved_scenario(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(learn._labs, "provider_for", lambda _: cast("DockerProvider", None))
+    monkeypatch.setattr(lookup, "provider_for", lambda _: cast("DockerProvider", None))
     lab = plan("3-master")
     lesson = learn._Lesson(Console(), lab, (), "en")
     first = lesson._next_scenario()
@@ -664,9 +665,7 @@ def lesson(monkeypatch: pytest.MonkeyPatch) -> learn._Lesson:
     """A `labtool learn` screen on a fake lab, where scenarios start instantly."""
     lab = plan("3-master")
     paths.lab_dir(lab.name).mkdir(parents=True)
-    monkeypatch.setattr(
-        learn._labs, "provider_for", lambda _: cast("DockerProvider", NoOpProvider())
-    )
+    monkeypatch.setattr(lookup, "provider_for", lambda _: cast("DockerProvider", NoOpProvider()))
     monkeypatch.setattr(
         play,
         "start",

@@ -14,6 +14,7 @@ from labtool.drift import scan
 from labtool.errors import SpecError
 from labtool.nodes import labels_and_taints
 from labtool.paths import asset
+from labtool.plan import urls
 from labtool.spec import lab_yaml
 from labtool.spec.fields import merged
 from labtool.spec.node_settings import CONTROL_PLANE, CONTROL_PLANE_TAINT, taint_object, taint_text
@@ -76,7 +77,7 @@ def test_kube_proxy_config_reaches_its_config_map_and_the_port_table(tmp_path):
     objects = yaml.safe_load_all(rendered(topology, tmp_path, "kube_proxy", "kube-proxy.yaml"))
     data = next(o["data"] for o in objects if o["kind"] == "ConfigMap")
     assert yaml.safe_load(data["config.conf"])["metricsBindAddress"] == "0.0.0.0:10249"
-    assert configuration.port(topology, topology.node("m1"), 10249).bind.name == "ANY_FAMILY"
+    assert urls.port(topology, topology.node("m1"), 10249).bind.name == "ANY_FAMILY"
 
 
 def test_verify_checks_adapt_to_the_kubelet_config_setting():

@@ -20,12 +20,13 @@ from plans import plan
 
 from labtool import cli, paths, verify
 from labtool.certs import renew, show
-from labtool.commands import _labs, load
+from labtool.commands import load
 from labtool.diagnosis import collect
 from labtool.errors import LabBusyError, LabtoolError, UsageError
 from labtool.etcd import target
 from labtool.etcd.backup import restore_state
 from labtool.etcd.drill import timed_faults
+from labtool.lab_ops import lookup
 from labtool.machines.removed import Removed
 from labtool.nodes import journal
 from labtool.paths import asset
@@ -259,7 +260,7 @@ def ready_lab(monkeypatch: pytest.MonkeyPatch) -> Topology:
             yield
 
     monkeypatch.setattr(operations, "lock", lock)
-    monkeypatch.setattr(_labs, "DockerProvider", FakeProvider)
+    monkeypatch.setattr(lookup, "DockerProvider", FakeProvider)
     monkeypatch.setattr(collect, "observe", lambda *_, states, **__: states)
     for module, name in ((verify, "run"), (show, "show"), (target, "of_lab")):
         monkeypatch.setattr(module, name, allow)

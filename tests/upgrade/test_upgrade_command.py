@@ -12,7 +12,7 @@ import pytest
 from plans import OneLab, plan
 
 from labtool import cli
-from labtool.commands import _labs
+from labtool.lab_ops import lookup
 from labtool.plan.topology import Topology
 from labtool.spec.versions import DEFAULT
 from labtool.state import lab
@@ -32,7 +32,7 @@ def old_lab() -> Topology:
 def command(old_lab: Topology, monkeypatch: pytest.MonkeyPatch) -> Callable[..., int]:
     """A function that runs `labtool upgrade` against that lab."""
     OneLab.topology = old_lab
-    monkeypatch.setattr(_labs, "DockerProvider", OneLab)
+    monkeypatch.setattr(lookup, "DockerProvider", OneLab)
     return lambda *args: cli.run(["upgrade", *args])
 
 

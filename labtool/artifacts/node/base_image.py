@@ -14,7 +14,8 @@ from labtool.artifacts.container_images import engine_images as engines
 from labtool.artifacts.container_images import tar_streams
 from labtool.artifacts.node import debian
 from labtool.controller import image as controller_image
-from labtool.host import engine, location
+from labtool.host import engine
+from labtool.plan.host import in_controller
 from labtool.spec import downloads
 
 VARIABLE = "LABTOOL_BASE_IMAGE"
@@ -38,7 +39,7 @@ apt-get -q -y --no-install-recommends install mmdebstrap
 
 def available() -> str:
     """Return the base image's name if Docker has it or can pull it, or else an empty string."""
-    if location.in_controller() and not os.environ.get(VARIABLE):
+    if in_controller() and not os.environ.get(VARIABLE):
         return controller_image.tag()  # also Debian, and already present
     usable = engine.has_image(_name()) or (_may_pull() and not _error(_name()))
     return _name() if usable else ""

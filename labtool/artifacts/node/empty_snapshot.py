@@ -8,10 +8,11 @@ directory once, before the first start (docs/etcd-recovery.md).
 
 from __future__ import annotations
 
-import io
-import shutil
 import tempfile
 from pathlib import Path
+
+from labtool import process
+from labtool.artifacts.binaries import local_etcd
 
 # The path in the node image and in the archive for SSH hosts. Every Debian has this directory.
 PATH = "usr/local/share/labtool-etcd-seed.db"
@@ -21,19 +22,17 @@ def make(etcd: Path) -> bytes:
     """Run etcd briefly on a Unix socket, and return a snapshot of its initial state.
 
     Args:
-        etcd: the etcd binary of the release that will restore the snapshot.
+        etcd: the etcd binary of the release that will restore the snapshot, beside its etcdctl.
 
     Raises:
         LabtoolError: etcd failed to run.
     """
-    # The HTTP client is slow to import, so load it only when building an image.
-    from labtool.etcd_client import standalone  # noqa: PLC0415
-
-    directory = Path(tempfile.mkdtemp(prefix="labtool-"))
-    try:
-        content = io.BytesIO()
-        with standalone.serving(etcd, directory, directory / "data") as client:
-            client.snapshot(content)
-        return content.getvalue()
-    finally:
-        shutil.rmtree(directory, ignore_errors=True)
+    with tempfile.TemporaryDirectory(prefix="labtool-") as name:
+        directory = Path(name)
+        with local_etcd.running(etcd, directory, directory / "data"):
+            endpoint = f"--endpoints=unix://{local_etcd.SOCKET}"
+            options = (endpoint, f"--dial-timeout={local_etcd.START_SECONDS}s")
+            process.run(
+                [etcd.with_name("etcdctl"), *options, "snapshot", "save", "db"], cwd=directory
+            )
+        return (directory / "db").read_bytes()

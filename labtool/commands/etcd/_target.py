@@ -16,6 +16,7 @@ from labtool.errors import ProviderError, UsageError
 from labtool.etcd import settings
 from labtool.etcd.target import Target, of_endpoints, of_lab
 from labtool.etcd_client.credentials import ClientTLS, Session
+from labtool.lab_ops import lookup
 from labtool.state import lab
 
 CONNECTION_OPTIONS = {
@@ -73,7 +74,7 @@ def _is_external(args: Sequence[str], options: dict[str, Any]) -> bool:
     if not os.environ.get("ETCDCTL_ENDPOINTS"):
         return False
     try:
-        labs = _labs.labs()
+        labs = lookup.labs()
     except ProviderError:
         labs = {t.name: t for t in lab.known()}
     if args and args[0] in labs:

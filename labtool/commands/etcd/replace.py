@@ -6,11 +6,11 @@ import time
 
 import click
 
-from labtool.commands import _labs
 from labtool.commands._lab_argument import split_lab
 from labtool.commands.node import SYNC_SECONDS
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.lab_ops import lookup
 
 
 @click.command(
@@ -50,7 +50,7 @@ def command(console: Console, /, args: tuple[str, ...], *, yes: bool, timeout: f
     question = f"Replace etcd member {name} in lab {topology.name}? Its data will be deleted."
     console.confirm(question, yes=yes)
     started = time.monotonic()
-    replace(topology, ChangeContext(_labs.provider_for(topology), console, timeout), name)
+    replace(topology, ChangeContext(lookup.provider_for(topology), console, timeout), name)
     console.info(
         f"Lab {topology.name}: replaced etcd member {name} ({time.monotonic() - started:.1f} s)."
     )

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import click
 
-from labtool.commands import _labs
 from labtool.commands._lab_argument import split_lab
 from labtool.commands.etcd._confirm import confirm_restore, report_restore, warn_if_database_copy
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.lab_ops import lookup
 
 
 @click.command(
@@ -42,6 +42,6 @@ def command(console: Console, /, args: tuple[str, ...], *, keep: bool, yes: bool
     if file and not restore_state.read(topology):
         warn_if_database_copy(console, topology, file)
         confirm_restore(console, topology.name, str(file), yes=yes)
-    restored = restore.restore(topology, _labs.provider_for(topology), console, file, keep=keep)
+    restored = restore.restore(topology, lookup.provider_for(topology), console, file, keep=keep)
     report_restore(console, topology.name, restored)
     return 0

@@ -12,10 +12,11 @@ from rich.console import Group, RenderableType
 from rich.live import Live
 from rich.text import Text
 
-from labtool.commands import _causes, _labs
+from labtool.commands import _causes
 from labtool.commands.etcd._target import connection_options, target
 from labtool.console import Console, table
 from labtool.diagnosis.model import ETCD, Confidence
+from labtool.lab_ops import lookup
 
 if TYPE_CHECKING:
     from labtool.etcd.health.observe import ClusterStatus
@@ -75,7 +76,7 @@ def _show_once(console: Console, cluster: Target, *, as_json: bool, explain: boo
     status = inspect_cluster(cluster)
     is_healthy, lab = overview.healthy(status), cluster.topology
     causes = (
-        _causes.find(lab, _labs.provider_for(lab)) if explain and lab and not is_healthy else ()
+        _causes.find(lab, lookup.provider_for(lab)) if explain and lab and not is_healthy else ()
     )
     if as_json:
         console.data({**overview.as_dict(status), "causes": [asdict(cause) for cause in causes]})

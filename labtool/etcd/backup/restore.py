@@ -33,12 +33,12 @@ from labtool.etcd.backup import restore_state as plans
 from labtool.etcd.backup.restore_state import RestoreState
 from labtool.etcd.backup.restore_steps import RestoreSteps
 from labtool.etcd.health import quorum
-from labtool.etcd.health.node_facts import DATA
 from labtool.etcd.health.observe import ClusterStatus, inspect_cluster
 from labtool.etcd.quantities import format_duration
 from labtool.etcd.target import Target
 from labtool.lab_ops import power
 from labtool.machines import Provider, start_hint
+from labtool.plan.node import ETCD_DATA
 from labtool.plan.restarted import Restarted
 from labtool.plan.topology import Topology
 from labtool.state import lab, operations
@@ -269,7 +269,7 @@ def execute(etcd: Target, plan: RestoreState, console: Console) -> RestoreResult
     steps.clean_up(plan)
     plans.clear(topology)
     snapshot_keys.key_file(plans.snapshot_path(topology)).unlink(missing_ok=True)
-    return RestoreResult(plan, f"{DATA}/{plan.old_dir}" if plan.keep else "", downtime)
+    return RestoreResult(plan, f"{ETCD_DATA}/{plan.old_dir}" if plan.keep else "", downtime)
 
 
 def _replace_data(steps: RestoreSteps, plan: RestoreState, console: Console) -> None:
@@ -281,7 +281,7 @@ def _replace_data(steps: RestoreSteps, plan: RestoreState, console: Console) -> 
         steps.send(plan, plans.snapshot_path(steps.topology))
         steps.install(plan)
         steps.set_cluster_token(plan)
-        step.update(f"old data moved to {DATA}/{plan.old_dir}")
+        step.update(f"old data moved to {ETCD_DATA}/{plan.old_dir}")
 
 
 def _restart_caching_pods(topology: Topology, progress: Callable[[str], None]) -> None:

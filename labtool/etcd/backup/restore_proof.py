@@ -13,9 +13,9 @@ from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
 from labtool.etcd import maintenance
 from labtool.etcd.backup.restore_state import RestoreState
 from labtool.etcd.backup.restore_steps import RestoreSteps
-from labtool.etcd.health.node_facts import DATA
 from labtool.etcd.health.observe import ClusterStatus, inspect_cluster
 from labtool.etcd.target import Target
+from labtool.plan.node import ETCD_DATA
 from labtool.wait import poll
 
 READY_SECONDS = 180
@@ -65,7 +65,7 @@ def verify(etcd: Target, plan: RestoreState, cluster: ClusterStatus, steps: Rest
         raise LabtoolError(
             "the restored cluster does not match the snapshot",
             cause="\n".join(problems),
-            next_step=f"the old data is in {DATA}/{plan.old_dir} on each member",
+            next_step=f"the old data is in {ETCD_DATA}/{plan.old_dir} on each member",
         )
     steps.verify_open_database()
     return f"{len(cluster.responding)} voting members, {plan.keys} keys, hash {plan.hash:08x}"

@@ -17,10 +17,9 @@ from labtool import parallel
 from labtool.errors import LabtoolError
 from labtool.etcd import start
 from labtool.etcd.backup.restore_state import RestoreState
-from labtool.etcd.health.node_facts import DATA
 from labtool.machines import Provider, files
 from labtool.plan.components import CONTROL_PLANE
-from labtool.plan.node import PEER_PORT, Node
+from labtool.plan.node import ETCD_DATA, PEER_PORT, Node
 from labtool.plan.topology import Topology
 from labtool.restart import pods_and_units
 from labtool.state import lab
@@ -148,7 +147,7 @@ class RestoreSteps:
         Raises:
             LabtoolError: a member does not.
         """
-        self._on_each(self.topology.etcd_members, _CHECK_OPEN_DATABASE.format(data=DATA))
+        self._on_each(self.topology.etcd_members, _CHECK_OPEN_DATABASE.format(data=ETCD_DATA))
 
     def set_cluster_token(self, plan: RestoreState) -> None:
         """Set --initial-cluster-token on each member to the token that its new ID derives from.
@@ -171,7 +170,7 @@ class RestoreSteps:
     def clean_up(self, plan: RestoreState) -> None:
         """Remove the temporary files, and the old data unless the user chose to keep it."""
         directories = [plan.new_dir] if plan.keep else [plan.new_dir, plan.old_dir]
-        script = f"cd {DATA} && rm -rf {' '.join(directories)}"
+        script = f"cd {ETCD_DATA} && rm -rf {' '.join(directories)}"
         self._on_each(self.topology.etcd_members, script)
 
     def fetch_data(self, node: Node, directory: Path) -> bool:
@@ -181,7 +180,7 @@ class RestoreSteps:
             node: the member's node.
             directory: a private directory, which receives `member`.
         """
-        script = f"cd {DATA} && [ -d member/wal ] && tar -c member || true"
+        script = f"cd {ETCD_DATA} && [ -d member/wal ] && tar -c member || true"
         archive = directory / "member.tar"
         argv = ["sh", "-c", script]
         result = files.get_output(self.provider, self.topology, node, argv, archive)
@@ -223,7 +222,7 @@ class RestoreSteps:
         return seconds * self.topology.patience
 
     def _send(self, node: Node, plan: RestoreState, file: Path) -> None:
-        target = f"{DATA}/{plan.new_dir}/snapshot.db"
+        target = f"{ETCD_DATA}/{plan.new_dir}/snapshot.db"
         check = f"echo '{plan.sha256}  {target}' | sha256sum -c --quiet"
         if self.provider.execute(self.topology, node, ["sh", "-c", check]).code == 0:
             return
@@ -250,5 +249,5 @@ class RestoreSteps:
             "--mark-compacted",
         ]
         return _INSTALL.format(
-            data=DATA, old=plan.old_dir, new=plan.new_dir, flags=shlex.join(flags)
+            data=ETCD_DATA, old=plan.old_dir, new=plan.new_dir, flags=shlex.join(flags)
         )

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtool import process
+from labtool.artifacts.binaries import local_etcd
 from labtool.errors import CommandError, LabtoolError
 from labtool.etcd import executables
 from labtool.etcd.executables import Binaries
@@ -262,9 +263,9 @@ def serve_snapshot(
     argv = [
         *(str(binaries.etcdutl), "snapshot", "restore", str(file), *bump_flags),
         f"--data-dir={data}",
-        f"--name={standalone.NAME}",
-        f"--initial-advertise-peer-urls={standalone.PEER_URL}",
-        f"--initial-cluster={standalone.NAME}={standalone.PEER_URL}",
+        f"--name={local_etcd.NAME}",
+        f"--initial-advertise-peer-urls={local_etcd.PEER_URL}",
+        f"--initial-cluster={local_etcd.NAME}={local_etcd.PEER_URL}",
     ]
     with ExitStack() as stack:
         stack.callback(shutil.rmtree, directory, ignore_errors=True)

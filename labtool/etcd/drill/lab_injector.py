@@ -32,10 +32,9 @@ from labtool.etcd.drill.timed_faults import (
 )
 from labtool.etcd.drill.timing import Timing
 from labtool.etcd.health import node_facts
-from labtool.etcd.health.node_facts import DATA
 from labtool.etcd.target import Target
 from labtool.machines import Provider, guest_faults
-from labtool.plan.node import PEER_PORT, Node
+from labtool.plan.node import ETCD_DATA, PEER_PORT, Node
 from labtool.plan.topology import Topology
 from labtool.restart import pods_and_units
 from labtool.wait import poll
@@ -72,7 +71,7 @@ systemctl start --no-block kubelet
 """
 _CONFIG_BACKUP = "/run/labtool/drill-etcd"
 _UNIT = "/etc/systemd/system/etcd.service"
-_DATABASE = f"{DATA}/member/snap/db"
+_DATABASE = f"{ETCD_DATA}/member/snap/db"
 _WAIT_FOR_EXIT = "timeout 60 sh -c 'while pidof etcd >/dev/null; do sleep 0.1; done'"
 _DATABASE_BACKUP = "/run/labtool/drill-db"
 _UNIT_LOG = "journalctl -u etcd -n 300 -o cat"
@@ -168,7 +167,7 @@ _THROTTLE_STATE = "/run/labtool/drill-slow"
 _DISK_THROTTLED = NodeFault(
     inject=f"""
 pid=$(pidof etcd)
-disk=$(stat -c %Hd:%Ld {DATA})
+disk=$(stat -c %Hd:%Ld {ETCD_DATA})
 [ ! -e /sys/dev/block/$disk/partition ] || disk=$(cat /sys/dev/block/$disk/../dev)
 group=$(sed -n 's/^[0-9]*:blkio://p' /proc/$pid/cgroup)
 if [ -n "$group" ]; then
@@ -360,7 +359,7 @@ class LabInjector:
         """Delete a member's data, so that it must get it from its peers."""
         return self._inject(
             [name],
-            _kill_then(self._kill_fault, f"{_WAIT_FOR_EXIT}; rm -rf {DATA}/member"),
+            _kill_then(self._kill_fault, f"{_WAIT_FOR_EXIT}; rm -rf {ETCD_DATA}/member"),
             REPAIR_SECONDS,
         )
 

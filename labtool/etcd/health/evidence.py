@@ -19,6 +19,7 @@ from labtool.certs.observe import parse_certificates
 from labtool.errors import LabtoolError
 from labtool.etcd.backup.snapshot_check import TrialRestore, trial_restore
 from labtool.etcd.health import node_facts
+from labtool.etcd.health.inventory_target import Nodes
 from labtool.etcd.health.node_facts import NodeFacts
 from labtool.etcd.health.observe import ClusterStatus, MemberStatus, inspect_cluster
 from labtool.etcd.target import Target
@@ -95,7 +96,7 @@ def gather(
         trial = pool.submit(trial_restore, cluster) if snapshot and not target.nodes else None
         behind = _apply_lag(cluster)
         clients, peers = ports.result()
-        audited = target.nodes.machines if target.nodes else ()
+        audited = target.nodes.machines if isinstance(target.nodes, Nodes) else ()
         return Evidence(
             cluster,
             clients,

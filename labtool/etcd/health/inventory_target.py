@@ -21,7 +21,7 @@ from labtool.errors import LabtoolError
 from labtool.etcd.health import node_facts, node_probe
 from labtool.etcd.health.node_facts import ZONE_LABEL, NodeFacts
 from labtool.etcd.remote_call import Python, call
-from labtool.etcd.target import Target
+from labtool.etcd.target import NodeRelay, Target
 from labtool.etcd_client import port_probe
 from labtool.etcd_client.credentials import ClientTLS
 from labtool.etcd_client.tls import PortProbe
@@ -33,7 +33,7 @@ from labtool.node_scripts.loader import PYTHON
 from labtool.plan.components import Role
 
 
-class Nodes(httpx2.BaseTransport):
+class Nodes(NodeRelay):
     """An HTTP transport that sends each request from a node, so client keys stay on the nodes.
 
     Args:

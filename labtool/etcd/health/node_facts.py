@@ -23,7 +23,6 @@ from labtool.machines import Provider
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 
-DATA = "/var/lib/etcd"
 ZONE_LABEL = "topology.kubernetes.io/zone"
 
 

@@ -6,14 +6,10 @@ that probe.py collected, and changes nothing.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
+from labtool.machines.remote.facts import Facts
 from labtool.plan.components import CLUSTER, Role
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from labtool.machines.remote.facts import Facts
 
 # The commands that remove cluster data which `kubeadm reset` leaves behind.
 _RESET_COMMANDS = {

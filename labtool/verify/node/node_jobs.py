@@ -16,9 +16,10 @@ import uuid
 from labtool.plan.components import KUBELET_PORT, Role
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
+from labtool.plan.urls import url, url_host
 from labtool.spec.networks import in_url
 from labtool.verify import check_registry
-from labtool.verify.configuration import audit_log, url, url_host
+from labtool.verify.configuration import audit_log
 from labtool.verify.model import is_master
 from labtool.verify.probing.balancer_jobs import balancer_jobs
 from labtool.verify.probing.etcd_jobs import etcd_jobs, foreign_ca_jobs, members_tested_from

@@ -27,10 +27,10 @@ from testinfra.modules.file import File
 from labtool.diagnosis.model import Kind, Part
 from labtool.diagnosis.upstream_errors import command_kind
 from labtool.node_scripts import loader
+from labtool.plan import urls
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
 from labtool.spec.networks import in_url
-from labtool.verify import configuration
 from labtool.verify.model import CheckFailed
 from labtool.verify.node.connect import PYTEST_HOSTS, background, host_of, run
 from labtool.verify.node.effective import running_topology
@@ -168,7 +168,7 @@ class NodeView:
 
     def url(self, default: int) -> str:
         """Return the actual base URL of the port with this default number."""
-        return configuration.url(self.running, self.node, default)
+        return urls.url(self.running, self.node, default)
 
     def start_probe(self, keys: Iterable[str] | None = None) -> None:
         """Start a probe for these jobs, or for all jobs. No job runs twice."""

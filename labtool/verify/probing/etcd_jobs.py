@@ -11,7 +11,7 @@ from typing import Any
 from labtool.plan.components import ETCD_READY
 from labtool.plan.node import Node
 from labtool.plan.topology import Topology
-from labtool.verify.configuration import node_url, url
+from labtool.plan.urls import node_url, url
 from labtool.verify.probing.probe_job import (
     ADMIN,
     ETCD_CLIENT,
@@ -19,23 +19,9 @@ from labtool.verify.probing.probe_job import (
     PKI,
     RETRY_UNTIL_OK,
     Jobs,
-    command,
+    etcdctl,
     web,
 )
-
-
-def etcdctl(topology: Topology, node: Node, *argv: str, seconds: float) -> dict[str, Any]:
-    """Return a job that runs etcdctl, directly or in a shell, against the local member."""
-    env = {
-        "ETCDCTL_CACERT": f"{ETCD_PKI}/ca.crt",
-        "ETCDCTL_CERT": ETCD_CLIENT["cert"],
-        "ETCDCTL_KEY": ETCD_CLIENT["key"],
-        "ETCDCTL_ENDPOINTS": url(topology, node, 2379),
-        "ETCDCTL_DIAL_TIMEOUT": "2s",
-        "ETCDCTL_COMMAND_TIMEOUT": "4s",
-    }
-    # `until_ok` retries the command for that many seconds until it succeeds.
-    return command(*argv, env=env, until_ok=seconds)
 
 
 def members_tested_from(topology: Topology, node: Node) -> tuple[Node, ...]:

@@ -12,6 +12,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from labtool.plan.node import Node
+from labtool.plan.topology import Topology
+from labtool.plan.urls import url
+
 PKI = "/etc/kubernetes/pki"
 ETCD_PKI = f"{PKI}/etcd"
 KUBELET_CA = f"{PKI}/ca.crt"
@@ -37,6 +41,20 @@ def command(*argv: str, **options: Any) -> dict[str, Any]:
     return {"kind": "run", "argv": list(argv), **options}
 
 
-def web(url: str, **options: Any) -> dict[str, Any]:
+def web(address: str, **options: Any) -> dict[str, Any]:
     """Return a job that sends an HTTP request."""
-    return {"kind": "web", "url": url, **options}
+    return {"kind": "web", "url": address, **options}
+
+
+def etcdctl(topology: Topology, node: Node, *argv: str, seconds: float) -> dict[str, Any]:
+    """Return a job that runs etcdctl, directly or in a shell, against the local member."""
+    env = {
+        "ETCDCTL_CACERT": f"{ETCD_PKI}/ca.crt",
+        "ETCDCTL_CERT": ETCD_CLIENT["cert"],
+        "ETCDCTL_KEY": ETCD_CLIENT["key"],
+        "ETCDCTL_ENDPOINTS": url(topology, node, 2379),
+        "ETCDCTL_DIAL_TIMEOUT": "2s",
+        "ETCDCTL_COMMAND_TIMEOUT": "4s",
+    }
+    # `until_ok` retries the command for that many seconds until it succeeds.
+    return command(*argv, env=env, until_ok=seconds)

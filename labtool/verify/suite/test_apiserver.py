@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from labtool.diagnosis.model import ETCD, KUBELET, Kind, Part
 from labtool.diagnosis.upstream_errors import response_kind
 from labtool.plan.skew import is_patch
+from labtool.plan.urls import port_number
 from labtool.spec.networks import in_url
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
@@ -201,7 +202,7 @@ def _etcd_urls(node: NodeView, settings: Callable[[Node], Topology]) -> set[str]
     """Return the URLs under which a node can reach the lab's etcd members."""
     urls = set()
     for member in node.topology.etcd_members:
-        port = configuration.port_number(settings(member), member, 2379)
+        port = port_number(settings(member), member, 2379)
         local = ("localhost", node.loopback) if member == node.node else ()
         urls |= {f"https://{host}:{port}" for host in (member.url_host, member.name, *local)}
     return urls

@@ -22,7 +22,7 @@ from labtool.verify.node.inspection import (
     locate,
 )
 from labtool.verify.node.node_view import Lab, NodeView
-from labtool.verify.probing.etcd_jobs import etcdctl
+from labtool.verify.probing.probe_job import etcdctl
 from labtool.verify.resources.objects import NAMESPACE, SECRET_TEXT
 
 if TYPE_CHECKING:

@@ -17,12 +17,12 @@ from labtool.diagnosis.upstream_errors import command_kind, response_kind
 from labtool.etcd_client import responses
 from labtool.plan.components import ETCD_READY
 from labtool.plan.skew import is_patch
+from labtool.plan.urls import node_url
 from labtool.verify.check_registry import check
-from labtool.verify.configuration import node_url
 from labtool.verify.model import etcd_members, expect, once
 from labtool.verify.node.http_assertions import is_ok, summarise_response
 from labtool.verify.node.node_view import Lab, NodeView
-from labtool.verify.probing.etcd_jobs import etcdctl
+from labtool.verify.probing.probe_job import etcdctl
 
 if TYPE_CHECKING:
     from labtool.plan.node import Node

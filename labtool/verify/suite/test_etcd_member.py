@@ -7,6 +7,7 @@ key on `node` return the results of commands and requests run there (see node/no
 from __future__ import annotations
 
 from labtool.diagnosis.upstream_errors import response_kind
+from labtool.plan import urls
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import etcd_members, etcd_nodes, expect
@@ -53,7 +54,7 @@ def test_peer_tls(node: NodeView, lab: Lab) -> None:
 
 
 def _expect_mutual_tls(node: NodeView, lab: Lab, port: int, key: str, path: str) -> None:
-    url = configuration.node_url(node.running, node.node, port) + path
+    url = urls.node_url(node.running, node.node, port) + path
     server = f"etcd on {node.name}"
     expect_ok(node[key], url, server)
     expect_rejected(node[f"etcd_{port}_nobody"], url, "a client without a certificate", server)
@@ -87,7 +88,7 @@ def test_peer_cert(node: NodeView) -> None:
 
 def _expect_certificate(node: NodeView, key: str, default: int, names: tuple[str, ...]) -> None:
     response = node[key]
-    port = configuration.port_number(node.running, node.node, default)
+    port = urls.port_number(node.running, node.node, default)
     tried = f"a TLS handshake with {node.url_host}:{port}"
     expect(
         response.get("certificate"),

@@ -18,8 +18,8 @@ import yaml
 
 from labtool.diagnosis.model import Kind
 from labtool.diagnosis.upstream_errors import error_kind, response_kind
-from labtool.host import location
 from labtool.plan.addons.registry import NODE_PORT, REGISTRY
+from labtool.plan.host import in_controller
 from labtool.spec.networks import host_port
 from labtool.verify.check_registry import check
 from labtool.verify.model import CheckFailed, cluster, expect, once, with_add_on
@@ -113,7 +113,7 @@ def test_host(api: Api, lab: Lab) -> None:
     )
     # If labtool runs in a container in Docker's VM (the controller), ports may be published only
     # outside that VM.
-    server = _node_server(topology) if location.in_controller() else topology.registry
+    server = _node_server(topology) if in_controller() else topology.registry
     _request(topology, server, "GET /v2/")
 
 

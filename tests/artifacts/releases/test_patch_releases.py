@@ -20,9 +20,9 @@ from labtool.artifacts.binaries.parts import kubernetes_part, parts
 from labtool.artifacts.cache import cleanup
 from labtool.artifacts.digests import rootfs_entry
 from labtool.artifacts.releases import checksums, sources
-from labtool.commands import _labs
 from labtool.console import Console
 from labtool.errors import ArtifactError, UsageError
+from labtool.lab_ops import lookup
 from labtool.plan.planning import with_versions
 from labtool.plan.topology import Topology
 from labtool.spec.downloads import Downloads
@@ -221,7 +221,7 @@ def test_interrupted_upgrade_resumes_offline_with_its_patch_and_checksums(
 ) -> None:
     OneLab.topology = topology = plan("1-node", kubernetes="1.35")
     lab.save(topology)
-    monkeypatch.setattr(_labs, "DockerProvider", OneLab)
+    monkeypatch.setattr(lookup, "DockerProvider", OneLab)
     publish(upstream, EARLIER)
     target = upgrade_plan.target(topology, EARLIER, QUIET)
     Record.begin(topology, target, list).save(topology)

@@ -19,7 +19,7 @@ from inspected_hosts import SUITABLE, inspected_host
 from labtool.console import Console
 from labtool.errors import PreflightError, UsageError
 from labtool.lifecycle.target import resolve
-from labtool.machines.remote import facts, probe, ssh_topology
+from labtool.machines.remote import facts, host_checks, probe, ssh_topology
 from labtool.machines.remote.facts import Facts
 from labtool.machines.remote.hosts import RemoteHost
 from labtool.machines.ssh import SshProvider
@@ -113,8 +113,8 @@ def test_ssh_host_probe_reports_cni_files_and_customized_haproxy_config(
 def test_suitable_ssh_hosts_pass_preflight() -> None:
     """The first interface is NAT, the second is the lab's, and the hostname has upper case."""
     suitable = [inspected_host(1), inspected_host(2, Role.WORKER)]
-    assert facts.preflight_failures(suitable, "mine") == []
-    assert facts.warnings(suitable) == []
+    assert host_checks.preflight_failures(suitable, "mine") == []
+    assert host_checks.warnings(suitable) == []
     assert suitable[0].name == "host1.lab.example"
     assert suitable[0].interface == ("eth1", "10.1.0.11/24")
 
@@ -141,7 +141,7 @@ def test_suitable_ssh_hosts_pass_preflight() -> None:
 def test_ssh_preflight_reports_each_host_problem_by_inventory_name(
     overrides: dict[str, Any], message: str
 ) -> None:
-    failures = facts.preflight_failures([inspected_host(1, **overrides)], "mine")
+    failures = host_checks.preflight_failures([inspected_host(1, **overrides)], "mine")
     assert len(failures) == 1
     assert failures[0].startswith("host1: ")
     assert message in failures[0]
@@ -154,7 +154,7 @@ def test_ssh_preflight_reports_all_leftovers_of_kubeadm_reset_at_once() -> None:
         "engines": ("/usr/bin/containerd",),
         "configured": ("/etc/cni/net.d/10-flannel.conflist", "/etc/cni/net.d/87-podman.conflist"),
     }
-    failures = facts.preflight_failures([inspected_host(1, **leftovers)], "mine")
+    failures = host_checks.preflight_failures([inspected_host(1, **leftovers)], "mine")
     assert all(
         any(file in line for line in failures) for files in leftovers.values() for file in files
     )
@@ -175,7 +175,7 @@ def test_ssh_preflight_suggests_reset_command_for_each_cluster_type(
     files: list[str], fix: str
 ) -> None:
     """`kubeadm reset` removes neither k3s nor an etcd that kubeadm did not start."""
-    (failure,) = facts.preflight_failures([inspected_host(1, clusters=tuple(files))], "mine")
+    (failure,) = host_checks.preflight_failures([inspected_host(1, clusters=tuple(files))], "mine")
     assert fix in failure
 
 
@@ -185,7 +185,7 @@ def test_longest_allowed_node_names_fit_in_certificates() -> None:
         inspected_host(1, hostname="a" * 52),
         inspected_host(2, Role.ETCD, hostname="b" * 63),
     )
-    assert facts.preflight_failures([node, member], "mine") == []
+    assert host_checks.preflight_failures([node, member], "mine") == []
     # cryptography raises an error if the common name is too long.
     x509.NameAttribute(NameOID.COMMON_NAME, identity_leaves(node.name)["kubelet.conf"].common_name)
 
@@ -194,13 +194,13 @@ def test_ssh_preflight_accepts_host_that_already_runs_this_lab() -> None:
     """On a second run, the lab itself accounts for the files, memory and disk space in use."""
     used = {"lab": "mine", "bundle": "x", "clusters": ("/etc/kubernetes/admin.conf",)}
     claimed = inspected_host(1, memory_mib=100, disk_free_mib=10, **used)
-    assert facts.preflight_failures([claimed], "mine") == []
+    assert host_checks.preflight_failures([claimed], "mine") == []
 
 
 def test_ssh_preflight_allows_docker_on_load_balancer() -> None:
     """The lab runs no containers on a load balancer."""
     engine = inspected_host(1, Role.LOAD_BALANCER, engines=("/usr/bin/dockerd",))
-    assert facts.preflight_failures([engine], "mine") == []
+    assert host_checks.preflight_failures([engine], "mine") == []
 
 
 @pytest.mark.parametrize(
@@ -216,12 +216,14 @@ def test_ssh_preflight_rejects_existing_config_that_the_role_would_use(
     role: Role, file: str, message: str
 ) -> None:
     """Configuration that the host's role does not read, or that is the lab's own, is accepted."""
-    failures = facts.preflight_failures([inspected_host(1, role, configured=(file,))], "mine")
+    failures = host_checks.preflight_failures([inspected_host(1, role, configured=(file,))], "mine")
     assert len(failures) == bool(message)
     assert message in "".join(failures)
     assert file in "".join(failures) or not message
     assert (
-        facts.preflight_failures([inspected_host(1, role, configured=(file,), lab="mine")], "mine")
+        host_checks.preflight_failures(
+            [inspected_host(1, role, configured=(file,), lab="mine")], "mine"
+        )
         == []
     )
 
@@ -270,7 +272,7 @@ def test_node_address_ignores_loopback_and_virtual_interfaces(
 def test_ssh_preflight_reports_conflicts_between_hosts(
     second: dict[str, Any], message: str
 ) -> None:
-    (failure,) = facts.preflight_failures(
+    (failure,) = host_checks.preflight_failures(
         [inspected_host(1), inspected_host(2, Role.WORKER, **second)], "mine"
     )
     assert message in failure
@@ -279,14 +281,16 @@ def test_ssh_preflight_reports_conflicts_between_hosts(
 def test_ssh_preflight_detects_one_host_under_two_names() -> None:
     first = inspected_host(1)
     host = RemoteHost("alias", Role.WORKER, first.address, "", ())
-    failures = facts.preflight_failures([first, facts.InspectedHost(host, first.facts)], "mine")
+    failures = host_checks.preflight_failures(
+        [first, facts.InspectedHost(host, first.facts)], "mine"
+    )
     assert "host1 and alias are the same host" in failures
 
 
 def test_ssh_preflight_only_warns_about_small_clock_skew_and_active_firewall() -> None:
     skewed = inspected_host(1, clock=2.0, firewalls=("ufw.service",))
-    assert facts.preflight_failures([skewed], "mine") == []
-    warnings = facts.warnings([skewed])
+    assert host_checks.preflight_failures([skewed], "mine") == []
+    warnings = host_checks.warnings([skewed])
     assert warnings[0] == "host1: its clock is 2 s ahead"
     assert "ufw.service is active" in warnings[1]
 

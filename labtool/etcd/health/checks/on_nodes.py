@@ -15,9 +15,10 @@ from labtool.etcd import settings
 from labtool.etcd.health.checks.certificates import is_loopback
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level, finding_for, skipped
-from labtool.etcd.health.node_facts import DATA, NodeFacts
+from labtool.etcd.health.node_facts import NodeFacts
 from labtool.etcd.quantities import format_duration, format_size
 from labtool.pki.x509_info import days_left, missing_names, signed_by
+from labtool.plan.node import ETCD_DATA
 from labtool.plan.topology import Topology
 
 _FEATURE = "etcd_server_feature_enabled"
@@ -132,7 +133,7 @@ def data_directories(evidence: Evidence) -> Iterator[Finding]:
         if not node.data_dir:
             yield skipped(f"cannot inspect the data directory on {node.name}")
             continue
-        path = node.etcd.get("data-dir", DATA)
+        path = node.etcd.get("data-dir", ETCD_DATA)
         mode, owner = node.data_dir["mode"], node.data_dir["uid"]
         wal = node.etcd.get("wal-dir") or "the same directory"
         yield finding_for(

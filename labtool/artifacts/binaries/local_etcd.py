@@ -1,0 +1,86 @@
+"""Runs a single etcd member as a plain process on this host, on a private Unix socket."""
+
+from __future__ import annotations
+
+import socket
+import subprocess
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from labtool.errors import CommandError, WaitTimeoutError
+from labtool.process import clean_environment
+from labtool.wait import poll
+
+START_SECONDS = 60.0
+_STOP_SECONDS = 5.0
+_POLL_SECONDS = 0.02
+# A single member has no peers to wait for, and temporary data needs no fsync.
+_FAST_FLAGS = ("--heartbeat-interval=10", "--election-timeout=100", "--unsafe-no-fsync")
+# etcd 3.6 requires a port, which becomes part of the file name. 3.7 does not need one.
+SOCKET, _PEER = "client.sock:0", "peer.sock:0"
+NAME, PEER_URL = "trial", f"unix://{_PEER}"
+
+
+@contextmanager
+def running(
+    binary: Path,
+    directory: Path,
+    data: Path,
+    flags: Sequence[str] = (),
+    is_ready: Callable[[], bool] = lambda: True,
+) -> Iterator[None]:
+    """Run a member during a `with` block. Its log and its `SOCKET` are in `directory`.
+
+    Raises:
+        CommandError: etcd exited during startup. The error includes its log.
+        WaitTimeoutError: etcd did not listen, or was not ready, within START_SECONDS.
+    """
+    log = directory / "log"
+    with log.open("wb") as sink:
+        argv = [str(binary), *_flags(data), *_FAST_FLAGS, *flags]
+        process = subprocess.Popen(
+            argv, cwd=directory, env=clean_environment(), stdin=subprocess.DEVNULL,
+            stdout=sink, stderr=subprocess.STDOUT,
+        )  # fmt: skip
+    try:
+        for _ in poll(START_SECONDS, every=_POLL_SECONDS):
+            if _listens(directory / SOCKET) and is_ready():
+                break
+            if process.poll() is not None:
+                output = log.read_text(encoding="utf-8", errors="replace")
+                raise CommandError(["etcd"], process.returncode, output)
+        else:
+            raise WaitTimeoutError(f"etcd did not become ready within {START_SECONDS:.0f} s")
+        yield
+    finally:
+        _stop(process)
+
+
+def _flags(data: Path) -> Sequence[str]:
+    return (
+        f"--name={NAME}",
+        f"--data-dir={data}",
+        f"--listen-client-urls=unix://{SOCKET}",
+        f"--advertise-client-urls=unix://{SOCKET}",
+        f"--listen-peer-urls={PEER_URL}",
+        f"--initial-advertise-peer-urls={PEER_URL}",
+        f"--initial-cluster={NAME}={PEER_URL}",
+    )
+
+
+def _listens(path: Path) -> bool:
+    """Return whether a socket accepts connections. httpx leaks a socket if it fails to connect."""
+    with socket.socket(socket.AF_UNIX) as sock, suppress(OSError):
+        sock.connect(str(path))
+        return True
+    return False
+
+
+def _stop(process: subprocess.Popen[bytes]) -> None:
+    process.terminate()
+    try:
+        process.wait(timeout=_STOP_SECONDS)
+    except subprocess.TimeoutExpired:
+        process.kill()
+        process.wait()

@@ -1,0 +1,86 @@
+"""Looks up the user's labs and their providers (Docker or SSH), and prepares a lab for use."""
+
+from __future__ import annotations
+
+from collections.abc import Container
+
+from labtool.console import Console
+from labtool.errors import ProviderError, UsageError
+from labtool.etcd.drill import timed_faults
+from labtool.lab_ops import blank
+from labtool.machines import Provider
+from labtool.machines.docker import DockerProvider
+from labtool.machines.ssh import SshProvider
+from labtool.plan.topology import Topology
+from labtool.state import lab
+
+
+def provider_for(topology: Topology) -> Provider:
+    """Return the provider that manages a lab's nodes.
+
+    Raises:
+        ProviderError: the lab runs on Docker, and the daemon is unreachable.
+    """
+    return SshProvider() if topology.over_ssh else DockerProvider()
+
+
+def all_providers() -> list[Provider]:
+    """Return all available providers.
+
+    Raises:
+        ProviderError: the Docker daemon is unreachable, and no SSH lab exists.
+    """
+    ssh = SshProvider()
+    try:
+        return [DockerProvider(), ssh]
+    except ProviderError:
+        if not ssh.labs():
+            raise
+        return [ssh]
+
+
+def labs() -> dict[str, Topology]:
+    """Return this user's labs by name, starting with those in the state directory."""
+    providers = all_providers()
+    # If a lab's containers were removed, another user may have taken its name.
+    other_users_names = {name for provider in providers for name in provider.other_users_labs()}
+    stored = {t.name: t for t in lab.known() if t.over_ssh or t.name not in other_users_names}
+    # Nodes may have been added or removed since the lab was created.
+    discovered = (lab.current(t) for provider in providers for t in provider.labs())
+    return stored | {t.name: t for t in discovered}
+
+
+def select(name: str | None) -> Topology:
+    """Return the named lab, or the only lab if `name` is None.
+
+    Raises:
+        UsageError: the lab does not exist, or several exist and no name was given.
+    """
+    own_labs = labs()
+    reject_foreign_lab(name, own_labs)
+    return lab.find(name, own_labs.values())
+
+
+def reject_foreign_lab(name: str | None, own_names: Container[str]) -> None:
+    """Raise UsageError if `name` is the lab of another user of the Docker daemon."""
+    if name is None or name in own_names:
+        return
+    for provider in all_providers():
+        if foreign := provider.other_users_labs().get(name):
+            owner, _ = foreign
+            raise UsageError(f"lab {name} is {owner}", next_step="labtool list")
+
+
+def prepare(topology: Topology) -> Provider:
+    """Prepare a lab for a command and return its provider.
+
+    Reverts any fault that a killed drill left behind, and connects to a cluster that kubeadm built.
+
+    Raises:
+        LabtoolError: the fault cannot be reverted.
+    """
+    provider = provider_for(topology)
+    timed_faults.revert_leftover_faults(topology, provider, Console())
+    if topology.by_kubeadm:
+        blank.connect(topology, provider)
+    return provider
