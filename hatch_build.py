@@ -23,7 +23,9 @@ class XtermHook(BuildHookInterface):
         self._files = tempfile.TemporaryDirectory()
         if version == "editable":
             return
-        script = runpy.run_path(f"{self.root}/labtool/artifacts/releases/xterm_download.py")
+        script = runpy.run_path(
+            f"{self.root}/labtool/provision/artifacts/releases/xterm_download.py"
+        )
         try:
             script["download"](Path(self._files.name))
         except OSError as error:

@@ -3,10 +3,10 @@
     python bench/accidents.py FILE DIR [ID ...] [--topology NAME] [--no-verify]
     python bench/accidents.py --replay DIR [ID ...]
 
-FILE lists accidents as in tests/diagnosis/accidents.yaml. Each gets a new lab. DIR receives the
-output of the commands as ID.txt, for judging, and the observation and failed checks as ID.json.xz,
-which tests/diagnosis replays. Accidents that are already recorded are skipped. --replay prints
-today's diagnosis of each recording.
+FILE lists accidents as in tests/diagnosis/root_cause/accidents.yaml. Each gets a new lab. DIR
+receives the output of the commands as ID.txt, for judging, and the observation and failed checks as
+ID.json.xz, which tests/diagnosis replays. Accidents that are already recorded are skipped. --replay
+prints today's diagnosis of each recording.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ import yaml
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests"))
 from recordings import SUFFIX, Recording
 
-from labtool.diagnosis import collect, display, examine
-from labtool.diagnosis.observation import Observation
-from labtool.machines.docker import DockerProvider
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.diagnosis.root_cause import collect, display, examine
+from labtool.diagnosis.root_cause.observation import Observation
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.provision.providers.docker import DockerProvider
 from labtool.wait import poll
 
 CONFIRM_SECONDS = 150

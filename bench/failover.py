@@ -40,8 +40,8 @@ from failover_faults import FAULTS, Row, Testbed, applicable_rows, target_node
 from lightkube import ApiError
 from lightkube.resources.core_v1 import ConfigMap, Namespace, Pod
 
-from labtool.kube import api_client, readiness
-from labtool.plan.topology import Topology
+from labtool.clients.kube import api_client, readiness
+from labtool.model.plan.topology import Topology
 
 NAME = "bench-failover"
 BEFORE_SECONDS = 3

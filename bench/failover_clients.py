@@ -21,12 +21,12 @@ from lightkube import ApiError, Client
 from lightkube.models.meta_v1 import ObjectMeta
 from lightkube.resources.core_v1 import Namespace, Pod
 
-from labtool.kube import api_client
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import versions
-from labtool.spec.networks import in_url
-from labtool.state import lab
+from labtool.clients.kube import api_client
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import versions
+from labtool.model.spec.networks import in_url
+from labtool.model.state import lab
 
 REQUEST_CLIENTS: Mapping[str, Mapping[str, Any]] = {
     "reads": {"kind": "read"},

@@ -11,14 +11,14 @@ from typing import TypeAlias
 
 from labtool import process
 from labtool.etcd.drill.failover import followers_of, leader_of
-from labtool.etcd.drill.lab_injector import LabInjector
-from labtool.etcd.drill.timed_faults import NodeFault as Held
-from labtool.etcd.drill.timed_faults import injected
-from labtool.machines.docker import DockerProvider
-from labtool.plan.components import Role
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.etcd.drill.injectors.lab_injector import LabInjector
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations.timed_faults import NodeFault as Held
+from labtool.operations.timed_faults import injected
+from labtool.provision.providers.docker import DockerProvider
 
 # A fault undoes itself after this time, in case the benchmark is killed.
 MAX_FAULT_SECONDS = 60

@@ -19,18 +19,18 @@ import docker
 import httpx2
 import yaml
 
-from labtool import pki
-from labtool.ansible import inventory
 from labtool.console import Console
-from labtool.host import host_facts
-from labtool.machines.docker import DockerProvider
+from labtool.model import pki
+from labtool.model.plan.node import Node
+from labtool.model.plan.planning import plan
+from labtool.model.plan.topology import Topology
+from labtool.model.render import NodeFile, render_tree
+from labtool.model.spec import lab_yaml
+from labtool.model.state import lab
 from labtool.paths import asset
-from labtool.plan.node import Node
-from labtool.plan.planning import plan
-from labtool.plan.topology import Topology
-from labtool.render import NodeFile, render_tree
-from labtool.spec import lab_yaml
-from labtool.state import lab
+from labtool.provision.ansible import inventory
+from labtool.provision.host import host_facts
+from labtool.provision.providers.docker import DockerProvider
 
 MASTER_ROLES = ("node", "containerd", "etcd", "control_plane", "kubelet")
 BALANCER_ROLES = ("load_balancer",)

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 import usage
 
-from labtool.state import lab
+from labtool.model.state import lab
 
 _STEP = re.compile(r" [✓✗] (.+?)  ([\d.]+) s$", re.MULTILINE)
 _MIN_CPU_SECONDS = 0.3

@@ -13,7 +13,7 @@ import docker
 import usage
 from measurement import command, temporary_lab
 
-from labtool.state import lab
+from labtool.model.state import lab
 
 NAME = "bench-shape"
 TOPOLOGIES = (

@@ -19,10 +19,10 @@ from dataclasses import replace
 import floor
 from measurement import Measurement, command, labtool, measure, temporary_lab
 
-from labtool import artifacts
-from labtool.machines.docker import DockerProvider
-from labtool.spec.versions import RELEASES
-from labtool.state import lab
+from labtool.model.spec.versions import RELEASES
+from labtool.model.state import lab
+from labtool.provision import artifacts
+from labtool.provision.providers.docker import DockerProvider
 
 NAME = "bench"
 CREATE = ("create", "3-master", "--name", NAME, "--no-kubeconfig")

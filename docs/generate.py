@@ -20,11 +20,11 @@ import yaml
 from pydantic import BaseModel
 
 from labtool import cli
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.components import COMPONENTS, Bind, Component, Port, Role
-from labtool.plan.sockets import SOCKETS
-from labtool.scenarios import curriculum, library
-from labtool.spec.lab_spec import LabSpec
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.components import COMPONENTS, Bind, Component, Port, Role
+from labtool.model.plan.sockets import SOCKETS
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.training.scenarios import curriculum, library
 
 _HERE = Path(__file__).resolve().parent
 _MARKER = "<!-- generated from here on: python docs/generate.py -->\n"

@@ -25,7 +25,7 @@ from platformdirs.unix import Unix
 # Also on macOS, so that the controller container uses the same paths.
 # The controller container runs labtool when Docker is in a VM.
 _DIRS = Unix("labtool", appauthor=False)
-# The directory of the cache's entries (labtool.artifacts.cache.store).
+# The directory of the cache's entries (labtool.provision.artifacts.cache.store).
 PARTS = "parts"
 _CONTROL_DIR_MAX = 48
 _PACKAGE = Path(__file__).resolve().parent

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import sys
 
-from labtool.host import host_facts
-from labtool.machines.docker import DockerProvider
-from labtool.plan import planning
-from labtool.spec import lab_yaml
-from labtool.state import lab
+from labtool.model.plan import planning
+from labtool.model.spec import lab_yaml
+from labtool.model.state import lab
+from labtool.provision.host import host_facts
+from labtool.provision.providers.docker import DockerProvider
 
 BOOTED = "timeout 60 sh -c 'until [ -S /run/dbus/system_bus_socket ]; do sleep 0.1; done'"
 

@@ -14,8 +14,8 @@ from plans import plan
 from xdist.remote import Producer
 from xdist.scheduler import LoadScopeScheduling
 
-from labtool.host import host_facts
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.provision.host import host_facts
 
 # Markers in run order. Linters go first, because they occupy a core for a minute and labs need both
 # cores.
@@ -119,9 +119,11 @@ def _isolated_home(
     if any(request.node.get_closest_marker(m) for m in _RUN_ORDER):
         return
     # Even if the daemon has the Debian image, unit tests must not build in it.
-    monkeypatch.setattr("labtool.artifacts.node.base_image._DEFAULT", "labtool/no-such-image")
+    monkeypatch.setattr(
+        "labtool.provision.artifacts.node.base_image._DEFAULT", "labtool/no-such-image"
+    )
     # A command that runs in this process would leave its download settings behind.
-    monkeypatch.setattr("labtool.spec.downloads._overrides", {})
+    monkeypatch.setattr("labtool.model.spec.downloads._overrides", {})
     monkeypatch.setenv("LABTOOL_HOME", str(tmp_path / "labtool-home"))
     for name in ("LABTOOL_CACHE", "KUBECONFIG", "DOCKER_HOST"):
         monkeypatch.delenv(name, raising=False)

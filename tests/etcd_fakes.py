@@ -12,19 +12,19 @@ from typing import Any
 from cryptography import x509
 from plans import plan
 
-from labtool.etcd.backup.snapshot_check import Comparison, FileStatus, TrialRestore
+from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, ReadProbe
+from labtool.clients.etcd.credentials import ClientTLS
+from labtool.clients.etcd.metrics import Metrics
+from labtool.clients.etcd.responses import Hash, Member, Status
+from labtool.clients.etcd.target import Target
+from labtool.clients.etcd.tls import PortProbe
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.node_facts import NodeFacts
-from labtool.etcd.health.observe import ClusterStatus, MemberStatus, ReadProbe
-from labtool.etcd.target import Target
-from labtool.etcd_client.credentials import ClientTLS
-from labtool.etcd_client.metrics import Metrics
-from labtool.etcd_client.responses import Hash, Member, Status
-from labtool.etcd_client.tls import PortProbe
-from labtool.pki import CertSpec
-from labtool.pki.cert_specs import CLIENT, SERVER
-from labtool.pki.certificates import Authority, issue, new_key, self_signed
-from labtool.plan.topology import Topology
+from labtool.model.pki import CertSpec
+from labtool.model.pki.cert_specs import CLIENT, SERVER
+from labtool.model.pki.certificates import Authority, issue, new_key, self_signed
+from labtool.model.plan.topology import Topology
+from labtool.operations.etcd.backup.snapshot_check import Comparison, FileStatus, TrialRestore
 
 CA, OTHER_CA = self_signed("etcd-ca", new_key("ecdsa")), self_signed("other", new_key("ecdsa"))
 QUOTA = 2 * 1024**3

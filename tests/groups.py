@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from labtool.artifacts.digests import digest, tree
+from labtool.provision.artifacts.digests import digest, tree
 
 ROOT = Path(__file__).resolve().parent.parent
 TABLE = yaml.safe_load((ROOT / "tests/groups.yaml").read_text(encoding="utf-8"))

@@ -6,63 +6,84 @@
 # `paths` lists anything else. The most specific entry applies, in every group that lists it.
 core:
   tests: the tests that always run, which any change to the product can affect
-  labtool: [__init__, __main__, cli, console, errors, parallel, paths, process, py.typed, wait]
+  labtool: [__init__, __main__, _moved, cli, console, errors, parallel, paths, process, py.typed, wait]
 ha:
   tests: client impact and recovery when a control-plane node or load balancer fails
-  labtool: [api, diagnosis, kube, lab_ops, lifecycle, plan]
+  labtool:
+    [api, clients/kube, clients/kube/blank, clients/kube/manual_upgrade, diagnosis/drift/managed_objects,
+     diagnosis/root_cause, model/plan, node_scripts/components, node_scripts/files, node_scripts/network,
+     operations, operations/lifecycle, operations/lifecycle/stock, provision/providers/host_ports]
   roles: [control_plane, load_balancer]
   paths: [playbooks]
 verify:
   tests: the verify command, and the faults that its checks must detect
-  labtool: [commands/verify, diagnosis, node_scripts, verify]
+  labtool:
+    [cli/commands/verify, clients/nodes, diagnosis/root_cause, node_scripts, node_scripts/components,
+     node_scripts/files, node_scripts/network, node_scripts/probe, verify]
 nodes:
   tests: creating, adding and removing nodes, including interruptions and status
   labtool:
-    [ansible, collections, commands, host, kube, lab_ops, lifecycle, machines, node_scripts, nodes, plan,
-     restart, spec, state]
+    [cli/commands, clients/etcd/etcd_members, clients/kube, clients/kube/blank, clients/kube/manual_upgrade,
+     collections, diagnosis/drift/managed_objects, model/plan, model/plan/kvm, model/spec, model/state,
+     node_scripts, operations, operations/lifecycle, operations/lifecycle/stock, operations/nodes,
+     operations/restart, provision, provision/providers, provision/providers/host_ports]
   roles: [containerd, kubeadm_objects, kubelet, node, node_image, node_images]
   paths: [playbooks]
 images:
   tests: the node image, release downloads and workload images
-  labtool: [artifacts, commands/artifacts, commands/image, lab_ops]
+  labtool:
+    [cli/commands/artifacts, cli/commands/image, clients/kube/blank, clients/kube/manual_upgrade,
+     diagnosis/drift/managed_objects, operations, operations/lifecycle/stock, provision/artifacts,
+     provision/providers/host_ports]
   roles: [node_image, node_images]
   paths: [artifacts]
 settings:
   tests: changing the settings of a lab, kind configurations and dry runs
-  labtool: [collections, lifecycle, plan, render, restart, spec]
+  labtool: [collections, model/plan, model/render, model/spec, operations/lifecycle, operations/restart]
   roles: [control_plane, etcd, kubelet]
   paths: [playbooks]
 drift:
   tests: finding, keeping and repairing changes that users make by hand
-  labtool: [collections, commands/diff, drift, lifecycle]
+  labtool:
+    [cli/commands/diff, collections, diagnosis/drift, model/merge, node_scripts/drift_probe,
+     operations/lifecycle, operations/manual_changes]
 kubeadm:
   tests: blank and stock labs, and the tasks of kubernetes.io
-  labtool: [lifecycle, upgrade/packages]
+  labtool: [operations/lifecycle, operations/upgrade/packages]
   roles: [blank, node, stock]
 etcd:
   tests: the etcd commands, and the faults of external etcd
-  labtool: [commands/etcd, etcd, etcd_client, node_scripts, restart]
+  labtool:
+    [cli/commands/etcd, clients, clients/etcd/cluster_status, clients/etcd/quorum, clients/etcd/target,
+     clients/nodes/remote_call, etcd, node_scripts, node_scripts/etcd_probe, node_scripts/port_probe,
+     operations/etcd, operations/restart]
   roles: [etcd]
 drill:
   tests: etcd fault drills under load
-  labtool: [commands/etcd/drill, etcd/drill, etcd_client]
+  labtool:
+    [cli/commands/etcd/drill, clients, etcd/drill, node_scripts/port_probe, node_scripts/shaper,
+     operations/timed_faults]
 certs:
   tests: certificates and CAs
-  labtool: [certs, commands/certs, kubeconfig, pki, restart]
+  labtool: [cli/commands/certs, model, operations/certs, operations/restart]
   roles: [pki]
 saves:
   tests: saving and loading labs
-  labtool: [commands/load, commands/save, commands/saves, machines/docker_changes, machines/docker_disks, saves]
+  labtool:
+    [cli/commands/load, cli/commands/save, cli/commands/saves, operations/saves,
+     provision/providers/docker_changes, provision/providers/docker_disks]
 compatibility:
   tests: labs, saves and bundles from earlier releases
-  labtool: [artifacts, collections, commands/bundle, lifecycle, machines, plan, saves, spec, state]
+  labtool:
+    [cli/commands/bundle, collections, model/plan, model/spec, model/state, operations/lifecycle,
+     operations/saves, provision/artifacts, provision/providers]
   paths: [tests/released]
 packaging:
   tests: installations from a wheel and from a git URL
-  labtool: [__init__, __main__, cli, paths, ui]
+  labtool: [__init__, __main__, cli, paths, training/ui]
 upgrade:
   tests: upgrading Kubernetes
-  labtool: [artifacts, collections, commands/upgrade, restart, upgrade]
+  labtool: [cli/commands/upgrade, collections, operations/restart, operations/upgrade, provision/artifacts]
   roles: [control_plane, etcd, kubelet]
   paths: [playbooks]
 conformance:
@@ -71,38 +92,44 @@ conformance:
   paths: [artifacts, tests/e2e/conformance]
 ssh:
   tests: the SSH provider and the collection's playbooks
-  labtool: [lifecycle/standalone, machines/remote, machines/ssh, node_scripts]
+  labtool:
+    [node_scripts, node_scripts/host_probe, operations/lifecycle/standalone, provision/providers/remote,
+     provision/providers/ssh]
   roles: [machine]
   paths: [molecule, playbooks]
 vm:
   tests: VM nodes, IPVS and its faults, and the SSH provider on a QEMU guest
-  labtool: [artifacts/node/vm_image, etcd/drill/vm_faults, machines/guests, machines/remote/tunnel]
+  labtool:
+    [etcd/drill/faults/vm_faults, provision/artifacts/node/vm_image, provision/providers/guests,
+     provision/providers/remote/tunnel]
   roles: [vm_image]
 cni:
   tests: pod networks and their faults, address families and NetworkPolicies
-  labtool: [plan, plan/cni, preflight, spec, verify]
+  labtool: [clients/nodes, model/plan, model/plan/cni, model/spec, node_scripts/probe, preflight, verify]
   roles: [cni_calico, cni_cilium, cni_flannel, coredns, kube_proxy, network_policies]
 runtimes:
   tests: CRI-O, alone and beside containerd
-  labtool: [machines/cri_o, plan/runtimes]
+  labtool: [model/plan/runtimes, provision/providers/cri_o]
   roles: [cri_o]
 addons:
   tests: add-ons and their faults
-  labtool: [artifacts/addons, commands/addon, lab_ops/addon_change, plan/addons, verify]
+  labtool:
+    [cli/commands/addon, clients/nodes, model/plan/addons, node_scripts/probe, operations/addons/addon_change,
+     provision/artifacts/addons, verify]
   roles: [addons]
 learn:
   tests: scenarios, exams and courses
-  labtool: [commands/exam, commands/learn, commands/scenario, courses, scenarios]
+  labtool: [cli/commands/exam, cli/commands/learn, cli/commands/scenario, training]
   paths: [scenarios]
 observe:
   tests: trace, diagram, explain, classes and the web UI
   labtool:
-    [classroom, commands/class, commands/diagram, commands/explain, commands/trace, commands/ui, node_scripts,
-     observe, ui]
+    [cli/commands/class, cli/commands/diagram, cli/commands/explain, cli/commands/trace, cli/commands/ui,
+     clients/nodes/agent, diagnosis, node_scripts, node_scripts/node_agent, training/classroom, training/ui]
 engines:
   tests: Podman, a Docker daemon in a simulated VM, published ports and host mounts
-  labtool: [cli/dispatch, controller, host/location, spec/host_access]
+  labtool: [cli/dispatch, model/spec/host_access, provision/host/location, provision/in_container]
 stock-host:
   tests: host isolation and non-root use, in a QEMU guest
-  labtool: [machines/docker_isolation, preflight]
+  labtool: [preflight, provision/providers/docker_isolation]
   roles: [node_image]

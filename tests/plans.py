@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from labtool.plan import planning
-from labtool.plan.host import HostFacts
-from labtool.plan.topology import Topology
-from labtool.spec import lab_yaml
+from labtool.model.plan import planning
+from labtool.model.plan.host import HostFacts
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml
 
 HOST = HostFacts(
     cgroup_version=2,

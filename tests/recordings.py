@@ -9,15 +9,15 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-from labtool.diagnosis.diagnose import diagnose, stopped_nodes
-from labtool.diagnosis.model import Diagnosis, Facts
-from labtool.diagnosis.observation import Observation
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause.diagnose import diagnose, stopped_nodes
+from labtool.diagnosis.root_cause.model import Diagnosis, Facts
+from labtool.diagnosis.root_cause.observation import Observation
+from labtool.model.plan.topology import Topology
 from labtool.verify import causes, check_registry
 from labtool.verify.results import Failure, Result
 
 SUFFIX = ".json.xz"
-DIRECTORY = Path(__file__).parent / "diagnosis" / "recordings"
+DIRECTORY = Path(__file__).parent / "diagnosis/root_cause/recordings"
 
 
 @dataclass(frozen=True)
@@ -82,6 +82,6 @@ class Recording:
 
 
 def load(name: str) -> tuple[Topology, Observation]:
-    """Return the lab and the observation of a recording in tests/diagnosis/recordings."""
+    """Return the lab and the observation of a recording in `DIRECTORY`."""
     recording = Recording.load(DIRECTORY / f"{name}{SUFFIX}")
     return Topology.from_dict(recording.topology), Observation.from_dict(recording.observation)

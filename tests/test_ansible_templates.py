@@ -7,7 +7,7 @@ import pace
 import yaml
 
 from labtool import process
-from labtool.ansible import inventory
+from labtool.provision.ansible import inventory
 
 TEMPLATE = """\
 {{ greeting }} {{ inventory_hostname | regex_replace('.*-', '') }} {{ unset | default('none') }}

@@ -32,11 +32,11 @@ from ansible.parsing.vault import EncryptedString
 from ansible.template import Templar, trust_as_template
 
 from labtool import process
-from labtool.ansible import inventory
+from labtool.model.pki import Store
+from labtool.model.plan.topology import Topology
+from labtool.model.render import NodeFile
 from labtool.paths import asset, collections_path
-from labtool.pki import Store
-from labtool.plan.topology import Topology
-from labtool.render import NodeFile
+from labtool.provision.ansible import inventory
 
 # Modules import the collection's module_utils from this path.
 sys.path.append(str(collections_path()))

@@ -102,11 +102,11 @@ def test_every_path_of_a_group_exists():
 @pytest.mark.parametrize(
     ("file", "expected"),
     [
-        ("labtool/etcd/target.py", {"etcd"}),
+        ("labtool/clients/etcd/target.py", {"etcd"}),
         ("labtool/etcd/drill/runner.py", {"drill"}),
-        ("labtool/etcd/drill/vm_faults.py", {"vm"}),
+        ("labtool/etcd/drill/faults/vm_faults.py", {"vm"}),
         ("templates/addons/a.j2", {"addons"}),
-        ("labtool/spec/host_access.py", {"engines"}),
+        ("labtool/model/spec/host_access.py", {"engines"}),
         ("docs/etcd.md", set()),
     ],
 )

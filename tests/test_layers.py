@@ -1,144 +1,117 @@
-"""Enforces the layering of labtool's packages: no module imports from a higher layer."""
+"""Enforces the order of labtool's areas, and that the modules of 0.3.0 can still be imported."""
 
 from __future__ import annotations
 
 import ast
+import graphlib
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 PACKAGE = Path(__file__).resolve().parent.parent / "labtool"
-# Layers from lowest to highest. Each may import only itself and those listed before it.
-# docs/architecture.md describes them.
+# Each entry may import only itself and those before it (docs/architecture.md).
 ORDER = (
-    "errors",
-    "paths",
-    "console",
-    "process",
-    "wait",
-    "parallel",
-    "node_scripts",
-    "spec",
-    "kubeconfig",
-    "render",
-    "host",
-    "controller",
-    "plan",
-    "pki",
-    "state",
-    "etcd_client",
-    "artifacts",
-    "drift.merge",
-    "drift.objects",
-    "ansible",
-    "machines",
-    "kube",
-    "lab_ops",
-    "preflight",
-    "drift.node_probe",
-    "drift.reports",
-    "diagnosis",
-    "verify",
-    "restart",
-    "drift.signers",
-    "drift.keys",
-    "certs",
-    "nodes",
-    "etcd",
-    "upgrade",
-    "saves",
-    "drift",
-    "lifecycle",
-    "collections",
-    "scenarios",
-    "courses",
-    "observe",
-    "ui",
-    "classroom",
-    "commands",
-    "api",
-    "cli",
-    "__main__",
+    *("_moved", "errors", "paths", "console", "process", "wait", "parallel"),
+    *("model", "node_scripts", "provision", "preflight", "clients"),
+    *("diagnosis", "verify", "operations", "etcd", "training"),
+    *("collections", "api", "cli", "__main__"),
 )
+MODULES = {
+    ".".join(path.relative_to(PACKAGE).with_suffix("").parts).removesuffix(".__init__"): path
+    for path in sorted(PACKAGE.rglob("*.py"))
+    if "_assets" not in path.parts and path != PACKAGE / "__init__.py"
+}
 
 
-def modules() -> list[Path]:
-    """Return every module in the package, including the Ansible plugins."""
-    return sorted(p for p in PACKAGE.rglob("*.py") if "_assets" not in p.parts)
-
-
-def layer(dotted: str) -> int:
-    """Return the layer index of a dotted name below `labtool`.
-
-    Raises:
-        ValueError: the name is not in any layer.
-    """
-    parts = dotted.split(".")
-    submodule = ".".join(parts[:2])
-    return ORDER.index(submodule if submodule in ORDER else parts[0])
-
-
-def imports(path: Path) -> Iterator[str]:
-    """Yield all labtool names that a module imports, without the `labtool.` prefix."""
+def imports(path: Path) -> set[str]:
+    """Return the modules of labtool that a file imports anywhere, without `labtool.`."""
+    imported = set()
     for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
         if isinstance(node, ast.Import):
-            dotted = [alias.name for alias in node.names]
-        elif isinstance(node, ast.ImportFrom) and node.module:
-            dotted = [f"{node.module}.{alias.name}" for alias in node.names]
-        else:
-            continue
-        below = [name.removeprefix("labtool.") for name in dotted if name.startswith("labtool.")]
-        yield from (name for name in below if not name.startswith("__"))
+            imported |= {alias.name for alias in node.names}
+        elif isinstance(node, ast.ImportFrom):
+            assert not node.level, f"{path} has a relative import"
+            names = (f"{node.module}.{alias.name}" for alias in node.names)
+            imported |= {n if n.removeprefix("labtool.") in MODULES else node.module for n in names}
+    return {name.removeprefix("labtool.") for name in imported if name.startswith("labtool.")}
 
 
-def test_import_scanner_finds_imports_and_rejects_unknown_layers() -> None:
-    packages = {name.partition(".")[0] for name in imports(PACKAGE / "plan/planning.py")}
-    assert {"host", "plan", "spec"} <= packages
-    assert layer("etcd_client.client") < layer("artifacts.store") < layer("etcd.backup.snapshot")
-    with pytest.raises(ValueError, match="tuple"):
-        layer("unknown.module")
+@pytest.fixture(scope="module")
+def graph():
+    return {name: imports(path) for name, path in MODULES.items()}
 
 
-@pytest.mark.parametrize("path", modules(), ids=lambda p: str(p.relative_to(PACKAGE)))
-def test_module_imports_only_from_lower_layers(path: Path) -> None:
-    name = ".".join(path.relative_to(PACKAGE).with_suffix("").parts)
-    if name == "__init__":
-        assert list(imports(path)) == ["errors.LabtoolError", "api.lab.Lab", "api.lab.Lab"]
-        return
-    assert [other for other in imports(path) if layer(other) > layer(name)] == []
+def test_areas_import_only_from_lower_areas(graph):
+    def position(name):
+        return ORDER.index(name.partition(".")[0])
+
+    assert "model.spec.lab_spec" in graph["model.plan.planning"]
+    upwards = [(a, b) for a in graph for b in graph[a] if position(b) > position(a)]
+    assert upwards == []
 
 
-def test_labtool_source_has_no_relative_imports() -> None:
-    """The layering test only recognizes absolute imports."""
-    for path in modules():
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
-            assert not (isinstance(node, ast.ImportFrom) and node.level), path
+def test_modules_have_no_import_cycles(graph):
+    assert {*graphlib.TopologicalSorter(graph).static_order()} == {*MODULES}
 
 
-def test_create_command_does_not_import_the_kubernetes_client() -> None:
-    """Importing it takes 0.1 s, which would delay starting the nodes."""
-    script = "import sys, labtool.commands.create; sys.exit('lightkube' in sys.modules)"
-    assert subprocess.run([sys.executable, "-c", script], check=False).returncode == 0
+def test_package_imports_only_its_errors_and_the_api():
+    assert imports(PACKAGE / "__init__.py") == {"_moved", "errors", "api.lab"}
 
 
-def test_the_pytest_plugin_loads_the_api_only_on_use():
-    script = "import sys, labtool.api.pytest_plugin; sys.exit('labtool.api.lab' in sys.modules)"
-    assert subprocess.run([sys.executable, "-c", script], check=False).returncode == 0
+def loaded_modules(*names: str) -> set[str]:
+    script = f"import sys, {', '.join(f'labtool.{name}' for name in names)}; print(*sys.modules)"
+    return set(subprocess.check_output([sys.executable, "-c", script], text=True).split())
 
 
-def test_ansible_is_imported_only_in_child_processes() -> None:
-    """Importing Ansible is slow, and exits the process if the user's locale is unknown."""
+def test_creating_and_verifying_a_lab_imports_neither_training_nor_drills():
+    commands = ("cli.commands.create", "cli.commands.verify", "operations.lifecycle")
+    loaded = loaded_modules(*commands, "verify.running.plugin", "verify.running.runner")
+    assert loaded.isdisjoint({"labtool.training", "labtool.etcd"})
+
+
+@pytest.mark.parametrize(
+    ("modules", "unwanted"),
+    [
+        # It takes 0.1 s, which would delay starting the nodes.
+        (["cli.commands.create"], {"lightkube"}),
+        (["api.pytest_plugin"], {"labtool.api.lab"}),
+        # Importing Ansible is slow, and exits the process if the user's locale is unknown.
+        (["operations.lifecycle", "cli.commands._labs"], {"ansible"}),
+        # Each would add 50 to 150 ms to every `labtool kubectl`.
+        (
+            ["cli.launcher", "cli.commands.kubectl"],
+            {"rich", "pydantic", "cryptography", "docker", "filelock"},
+        ),
+    ],
+)
+def test_slow_libraries_are_imported_only_if_needed(modules, unwanted):
+    assert loaded_modules(*modules).isdisjoint(unwanted)
+
+
+def test_every_module_of_0_3_can_be_imported_under_its_former_name():
+    listing = Path(__file__).with_name("released") / "modules-0.3.txt"
     script = (
-        "import sys, labtool.lifecycle, labtool.commands._labs; sys.exit('ansible' in sys.modules)"
+        "import importlib, sys\n"
+        "for name in sys.stdin.read().split(): importlib.import_module(f'labtool.{name}')"
     )
-    assert subprocess.run([sys.executable, "-c", script], check=False).returncode == 0
+    subprocess.run([sys.executable, "-c", script], input=listing.read_bytes(), check=True)
 
 
-def test_kubectl_command_imports_no_slow_library() -> None:
-    """Each of these would add 50 to 150 ms to every `labtool kubectl` and `./lab kubectl`."""
-    script = "import sys, labtool.cli.launcher, labtool.commands.kubectl; print(*sys.modules)"
-    modules = subprocess.check_output([sys.executable, "-c", script], text=True).split()
-    assert {"rich", "pydantic", "cryptography", "docker", "filelock"}.isdisjoint(modules)
+def test_former_name_gives_the_same_objects_and_a_warning_at_the_importing_line():
+    script = """
+from labtool.plan.topology import Topology
+from labtool.host import kvm
+from labtool.machines import Provider
+import labtool.model.plan.kvm, labtool.model.plan.topology, labtool.provision.providers
+assert Topology is labtool.model.plan.topology.Topology and kvm is labtool.model.plan.kvm
+assert Provider is labtool.provision.providers.Provider
+assert kvm.__spec__.name == "labtool.model.plan.kvm"
+import labtool.plan.no_such_module
+"""
+    errors = subprocess.run(
+        [sys.executable, "-c", script], capture_output=True, text=True, check=False
+    ).stderr
+    assert "<string>:4: DeprecationWarning: labtool.machines has moved to labtool.prov" in errors
+    assert errors.endswith("No module named 'labtool.plan.no_such_module'\n")

@@ -24,9 +24,9 @@ from ansible.template import Templar, trust_as_template
 from plans import plan
 
 from labtool import process
-from labtool.ansible import inventory
-from labtool.plan.topology import Topology
-from labtool.spec import networks
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
+from labtool.provision.ansible import inventory
 
 ROOT = Path(__file__).resolve().parent.parent
 ROLES = sorted(p.name for p in (ROOT / "roles").iterdir() if p.is_dir())
@@ -66,7 +66,7 @@ def playbook_roles() -> list[str]:
 
 
 def test_create_playbook_uses_exactly_the_existing_roles() -> None:
-    """No lab would test an unused role. tests/plan/test_cni.py covers `cni_*`."""
+    """No lab would test an unused role. tests/model/plan/test_cni.py covers `cni_*`."""
     assert {
         role for name in playbook_roles() for role in fnmatch.filter(ROLES, name) or [name]
     } == {*ROLES}

@@ -13,17 +13,16 @@ from typing import Any, Self
 
 from testinfra.host import Host
 
-from labtool import lifecycle, parallel, verify
+from labtool import parallel, verify
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.etcd.drill import timed_faults
-from labtool.lab_ops import lookup
-from labtool.machines import Provider, guest_faults
-from labtool.machines.docker import DockerProvider
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import downloads, lab_yaml
-from labtool.state import lab
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import downloads, lab_yaml
+from labtool.model.state import lab
+from labtool.operations import lifecycle, lookup, timed_faults
+from labtool.provision.providers import Provider, guest_faults
+from labtool.provision.providers.docker import DockerProvider
 from labtool.verify.node.connect import host_of
 
 # A partition ends after this time even if the process that started it was killed.

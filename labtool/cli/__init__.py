@@ -1,7 +1,7 @@
 """The command-line entry point: runs a command and converts errors to exit codes.
 
-Each command is defined in `labtool/commands/<verb>.py` and imported only when it is used, so that
-`labtool list` does not load the dependencies of `labtool verify`.
+Each command is defined in `labtool/cli/commands/<verb>.py` and imported only when it is used, so
+that `labtool list` does not load the dependencies of `labtool verify`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ import click
 
 from labtool import __version__, paths
 from labtool.cli import dispatch, signals
-from labtool.commands._empty_values import require_values
+from labtool.cli.commands._empty_values import require_values
 from labtool.console import Console
 from labtool.errors import LabtoolError
 
@@ -41,7 +41,7 @@ _SECTIONS = {
     "Set up the host": ("doctor", "artifacts", "bundle"),
 }
 _SECTION_OF = {name: title for title, names in _SECTIONS.items() for name in names}
-_MODULES = paths.modules("labtool.commands")
+_MODULES = paths.modules("labtool.cli.commands")
 # In the order of `labtool --help`; a command without a section comes last.
 COMMANDS = tuple(name for name in dict.fromkeys((*_SECTION_OF, *_MODULES)) if name in _MODULES)
 
@@ -51,7 +51,7 @@ def _summary(name: str) -> str:
 
     Importing every command for `--help` would take a second.
     """
-    module = importlib.util.find_spec(f"labtool.commands.{name}")
+    module = importlib.util.find_spec(f"labtool.cli.commands.{name}")
     line = linecache.getline(str(module and module.origin), 1)
     return line.partition(f"labtool {name}: ")[2].strip('."\n')
 
@@ -67,7 +67,7 @@ class _LazyGroup(click.Group):
         del ctx
         if cmd_name not in COMMANDS:
             return None
-        module = importlib.import_module(f"labtool.commands.{cmd_name}")
+        module = importlib.import_module(f"labtool.cli.commands.{cmd_name}")
         command: click.Command = module.command
         require_values(command)
         return command

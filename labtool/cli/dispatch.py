@@ -1,7 +1,8 @@
 """Decides whether a command runs in this process or in the controller container.
 
 If the Docker daemon runs in a VM, as on macOS, this host cannot reach the nodes. labtool then runs
-the command in a container inside that VM, called the controller (see labtool.controller).
+the command in a container inside that VM, called the controller (see
+labtool.provision.in_container).
 """
 
 # ruff: noqa: PLC0415 - every command passes through here, so imports are deferred
@@ -22,7 +23,7 @@ from labtool.console import Console
 from labtool.errors import LabtoolError, PreflightError
 
 if TYPE_CHECKING:
-    from labtool.spec.lab_spec import LabSpec
+    from labtool.model.spec.lab_spec import LabSpec
 
 # Commands with these options need no Docker daemon; --endpoints may name this host's loopback.
 _NATIVE_OPTIONS = frozenset({"-h", "--help", "--version", "--endpoints", "--dry-run"})
@@ -37,7 +38,7 @@ def uses_controller(argv: Sequence[str]) -> bool:
     positionals, options = _parse(argv)
     if not positionals or options & _NATIVE_OPTIONS:
         return False
-    from labtool.host import location
+    from labtool.provision.host import location
 
     try:
         if not location.needs_controller():
@@ -49,8 +50,8 @@ def uses_controller(argv: Sequence[str]) -> bool:
 
 def run_in_controller(argv: Sequence[str]) -> int:
     """Run the command in the controller container and return its exit code."""
-    from labtool.controller import image, session
-    from labtool.host import engine
+    from labtool.provision.host import engine
+    from labtool.provision.in_container import image, session
 
     engine.require_rootful()
     positionals, options = _parse(argv)
@@ -60,7 +61,7 @@ def run_in_controller(argv: Sequence[str]) -> int:
         and positionals[2:]
         and not engine.has_image(image.tag())
     ):
-        from labtool.saves import offline_bundle
+        from labtool.operations.saves import offline_bundle
 
         offline_bundle.load_image(Path(positionals[2]), image.tag(), console)
     if spec := requested_lab(argv):
@@ -73,12 +74,12 @@ def run_in_controller(argv: Sequence[str]) -> int:
             ports.discard((spec.api_port, "tcp"))
         inspection.require(host_access.check_ports(ports))
     if spec and spec.mounts:
-        from labtool.spec.host_access import create_directories
+        from labtool.model.spec.host_access import create_directories
 
         # The controller sees only the host paths that exist when it starts.
         create_directories(spec.mounts)
     if spec and spec.images:
-        from labtool.lab_ops import image_load
+        from labtool.operations import image_load
 
         # The user's credential helper exists only here. The nodes may already have listed images.
         listed = _labs().get(spec.lab_name, {}).get("images", ())
@@ -111,7 +112,7 @@ def requested_lab(argv: Sequence[str]) -> LabSpec | None:
     """Return the spec that a `create` command describes, or None for other or invalid commands."""
     if _parse(argv)[0][:1] != ["create"]:
         return None
-    from labtool.commands import create
+    from labtool.cli.commands import create
 
     with suppress(click.ClickException, LabtoolError):
         arguments = list(argv[argv.index("create") + 1 :])

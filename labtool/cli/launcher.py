@@ -21,7 +21,7 @@ from labtool.console import Console
 from labtool.errors import LabtoolError
 
 if TYPE_CHECKING:
-    from labtool.spec.lab_spec import LabSpec
+    from labtool.model.spec.lab_spec import LabSpec
 
 # For these commands, an installed Docker daemon is started, but Docker is never installed.
 _NEED_RUNNING_DAEMON = {"start", "restart", "stop", "delete", "verify"}
@@ -66,9 +66,9 @@ def _split(argv: list[str]) -> tuple[list[str], list[str], list[str]]:
 def _prepare_host(positionals: list[str], args: list[str], *, install: bool) -> None:
     if positionals[0] not in _NEED_HOST_SETUP:
         return
+    from labtool.model.spec import downloads
+    from labtool.model.spec.lab_spec import LabSpec
     from labtool.preflight import host_setup
-    from labtool.spec import downloads
-    from labtool.spec.lab_spec import LabSpec
 
     console = Console()
     if positionals[0] == "test":  # tests must not depend on upstream downloads
@@ -99,14 +99,14 @@ def _requested_spec(positionals: list[str], args: list[str]) -> LabSpec | None:
     Returns None, so that nothing is installed, if the command builds nothing or is invalid. An
     invalid command reports its own error later.
     """
-    from labtool.spec import lab_yaml
-    from labtool.spec.lab_spec import LabSpec
+    from labtool.model.spec import lab_yaml
+    from labtool.model.spec.lab_spec import LabSpec
 
     with suppress(click.ClickException, LabtoolError):
         if positionals[0] == "create":
             return dispatch.requested_lab(args)
         if positionals[:2] == ["artifacts", "build"]:
-            from labtool.commands import artifacts
+            from labtool.cli.commands import artifacts
 
             options = _options(artifacts.build, "build", args)
             source = {"source": options["source"]} if options["source"] else {}

@@ -15,8 +15,8 @@ from lightkube.config.client_adapter import verify_cluster
 
 from labtool import __version__
 from labtool.errors import LabtoolError
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
 
 Json = dict[str, Any]
 

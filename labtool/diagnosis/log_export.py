@@ -25,14 +25,14 @@ from typing import IO
 
 from labtool import __version__, parallel
 from labtool.errors import LabtoolError
-from labtool.host import endpoint
-from labtool.machines import Provider
-from labtool.plan.cni import NETWORKS
-from labtool.plan.components import CLUSTER, RunsAs
-from labtool.plan.node import API_PORT, Node
-from labtool.plan.topology import Topology
-from labtool.state import lab, operations
-from labtool.state.redaction import Redactor
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.plan.components import CLUSTER, RunsAs
+from labtool.model.plan.node import API_PORT, Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.redaction import Redactor
+from labtool.provision.host import endpoint
+from labtool.provision.providers import Provider
 
 _MAX_MIB = 32
 _COMMAND_SECONDS = 60

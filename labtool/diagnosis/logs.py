@@ -6,10 +6,10 @@ It reads the journal or the pod's log file directly, so it works while the API s
 from __future__ import annotations
 
 from labtool.errors import UsageError
-from labtool.observe.node_agent import AUDIT_LOG
-from labtool.plan.components import Component, RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.components import Component, RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.node_scripts.node_agent import AUDIT_LOG
 
 _AUDIT = "audit"
 

@@ -1,15 +1,10 @@
-"""Health checks, backups, maintenance and fault drills for a lab's etcd or any other.
+"""Whether an etcd cluster is sound, be it a lab's or the user's own.
 
-health/         queries every member and runs the health checks
-backup/         snapshots, restores and recovery from quorum loss
-drill/          injects faults under load and checks what clients observed
-target.py       identifies the etcd cluster that a command works on
-settings.py     parses etcd's flags, environment and config file
-remote_call.py  runs a Python function on a node
-reporting.py    writes JUnit and HTML reports
-start.py        starts several members at the same time
-replace.py      replaces a member on its existing node
-maintenance.py  defragments members and clears alarms
-executables.py  locates the etcd and etcdutl binaries
-quantities.py   formats sizes and durations
+Checks and drills belong here. Backups and repairs are in labtool.operations.etcd.
+
+health/        `etcd status` and the checks of `etcd check`
+drill/         injects faults under load, and checks what clients observed
+known_bugs.py  etcd's published bugs
+settings.py    parses etcd's flags, environment and config file
+reporting.py   writes JUnit and HTML reports
 """

@@ -14,7 +14,7 @@ from typing import Any
 
 import yaml
 
-from labtool.pki import encryption
+from labtool.model.pki import encryption
 
 ABSENT: Any = object()
 _KUBECONFIGS = ("/etc/kubernetes/admin.conf", "/etc/kubernetes/super-admin.conf")

@@ -29,10 +29,10 @@ from jinja2.runtime import Context
 from jinja2.utils import missing
 
 from labtool.errors import LabtoolError
+from labtool.model.spec.fields import merged
+from labtool.model.spec.networks import in_url
+from labtool.model.spec.node_settings import tolerations
 from labtool.paths import asset, cache_dir, private_dir
-from labtool.spec.fields import merged
-from labtool.spec.networks import in_url
-from labtool.spec.node_settings import tolerations
 
 EXTENSION = "labtool_extension"
 _SUFFIX = ".j2"

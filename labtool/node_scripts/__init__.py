@@ -1,7 +1,17 @@
-"""Supports the Python scripts that labtool sends to nodes as source.
+"""The Python code that runs on nodes to probe and observe them.
 
-loader.py   returns a script's self-contained source
-helpers.py  the functions that several scripts share
+labtool is not installed on nodes, so a script imports only the standard library and helpers.py.
 
-Each script is in the package that uses it. docs/architecture.md lists them.
+loader.py       sends a script to a node, and calls one of its functions
+helpers.py      the functions that several scripts share
+components.py   units, processes, containers, health endpoints and logs, for a diagnosis
+files.py        manifests, certificates and kubeconfigs, for a diagnosis
+network.py      routes, firewall rules and connections, for a diagnosis
+drift_probe.py  differences from what the roles deployed
+probe.py        runs a batch of commands and requests, for `verify` and for operations
+node_agent.py   live processes, sockets and logs, for the diagram and `trace`
+etcd_probe.py   etcd's flags and files, for `etcd check`
+port_probe.py   how an etcd port treats a client without credentials
+host_probe.py   facts about an SSH host, before a lab is created on it
+shaper.py       delays and drops packets, for drills
 """

@@ -1,13 +1,17 @@
-"""Operations on an existing lab that involve both its nodes and its Kubernetes API.
+"""How a lab changes: every operation that creates, modifies, repairs or deletes one.
 
-addon_change.py    installs and removes add-ons
-cloud_nodes.py     hands nodes over to the cloud-controller-manager add-on
-host_ports.py      rejects add-ons whose host ports are in use
-image_load.py      loads container images into nodes
-power.py           starts nodes and waits for the cluster
-name_servers.py    updates the DNS servers of pods
-managed_objects.py reads the objects that labtool manages, on a node
-blank.py           connects to the cluster that kubeadm built in a blank or stock lab
-stock.py           checks that the cluster of a stock lab is usable
-manual_upgrade.py  detects an upgrade that the user ran with kubeadm
+lifecycle/       create, start, stop and delete
+nodes/           add, remove and replace nodes
+addons/          install and remove add-ons
+certs/           renew certificates and rotate CAs
+upgrade/         upgrade Kubernetes
+etcd/            back up, restore and maintain etcd
+saves/           save and load labs, and offline bundles
+manual_changes/  keep or undo what the user changed by hand
+restart/         restart components without disrupting the cluster
+lookup.py        finds a lab by its name, and prepares it for use
+power.py         starts nodes, and waits until the cluster is ready
+image_load.py    loads container images into the nodes
+name_servers.py  updates the pods' DNS servers after the host joins another network
+timed_faults.py  injects faults that revert themselves, and reverts leftover ones
 """

@@ -16,16 +16,16 @@ from pathlib import Path
 from typing import IO
 
 from labtool import parallel
-from labtool.artifacts.cache import store
-from labtool.artifacts.container_images import archives, imported_images
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.host import endpoint, engine
-from labtool.machines import Provider
-from labtool.machines.files import run_with_input
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec.image_names import full_name, with_tag
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.image_names import full_name, with_tag
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.container_images import archives, imported_images
+from labtool.provision.host import endpoint, engine
+from labtool.provision.providers import Provider
+from labtool.provision.providers.files import run_with_input
 
 _CRICTL = ["crictl", "images", "-o", "json"]
 

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Container
 
+from labtool.clients.kube import blank
 from labtool.console import Console
 from labtool.errors import ProviderError, UsageError
-from labtool.etcd.drill import timed_faults
-from labtool.lab_ops import blank
-from labtool.machines import Provider
-from labtool.machines.docker import DockerProvider
-from labtool.machines.ssh import SshProvider
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations import timed_faults
+from labtool.provision.providers import Provider
+from labtool.provision.providers.docker import DockerProvider
+from labtool.provision.providers.ssh import SshProvider
 
 
 def provider_for(topology: Topology) -> Provider:

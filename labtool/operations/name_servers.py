@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from labtool.ansible import inventory
-from labtool.ansible.playbook import Playbook
 from labtool.console import Console
-from labtool.host import host_facts
-from labtool.plan.host import pod_nameservers
-from labtool.plan.topology import Topology
-from labtool.state import lab, operations
+from labtool.model.plan.host import pod_nameservers
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.provision.ansible import inventory
+from labtool.provision.ansible.playbook import Playbook
+from labtool.provision.host import host_facts
 
 
 def wanted_servers(topology: Topology) -> tuple[str, ...]:
@@ -31,7 +31,7 @@ def sync(topology: Topology, console: Console) -> int:
     # During an upgrade, nodes run different releases, so leave this to the next command.
     if servers == topology.nameservers or operations.unfinished(topology.name):
         return 0
-    from labtool.kube import restart_workloads  # noqa: PLC0415 - lightkube is slow to import
+    from labtool.clients.kube import restart_workloads  # noqa: PLC0415 - lightkube is slow to import
 
     updated = replace(topology, nameservers=servers)
     with console.step(f"Update DNS servers: {', '.join(servers)}") as step:

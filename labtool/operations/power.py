@@ -11,14 +11,14 @@ from contextlib import suppress
 from dataclasses import replace
 
 from labtool import parallel
+from labtool.clients.kube import blank
 from labtool.console import Console, counted
 from labtool.errors import ProviderError
-from labtool.lab_ops import blank
-from labtool.machines import Provider
-from labtool.machines.docker import DockerProvider
-from labtool.plan.node import Node
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
+from labtool.provision.providers.docker import DockerProvider
 
 
 def power_on(
@@ -27,7 +27,7 @@ def power_on(
     """Start nodes, and wait until the etcd members among them respond."""
     if not nodes:
         return Restarted()
-    from labtool.kube import readiness  # noqa: PLC0415 - lightkube is slow to import
+    from labtool.clients.kube import readiness  # noqa: PLC0415 - lightkube is slow to import
 
     with console.step(f"Start {topology.name}") as step:
         states = provider.states(topology)
@@ -58,8 +58,8 @@ def kubelet_restarter(topology: Topology, provider: Provider) -> Callable[[str],
 def wait_ready(topology: Topology, console: Console, restarted: Restarted | None = None) -> None:
     """Wait until the cluster is ready, showing what is pending, then warn of etcd alarms."""
     # lightkube takes 0.3 s to import, so only commands that wait load it.
-    from labtool.etcd_client import alarms  # noqa: PLC0415
-    from labtool.kube import readiness  # noqa: PLC0415
+    from labtool.clients.etcd import alarms  # noqa: PLC0415
+    from labtool.clients.kube import readiness  # noqa: PLC0415
 
     if topology.blank:
         # In a blank lab, wait only after a restart, and only for the nodes that have joined.

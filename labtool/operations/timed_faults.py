@@ -17,12 +17,12 @@ from functools import partial
 from labtool import parallel
 from labtool.console import Console
 from labtool.errors import LabtoolError
-from labtool.etcd import start
-from labtool.machines import Provider, guest_faults
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.state import operations
-from labtool.state.operations import Kind
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
+from labtool.operations.etcd import start
+from labtool.provision.providers import Provider, guest_faults
 
 UNIT = "labtool-drill"
 # These hold the simulated network and the imported settings while faults come and go.

@@ -7,7 +7,7 @@ import os
 import socket
 from collections.abc import Iterable
 
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.preflight.findings import Finding, Level
 
 

@@ -16,11 +16,11 @@ from pathlib import Path
 from labtool import paths, process
 from labtool.console import Console
 from labtool.errors import CommandError, PreflightError, UsageError, WaitTimeoutError
-from labtool.host import endpoint, engine, packages, resources
-from labtool.host.engine import PingResult
+from labtool.model.spec import downloads, versions
+from labtool.model.spec.lab_spec import LabSpec
 from labtool.preflight import root_step
-from labtool.spec import downloads, versions
-from labtool.spec.lab_spec import LabSpec
+from labtool.provision.host import endpoint, engine, packages, resources
+from labtool.provision.host.engine import PingResult
 from labtool.wait import poll
 
 ENGINE_DEADLINE = 60.0
@@ -44,8 +44,8 @@ def _build_packages() -> tuple[tuple[str, ...], str]:
 
     Every setup command includes them, so that the user needs root only once.
     """
-    from labtool import artifacts  # noqa: PLC0415 - slow import
-    from labtool.artifacts.releases import failures  # noqa: PLC0415 - slow import
+    from labtool.provision import artifacts  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.releases import failures  # noqa: PLC0415 - slow import
 
     if not packages.is_apt() or not (missing := resources.missing_packages()):
         return (), ""
@@ -120,10 +120,10 @@ def ensure_packages(
     missing = resources.missing_packages()
     if not missing or (not for_binaries and node_image_present(spec)):
         return
-    from labtool import artifacts  # noqa: PLC0415 - slow import
-    from labtool.artifacts.cni import cni_images  # noqa: PLC0415 - slow import
-    from labtool.artifacts.node import base_image  # noqa: PLC0415 - slow import
-    from labtool.artifacts.releases import failures  # noqa: PLC0415 - slow import
+    from labtool.provision import artifacts  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.cni import cni_images  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.node import base_image  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.releases import failures  # noqa: PLC0415 - slow import
 
     release = _release(spec)
     can_build_cni_images = cni_images.buildable(release, spec.cni)
@@ -149,7 +149,7 @@ def ensure_packages(
 
 def node_image_present(spec: LabSpec) -> bool:
     """Return whether the Docker daemon has the lab's node image."""
-    from labtool.artifacts import node_image_tag  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts import node_image_tag  # noqa: PLC0415 - slow import
 
     if spec.provider == "ssh":
         return False
@@ -161,7 +161,7 @@ def _release(spec: LabSpec) -> versions.Versions:
 
     If the requested patch release is unavailable, ignore that here: `create` reports it later.
     """
-    from labtool.artifacts import patch_releases  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts import patch_releases  # noqa: PLC0415 - slow import
 
     try:
         return patch_releases.choose(spec.kubernetes, Console(quiet=True))

@@ -1,7 +1,7 @@
 """Checks, before a lab is created, that it can get the images that labtool does not build.
 
-Each image must be in the cache (labtool.artifacts.container_images.imported_images), or the nodes
-must be able to pull it from its registry or a mirror.
+Each image must be in the cache (labtool.provision.artifacts.container_images.imported_images), or
+the nodes must be able to pull it from its registry or a mirror.
 """
 
 from __future__ import annotations
@@ -11,13 +11,13 @@ from collections.abc import Iterable, Mapping
 from http import HTTPStatus
 from typing import Any
 
-from labtool.artifacts.cni import cni_images
-from labtool.artifacts.container_images import imported_images
 from labtool.errors import PreflightError
-from labtool.plan.addons import AddOn
-from labtool.plan.topology import Topology
+from labtool.model.plan.addons import AddOn
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import downloads, networks, settings
 from labtool.preflight.findings import Finding, Level
-from labtool.spec import downloads, networks, settings
+from labtool.provision.artifacts.cni import cni_images
+from labtool.provision.artifacts.container_images import imported_images
 
 # The timeout of a request to a registry.
 _SECONDS = 5
@@ -126,7 +126,7 @@ def _manifest_error(url: str, config: Mapping[str, Any], topology: Topology) -> 
     """Request a manifest from this host. Return the error, or an empty string on success."""
     import httpx2  # noqa: PLC0415 - takes 0.3 s to import
 
-    from labtool.artifacts.releases.http_client import ssl_context  # noqa: PLC0415 - as above
+    from labtool.provision.artifacts.releases.http_client import ssl_context  # noqa: PLC0415 - as above
 
     tls_verification: ssl.SSLContext | bool = (
         False if config.get("skip_verify") else ssl_context(config.get("ca") or "")

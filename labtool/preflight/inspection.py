@@ -12,19 +12,12 @@ import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from labtool import artifacts, process
-from labtool.artifacts.digests import rootfs_entry
-from labtool.artifacts.node import base_image
+from labtool import process
 from labtool.console import Console
-from labtool.controller import vm
 from labtool.errors import LabtoolError, PreflightError
-from labtool.host import engine as docker_engine
-from labtool.host import host_facts, kernel, kvm, location, resources
-from labtool.host.engine import EngineFacts, PingResult
-from labtool.host.kernel import KernelFacts
-from labtool.host.resources import ResourceFacts
-from labtool.plan.host import HostFacts
-from labtool.plan.topology import Topology
+from labtool.model.plan import kvm
+from labtool.model.plan.host import HostFacts
+from labtool.model.plan.topology import Topology
 from labtool.preflight import (
     host_access,
     image_access,
@@ -34,6 +27,15 @@ from labtool.preflight import (
     vm_checks,
 )
 from labtool.preflight.findings import Finding, Level
+from labtool.provision import artifacts
+from labtool.provision.artifacts.digests import rootfs_entry
+from labtool.provision.artifacts.node import base_image
+from labtool.provision.host import engine as docker_engine
+from labtool.provision.host import host_facts, kernel, location, resources
+from labtool.provision.host.engine import EngineFacts, PingResult
+from labtool.provision.host.kernel import KernelFacts
+from labtool.provision.host.resources import ResourceFacts
+from labtool.provision.in_container import vm
 
 __all__ = [
     "Finding",

@@ -6,12 +6,12 @@ from collections.abc import Iterable
 
 from labtool.console import Console
 from labtool.errors import PreflightError
-from labtool.host import kernel
-from labtool.host.kernel import KernelFacts
-from labtool.machines.remote.facts import InspectedHost
-from labtool.plan.components import CLUSTER
-from labtool.spec import ipvs, networks
-from labtool.spec.lab_spec import LabSpec
+from labtool.model.plan.components import CLUSTER
+from labtool.model.spec import ipvs, networks
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.provision.host import kernel
+from labtool.provision.host.kernel import KernelFacts
+from labtool.provision.providers.remote.facts import InspectedHost
 
 # https://kubernetes.io/docs/reference/networking/virtual-ips/
 _NFTABLES_KERNEL = (5, 13)

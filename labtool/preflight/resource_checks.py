@@ -8,16 +8,16 @@ from __future__ import annotations
 import itertools
 from collections.abc import Sequence
 
-from labtool.host import packages
-from labtool.host.engine import EngineFacts, PingResult
-from labtool.host.kernel import KernelFacts
-from labtool.host.resources import ResourceFacts
-from labtool.plan import vm_sizes
-from labtool.plan.components import Role
-from labtool.plan.host import HostFacts
-from labtool.plan.topology import Topology
+from labtool.model.plan import vm_sizes
+from labtool.model.plan.components import Role
+from labtool.model.plan.host import HostFacts
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
 from labtool.preflight.findings import Finding, Level
-from labtool.spec import networks
+from labtool.provision.host import packages
+from labtool.provision.host.engine import EngineFacts, PingResult
+from labtool.provision.host.kernel import KernelFacts
+from labtool.provision.host.resources import ResourceFacts
 
 MIB = 1024 * 1024
 GIB = 1024 * MIB

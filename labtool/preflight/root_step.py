@@ -10,8 +10,8 @@ import os
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from labtool.host import endpoint, packages, suitability
 from labtool.preflight.findings import Finding, Level
+from labtool.provision.host import endpoint, packages, suitability
 
 NAME = "host setup"
 

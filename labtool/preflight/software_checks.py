@@ -7,18 +7,18 @@ from __future__ import annotations
 
 import shlex
 
-from labtool.artifacts.binaries import toolchain
-from labtool.artifacts.releases import failures
 from labtool.errors import ArtifactError
-from labtool.host import packages, suitability
-from labtool.host.engine import EngineFacts, PingResult
-from labtool.host.kernel import FEATURES, KernelFacts, major_minor
-from labtool.host.resources import ResourceFacts
-from labtool.plan.host import HostFacts
-from labtool.plan.topology import Topology
+from labtool.model.plan.host import HostFacts
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
 from labtool.preflight import proxy_mode, root_step
 from labtool.preflight.findings import Finding, Level
-from labtool.spec import networks
+from labtool.provision.artifacts.binaries import toolchain
+from labtool.provision.artifacts.releases import failures
+from labtool.provision.host import packages, suitability
+from labtool.provision.host.engine import EngineFacts, PingResult
+from labtool.provision.host.kernel import FEATURES, KernelFacts, major_minor
+from labtool.provision.host.resources import ResourceFacts
 
 _ENGINE_MINIMUM = (20, 10)
 _PODMAN_MINIMUM = (4, 3)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from labtool.plan import vm_sizes
-from labtool.plan.host import HostFacts
-from labtool.plan.topology import Topology
+from labtool.model.plan import vm_sizes
+from labtool.model.plan.host import HostFacts
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
 from labtool.preflight.findings import Finding, Level
 from labtool.preflight.resource_checks import GIB
-from labtool.spec import networks
 
 # The VM image, and the temporary copy of the base disk while it is built.
 _IMAGE_GIB = 4

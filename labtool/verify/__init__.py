@@ -1,10 +1,9 @@
-"""Implements `labtool verify`, which checks every component and port of a lab.
+"""Whether everything works: `labtool verify` checks every component and port of a lab.
 
 Each entry below imports only the entries above it. results.py defines the results of checks, and
 waits.py limits the time that checks spend waiting.
 
 configuration.py    how a lab's settings affect the checks
-probing/            the probe script, which runs a batch of jobs on a node
 model.py            checks, and the nodes that each check runs on
 check_registry.py   the list of checks, and selection by name
 node/               helpers that checks use to inspect nodes
@@ -22,7 +21,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from labtool.console import Console
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify.results import Report
 
 __all__ = ["Report", "run"]

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from labtool.diagnosis.clues.etcd import voter_count
-from labtool.diagnosis.diagnose import diagnose
-from labtool.diagnosis.model import (
+from labtool.diagnosis.root_cause.clues.etcd import voter_count
+from labtool.diagnosis.root_cause.diagnose import diagnose
+from labtool.diagnosis.root_cause.model import (
     HOST,
     NODE,
     Cause,
@@ -18,9 +18,9 @@ from labtool.diagnosis.model import (
     Part,
     Symptom,
 )
-from labtool.diagnosis.observation import Observation
-from labtool.plan.topology import Topology
-from labtool.spec.quorum import quorum_size
+from labtool.diagnosis.root_cause.observation import Observation
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.quorum import quorum_size
 from labtool.verify.model import Check
 from labtool.verify.results import Result
 from labtool.verify.symptoms import SymptomReader

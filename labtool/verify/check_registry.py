@@ -13,14 +13,14 @@ from collections.abc import Callable, Sequence
 from typing import TypeVar
 
 from labtool import paths
+from labtool.clients.nodes.probe_job import Jobs
 from labtool.errors import UsageError
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.cni import NETWORKS
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 from labtool.verify import configuration
 from labtool.verify.model import PREFIX, Check, Row, RowSelector, Subject, once
-from labtool.verify.probing.probe_job import Jobs
 
 # The order of areas in reports. Unlisted areas come last. Checks that need test objects run after
 # all others, so that the pods start while files and ports are being checked.

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import json
 
-from labtool.plan.cni.pod_network import Tunnel
-from labtool.plan.topology import Topology
-from labtool.spec import ipvs
-from labtool.spec.component_config import effective_flags
+from labtool.model.plan.cni.pod_network import Tunnel
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import ipvs
+from labtool.model.spec.component_config import effective_flags
 
 # Not an upstream flag: it combines --anonymous-auth and the AuthenticationConfiguration.
 ANONYMOUS_PATHS = "anonymous-paths"

@@ -11,14 +11,14 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from labtool.diagnosis.model import Kind, Part
+from labtool.clients.nodes.probe_job import Jobs
+from labtool.diagnosis.root_cause.model import Kind, Part
 from labtool.errors import LabtoolError
-from labtool.plan.addons import AddOn
-from labtool.plan.cni import PodNetwork
-from labtool.plan.components import Role
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.verify.probing.probe_job import Jobs
+from labtool.model.plan.addons import AddOn
+from labtool.model.plan.cni import PodNetwork
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 
 # The start of every built-in check's ID.
 PREFIX = "V-"
@@ -219,7 +219,7 @@ class Check:
     Attributes:
         name: the ID without its prefix, such as `APISERVER-READYZ`.
         claim: a sentence that is true of a healthy lab.
-        component: the component (`labtool.plan.components`) whose log is shown on failure.
+        component: the component (`labtool.model.plan.components`) whose log is shown on failure.
         where: returns the labels of the check's rows.
         uses: the sets of test objects (`labtool.verify.resources.manifests`) that it needs.
         module: the module that defines the test function.

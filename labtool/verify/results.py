@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from labtool.diagnosis.model import Cause, Facts, Kind, Note, Part
+from labtool.diagnosis.root_cause.model import Cause, Facts, Kind, Note, Part
 from labtool.verify.model import PREFIX, Row, fix_suffix
 
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from labtool.diagnosis.model import (
+from labtool.diagnosis.root_cause.model import (
     ADMISSION,
     API,
     BALANCER,
@@ -26,9 +26,9 @@ from labtool.diagnosis.model import (
     Part,
     Symptom,
 )
-from labtool.plan import runtimes
-from labtool.plan.components import RunsAs
-from labtool.plan.topology import Topology
+from labtool.model.plan import runtimes
+from labtool.model.plan.components import RunsAs
+from labtool.model.plan.topology import Topology
 from labtool.verify.model import POD_NETWORK, POLICY_ENFORCER, RUNTIME, Check, Row
 from labtool.verify.results import Failure, Result
 

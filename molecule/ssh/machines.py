@@ -26,14 +26,14 @@ import yaml
 from docker.types import IPAMConfig, IPAMPool, Mount
 
 from labtool import paths
-from labtool.artifacts.node import debian
-from labtool.host import host_facts
-from labtool.host.host_facts import gather
-from labtool.machines import docker_isolation
-from labtool.machines.docker import DockerProvider
-from labtool.plan import planning
-from labtool.spec.lab_yaml import build
-from labtool.state import lab
+from labtool.model.plan import planning
+from labtool.model.spec.lab_yaml import build
+from labtool.model.state import lab
+from labtool.provision.artifacts.node import debian
+from labtool.provision.host import host_facts
+from labtool.provision.host.host_facts import gather
+from labtool.provision.providers import docker_isolation
+from labtool.provision.providers.docker import DockerProvider
 
 LABEL = "labtool.test-machine"
 IMAGE = f"labtool/stock:{debian.SUITE}"

@@ -23,8 +23,8 @@ from pathlib import Path
 import yaml
 
 from labtool import paths
-from labtool.artifacts.node import debian
-from labtool.host.host_facts import free_port
+from labtool.provision.artifacts.node import debian
+from labtool.provision.host.host_facts import free_port
 
 PACKAGES = (
     *("systemd-sysv", "udev", "dbus"),

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Turns a container of the node image into the VM image (labtool/artifacts/node/vm_image.py). The
+# Turns a container of the node image into the VM image (labtool/provision/artifacts/node/vm_image.py). The
 # container's file system first becomes the guest's disk, and then receives QEMU.
 set -eu
 

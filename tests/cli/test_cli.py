@@ -17,11 +17,11 @@ import click
 import pytest
 
 from labtool import __version__, cli
-from labtool.commands import doctor
+from labtool.cli.commands import doctor
 from labtool.errors import PreflightError, UsageError
-from labtool.host import endpoint, engine, owners
-from labtool.host.engine import EngineFacts, PingResult
 from labtool.preflight.findings import Level
+from labtool.provision.host import endpoint, engine, owners
+from labtool.provision.host.engine import EngineFacts, PingResult
 
 
 def test_cli_prints_version_and_help_describes_every_command(

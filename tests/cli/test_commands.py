@@ -15,23 +15,25 @@ import pytest
 import recordings
 from plans import HOST, plan
 
-from labtool import artifacts, cli, lifecycle, pki
-from labtool.commands import create, kubectl, logs, shell
-from labtool.diagnosis import collect, examine
+from labtool import cli
+from labtool.cli.commands import create, kubectl, logs, shell
+from labtool.diagnosis.root_cause import collect, examine
 from labtool.errors import PreflightError, UsageError
-from labtool.host import container_exec, owners
-from labtool.host.owners import Owner
-from labtool.kubeconfig import user_config
-from labtool.kubeconfig.user_config import MergeResult
-from labtool.lab_ops import lookup
-from labtool.lifecycle import Created
-from labtool.machines.removed import Removed
-from labtool.plan import planning
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.saves import catalog
-from labtool.spec import lab_spec
-from labtool.state import lab
+from labtool.model import pki
+from labtool.model.kubeconfig import user_config
+from labtool.model.kubeconfig.user_config import MergeResult
+from labtool.model.plan import planning
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_spec
+from labtool.model.state import lab
+from labtool.operations import lifecycle, lookup
+from labtool.operations.lifecycle import Created
+from labtool.operations.saves import catalog
+from labtool.provision import artifacts
+from labtool.provision.host import container_exec, owners
+from labtool.provision.host.owners import Owner
+from labtool.provision.providers.removed import Removed
 
 
 class FakeProvider:

@@ -22,19 +22,20 @@ import pytest
 from packaging.requirements import Requirement
 from second_engine import daemon_arguments, isolated_dockerd, needs_dockerd, socket_dir  # noqa: F401 - fixtures
 
-from labtool import artifacts, cli, process
-from labtool.artifacts.digests import rootfs_entry
+from labtool import cli, process
 from labtool.cli import launcher
 from labtool.console import Console
 from labtool.errors import CommandError, LabtoolError, PreflightError, WaitTimeoutError
-from labtool.host import endpoint, engine, packages, resources
-from labtool.host.engine import PingResult
+from labtool.model.spec import downloads
+from labtool.model.spec.lab_spec import LabSpec, Ssh
+from labtool.model.spec.versions import DEFAULT
 from labtool.preflight import host_setup
-from labtool.spec import downloads
-from labtool.spec.lab_spec import LabSpec, Ssh
-from labtool.spec.versions import DEFAULT
+from labtool.provision import artifacts
+from labtool.provision.artifacts.digests import rootfs_entry
+from labtool.provision.host import endpoint, engine, packages, resources
+from labtool.provision.host.engine import PingResult
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 # A fake Python that logs its arguments and creates an "environment" by copying itself.
 FAKE_PYTHON = """\
 #!/bin/sh

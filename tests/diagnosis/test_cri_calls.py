@@ -1,6 +1,6 @@
 """Finding a pod's CRI calls in CRI-O's log. test_trace_evidence.py covers containerd's."""
 
-from labtool.observe.trace import cri_calls
+from labtool.diagnosis.trace import cri_calls
 
 POD = {
     "metadata": {"namespace": "shop", "name": "web", "uid": "u"},

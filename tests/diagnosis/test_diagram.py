@@ -11,13 +11,13 @@ import pytest
 from plans import plan
 from rich.console import Console
 
-from labtool.observe.diagram_svg import as_svg
-from labtool.observe.diagram_text import as_mermaid, as_text, node_list, routes
-from labtool.observe.layout import Layout, kind_of
-from labtool.observe.survey import Sample, observable, survey
-from labtool.plan.components import RunsAs
-from labtool.plan.node import peer_url
-from labtool.plan.planning import with_addons
+from labtool.diagnosis.diagram.diagram_svg import as_svg
+from labtool.diagnosis.diagram.diagram_text import as_mermaid, as_text, node_list, routes
+from labtool.diagnosis.diagram.layout import Layout, kind_of
+from labtool.diagnosis.diagram.survey import Sample, observable, survey
+from labtool.model.plan.components import RunsAs
+from labtool.model.plan.node import peer_url
+from labtool.model.plan.planning import with_addons
 
 
 def healthy(topology):

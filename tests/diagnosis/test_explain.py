@@ -8,9 +8,9 @@ import re
 import pytest
 
 from labtool import cli
-from labtool.observe.translations import RUSSIAN
-from labtool.plan.components import COMPONENTS
-from labtool.ui.server import STATIC
+from labtool.diagnosis.translations import RUSSIAN
+from labtool.model.plan.components import COMPONENTS
+from labtool.training.ui.server import STATIC
 
 
 @pytest.mark.parametrize("name", sorted({component.name for component in COMPONENTS}))

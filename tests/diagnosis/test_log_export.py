@@ -15,11 +15,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labtool import cli, pki, process
-from labtool.observe import log_export
-from labtool.pki.certificates import key_pem, new_key
-from labtool.state import lab
-from labtool.state.redaction import Redactor
+from labtool import cli, process
+from labtool.diagnosis import log_export
+from labtool.model import pki
+from labtool.model.pki.certificates import key_pem, new_key
+from labtool.model.state import lab
+from labtool.model.state.redaction import Redactor
 
 PASSWORD = 'p@ss w/"ord'
 FOREIGN_KEY = key_pem(new_key("ecdsa")).decode()

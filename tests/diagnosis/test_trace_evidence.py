@@ -7,11 +7,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 from plans import plan
 
-from labtool.observe.node_agent import parse_etcd_servers
-from labtool.observe.trace import attribution
-from labtool.observe.trace.follow import Progress
-from labtool.observe.trace.recorder import Evidence
-from labtool.observe.trace.timeline import Timeline, milliseconds
+from labtool.diagnosis.trace import attribution
+from labtool.diagnosis.trace.follow import Progress
+from labtool.diagnosis.trace.recorder import Evidence
+from labtool.diagnosis.trace.timeline import Timeline, milliseconds
+from labtool.node_scripts.node_agent import parse_etcd_servers
 
 LOCAL = ["https://127.0.0.1:2379"]
 

@@ -11,12 +11,12 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
+from labtool.diagnosis.api import resource_path
+from labtool.diagnosis.trace import manifest
+from labtool.diagnosis.trace.follow import Progress
+from labtool.diagnosis.trace.recorder import Evidence
+from labtool.diagnosis.trace.timeline import Timeline
 from labtool.errors import UsageError
-from labtool.observe.api import resource_path
-from labtool.observe.trace import manifest
-from labtool.observe.trace.follow import Progress
-from labtool.observe.trace.recorder import Evidence
-from labtool.observe.trace.timeline import Timeline
 
 POD = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec: {priority: 1}\n"
 ALIASES = "a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(60))

@@ -7,14 +7,14 @@ import json
 from dataclasses import asdict
 
 import pytest
+from tests.observe.workload_cases import CASES, LOCKED, RECORDING, SHOP, Case
 
 from labtool import cli
-from labtool.commands import explain
+from labtool.cli.commands import explain
 from labtool.console import Console
+from labtool.diagnosis.workloads import chain, policies
+from labtool.diagnosis.workloads.facts import Facts, seconds
 from labtool.errors import UsageError
-from labtool.observe.workloads import chain, policies
-from labtool.observe.workloads.facts import Facts, seconds
-from tests.observe.workload_cases import CASES, LOCKED, RECORDING, SHOP, Case
 
 REFUSED = {"error": "ConnectionRefusedError: [Errno 111] Connection refused"}
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtool.observe.workloads import chain
-from labtool.spec import versions
+from labtool.diagnosis.workloads import chain
+from labtool.model.spec import versions
 
 AGNHOST = versions.images(versions.RELEASES[versions.DEFAULT])["agnhost"]
 RECORDING = Path(__file__).with_name("workloads.json.gz")

@@ -10,7 +10,7 @@ import pytest
 from harness import ROOT, execute, press_ctrl_c, until
 from playwright.sync_api import expect, sync_playwright
 
-from labtool.host import packages
+from labtool.provision.host import packages
 
 
 def _installed(package, *other_names):

@@ -16,14 +16,14 @@ from xml.etree import ElementTree as ET
 
 from harness import RELEASE, ROOT, execute
 
-from labtool import artifacts
-from labtool.artifacts.binaries.builder import COMPILER_FLAGS
-from labtool.artifacts.binaries.parts import parts
-from labtool.artifacts.cache.store import Entry
-from labtool.artifacts.container_images.images import STATIC, Image, Layer, images
-from labtool.artifacts.container_images.oci import Layout, Rootfs
-from labtool.artifacts.digests import digest, rootfs_entry, tree
 from labtool.process import clean_environment
+from labtool.provision import artifacts
+from labtool.provision.artifacts.binaries.builder import COMPILER_FLAGS
+from labtool.provision.artifacts.binaries.parts import parts
+from labtool.provision.artifacts.cache.store import Entry
+from labtool.provision.artifacts.container_images.images import STATIC, Image, Layer, images
+from labtool.provision.artifacts.container_images.oci import Layout, Rootfs
+from labtool.provision.artifacts.digests import digest, rootfs_entry, tree
 
 MODULES = ROOT / "tests" / "e2e" / "conformance"
 _E2E = "registry.k8s.io/e2e-test-images"

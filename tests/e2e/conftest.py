@@ -15,12 +15,12 @@ from harness import RELEASE, RETRIED_CHECKS, CommandLine, Lab, Labs, assert_no_t
 from headlamp import headlamp_image
 
 from labtool import paths
-from labtool.artifacts.container_images.imported_images import ImportedImage, for_lab
 from labtool.errors import LabtoolError
-from labtool.etcd import executables
-from labtool.etcd.executables import Binaries
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.cni.calico import CALICO
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.cni.calico import CALICO
+from labtool.operations.etcd import executables
+from labtool.operations.etcd.executables import Binaries
+from labtool.provision.artifacts.container_images.imported_images import ImportedImage, for_lab
 
 _SHARED_LABS = (
     *(

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from harness import ROOT, CommandLine, Lab, execute
 
-from labtool.host.host_facts import free_port
+from labtool.provision.host.host_facts import free_port
 
 # The packages that a release needs, and that the current one does not.
 _REQUIREMENTS = {"1b655f1": ["tenacity>=9"]}

@@ -9,11 +9,12 @@ from pathlib import Path
 import pytest
 from harness import execute
 
-from labtool import artifacts, paths
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import parts
+from labtool import paths
 from labtool.console import Console
-from labtool.spec import versions
+from labtool.model.spec import versions
+from labtool.provision import artifacts
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import parts
 
 VERSIONS = ("3.4", "3.5", "3.6", "3.7")
 _DEBIAN = {"3.4": "bookworm", "3.5": "trixie"}

@@ -23,8 +23,8 @@ import httpx2
 import pace
 from lightkube import Client, KubeConfig
 
-from labtool.plan.topology import Topology
-from labtool.spec import versions
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import versions
 
 ROOT = Path(__file__).resolve().parents[2]
 RELEASE = versions.RELEASES[versions.DEFAULT]

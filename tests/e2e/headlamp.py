@@ -2,10 +2,10 @@
 
 from contextlib import closing, contextmanager
 
-from labtool.artifacts import digests
-from labtool.artifacts.container_images import imported_images, oci
-from labtool.artifacts.node import debian
-from labtool.plan.addons.dashboard import DASHBOARD, PORT
+from labtool.model.plan.addons.dashboard import DASHBOARD, PORT
+from labtool.provision.artifacts import digests
+from labtool.provision.artifacts.container_images import imported_images, oci
+from labtool.provision.artifacts.node import debian
 
 
 @contextmanager

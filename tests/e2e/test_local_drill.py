@@ -14,20 +14,23 @@ import etcd_releases
 import pytest
 from harness import CommandLine, execute, until
 
+from labtool.clients.etcd.cluster_status import inspect_cluster
 from labtool.console import Console
 from labtool.etcd import known_bugs
-from labtool.etcd.backup import snapshot_check
-from labtool.etcd.drill import deployment, local, report, runner
-from labtool.etcd.drill.drill_result import DrillResult
+from labtool.etcd.drill import runner
+from labtool.etcd.drill.checkers.linearizability import Verdict
 from labtool.etcd.drill.faults import FAULTS, Fault
-from labtool.etcd.drill.injector import wait_until_ready
-from labtool.etcd.drill.ledger import Ledger
-from labtool.etcd.drill.linearizability import Verdict
-from labtool.etcd.drill.local import LocalCluster
-from labtool.etcd.drill.local_injector import LocalInjector
-from labtool.etcd.drill.registers import Connector, EtcdRegisters, ReadResult, WriteResult
-from labtool.etcd.executables import Binaries
-from labtool.etcd.health.observe import inspect_cluster
+from labtool.etcd.drill.injectors import local
+from labtool.etcd.drill.injectors.injector import wait_until_ready
+from labtool.etcd.drill.injectors.local import LocalCluster
+from labtool.etcd.drill.injectors.local_injector import LocalInjector
+from labtool.etcd.drill.reports import report
+from labtool.etcd.drill.reports.drill_result import DrillResult
+from labtool.etcd.drill.settings import deployment
+from labtool.etcd.drill.workloads.ledger import Ledger
+from labtool.etcd.drill.workloads.registers import Connector, EtcdRegisters, ReadResult, WriteResult
+from labtool.operations.etcd.backup import snapshot_check
+from labtool.operations.etcd.executables import Binaries
 
 pytestmark = [pytest.mark.e2e, pytest.mark.drill]
 

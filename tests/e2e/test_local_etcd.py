@@ -16,27 +16,34 @@ from pathlib import Path
 import pytest
 from harness import CommandLine, CommandResult, execute, until
 
-from labtool.artifacts.binaries import local_etcd
+from labtool.clients.etcd import quorum
+from labtool.clients.etcd.client import Client
+from labtool.clients.etcd.cluster_status import inspect_cluster
+from labtool.clients.etcd.etcd_errors import EtcdError
+from labtool.clients.etcd.responses import Hash, Json
 from labtool.console import Console
 from labtool.errors import LabtoolError
-from labtool.etcd import executables
-from labtool.etcd.backup import recover, restore_state, restore_steps, snapshot, snapshot_check
-from labtool.etcd.drill import local, registers, workload
-from labtool.etcd.drill.judge import judge
-from labtool.etcd.drill.linearizability import Verdict
-from labtool.etcd.drill.local import LocalCluster
-from labtool.etcd.executables import Binaries
-from labtool.etcd.health import quorum
+from labtool.etcd.drill.checkers.judge import judge
+from labtool.etcd.drill.checkers.linearizability import Verdict
+from labtool.etcd.drill.injectors import local
+from labtool.etcd.drill.injectors.local import LocalCluster
+from labtool.etcd.drill.workloads import registers, workload
 from labtool.etcd.health.checks import members
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level
-from labtool.etcd.health.observe import inspect_cluster
-from labtool.etcd_client.client import Client
-from labtool.etcd_client.etcd_errors import EtcdError
-from labtool.etcd_client.responses import Hash, Json
-from labtool.pki import CertSpec
-from labtool.pki.cert_specs import SERVER
-from labtool.plan.components import ETCD_READY
+from labtool.model.pki import CertSpec
+from labtool.model.pki.cert_specs import SERVER
+from labtool.model.plan.components import ETCD_READY
+from labtool.operations.etcd import executables
+from labtool.operations.etcd.backup import (
+    recover,
+    restore_state,
+    restore_steps,
+    snapshot,
+    snapshot_check,
+)
+from labtool.operations.etcd.executables import Binaries
+from labtool.provision.artifacts.binaries import local_etcd
 
 pytestmark = [pytest.mark.e2e, pytest.mark.etcd]
 
@@ -683,7 +690,7 @@ def test_etcd_recover_replays_the_most_up_to_date_stopped_member(
         cluster.members[2].kill()
         until(lambda: write_succeeds(cluster, "late", "2"), 60, "a leader among the others")
         # Stop them cleanly. Killed members would not have recorded the commit
-        # (labtool.etcd.backup.recover).
+        # (labtool.operations.etcd.backup.recover).
         for member in cluster.members:
             member.stop()
         file = tmp_path / "s.db"

@@ -9,13 +9,13 @@ import sys
 import etcd_releases
 import pytest
 
-from labtool.etcd.drill import local
+from labtool.clients.etcd.cluster_status import inspect_cluster
+from labtool.etcd.drill.injectors import local
 from labtool.etcd.health import node_facts
 from labtool.etcd.health.checks import hazards
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Level
 from labtool.etcd.health.node_facts import NodeFacts
-from labtool.etcd.health.observe import inspect_cluster
 from labtool.process import ExecResult
 
 pytestmark = [pytest.mark.e2e, pytest.mark.etcd]

@@ -11,16 +11,16 @@ import pytest
 from click.testing import CliRunner
 from harness import until
 
-from labtool.commands import _labs
-from labtool.commands.etcd import command
+from labtool.cli.commands import _labs
+from labtool.cli.commands.etcd import command
+from labtool.clients.etcd.credentials import Session
+from labtool.clients.etcd.target import of_endpoints
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd.backup import database_copy, restore_state, snapshot_check
-from labtool.etcd.drill import local
-from labtool.etcd.target import of_endpoints
-from labtool.etcd_client.credentials import Session
-from labtool.host.host_facts import free_port
-from labtool.lab_ops import lookup
+from labtool.etcd.drill.injectors import local
+from labtool.operations import lookup
+from labtool.operations.etcd.backup import database_copy, restore_state, snapshot_check
+from labtool.provision.host.host_facts import free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.etcd]
 

@@ -7,7 +7,7 @@ import pytest
 from browsers import chromium
 from playwright.sync_api import sync_playwright
 
-from labtool.etcd.drill import deployment
+from labtool.etcd.drill.settings import deployment
 
 pytestmark = [pytest.mark.e2e, pytest.mark.drill, pytest.mark.usefixtures("etcd_binaries")]
 

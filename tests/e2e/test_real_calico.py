@@ -10,10 +10,10 @@ import sys
 import pytest
 from harness import Lab, Labs, execute
 
-from labtool import render
-from labtool.ansible import inventory
-from labtool.artifacts.cni import cni_crds
-from labtool.plan.topology import Topology
+from labtool.model import render
+from labtool.model.plan.topology import Topology
+from labtool.provision.ansible import inventory
+from labtool.provision.artifacts.cni import cni_crds
 
 pytestmark = [pytest.mark.e2e, pytest.mark.cni]
 

@@ -7,9 +7,9 @@ import json
 import pytest
 from harness import Lab
 
-from labtool import render
-from labtool.ansible import inventory
-from labtool.plan.topology import Topology
+from labtool.model import render
+from labtool.model.plan.topology import Topology
+from labtool.provision.ansible import inventory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.cni]
 

@@ -7,8 +7,8 @@ from browsers import chromium
 from harness import until
 from playwright.sync_api import expect, sync_playwright
 
-from labtool.artifacts.container_images import imported_images
-from labtool.plan.addons.dashboard import DASHBOARD
+from labtool.model.plan.addons.dashboard import DASHBOARD
+from labtool.provision.artifacts.container_images import imported_images
 
 pytestmark = [pytest.mark.e2e, pytest.mark.addons]
 ZONE = "topology.kubernetes.io/zone"

@@ -13,8 +13,8 @@ import yaml
 from breaks.shell import PRELUDE
 from harness import AGNHOST, RELEASE, Lab, docker_cli, execute, until
 
-from labtool.artifacts import binary_path
-from labtool.host import owners
+from labtool.provision.artifacts import binary_path
+from labtool.provision.host import owners
 
 pytestmark = pytest.mark.e2e
 

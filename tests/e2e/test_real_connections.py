@@ -15,8 +15,14 @@ import yaml
 from harness import ROOT, Labs
 
 from labtool.errors import ProviderError
-from labtool.machines.remote import facts, host_checks, hosts, ssh_config, without_greeting
-from labtool.machines.remote.connection import START_MARKER, Connection, ssh_command
+from labtool.provision.providers.remote import (
+    facts,
+    host_checks,
+    hosts,
+    ssh_config,
+    without_greeting,
+)
+from labtool.provision.providers.remote.connection import START_MARKER, Connection, ssh_command
 
 sys.path.insert(0, str(ROOT / "molecule" / "ssh"))
 import machines

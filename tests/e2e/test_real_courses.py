@@ -1,4 +1,4 @@
-"""Runs tests/courses/example, a course in Killercoda's format, on the lab created for it."""
+"""Runs the example course, which is in Killercoda's format, on the lab created for it."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 from harness import ROOT, Lab, docker_cli, one_creation_at_a_time, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.learn]
-EXAMPLE = ROOT / "tests/courses/example"
+EXAMPLE = ROOT / "tests/training/courses/example"
 IMAGE = "labtool-example-till"
 
 

@@ -18,9 +18,9 @@ import registry
 import yaml
 from harness import RELEASE, CommandLine, Labs, docker_cli, until
 
-from labtool.artifacts.binaries.parts import cri_o_part
+from labtool.provision.artifacts.binaries.parts import cri_o_part
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "artifacts" / "releases"))
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "provision/artifacts/releases"))
 from loopback import Upstream, serving
 
 pytestmark = [pytest.mark.e2e, pytest.mark.runtimes]

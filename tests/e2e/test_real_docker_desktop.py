@@ -15,16 +15,17 @@ import isolated_daemon
 import pytest
 from harness import RELEASE, execute
 
-from labtool import artifacts, paths
+from labtool import paths
 from labtool.console import Console
-from labtool.machines.docker_labels import LABEL_TOPOLOGY
+from labtool.provision import artifacts
+from labtool.provision.providers.docker_labels import LABEL_TOPOLOGY
 
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.engines,
     pytest.mark.skipif(os.geteuid() != 0, reason="starting a daemon requires root"),
 ]
-MAIN = "from labtool import cli; from labtool.host import engine, kernel; {}; cli.main()"
+MAIN = "from labtool import cli; from labtool.provision.host import engine, kernel; {}; cli.main()"
 LISTEN = "import socket, sys; s = socket.create_server(('127.0.0.1', {})); sys.stdin.read()"
 
 

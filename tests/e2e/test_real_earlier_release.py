@@ -9,7 +9,7 @@ import earlier_releases
 import pytest
 from harness import ROOT, CommandLine, Lab, Labs, docker_cli, execute, until
 
-from labtool.spec import versions
+from labtool.model.spec import versions
 
 pytestmark = [pytest.mark.e2e, pytest.mark.compatibility]
 

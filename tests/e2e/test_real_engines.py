@@ -18,15 +18,15 @@ import pace
 import pytest
 from harness import AGNHOST, RELEASE, execute, until
 
-from labtool import artifacts
-from labtool.artifacts import missing_parts
-from labtool.artifacts.binaries import prefetch
-from labtool.artifacts.cache import store
-from labtool.artifacts.node import base_image, debian
 from labtool.console import Console
-from labtool.controller import image, session, vm
-from labtool.host import endpoint, engine, host_facts
 from labtool.preflight import host_setup
+from labtool.provision import artifacts
+from labtool.provision.artifacts import missing_parts
+from labtool.provision.artifacts.binaries import prefetch
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.node import base_image, debian
+from labtool.provision.host import endpoint, engine, host_facts
+from labtool.provision.in_container import image, session, vm
 
 pytestmark = [
     pytest.mark.e2e,

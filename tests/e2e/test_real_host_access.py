@@ -10,7 +10,7 @@ import pytest
 from harness import AGNHOST, Labs, docker_cli, until
 from writer import Writer
 
-from labtool.host.host_facts import free_port
+from labtool.provision.host.host_facts import free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.settings]
 

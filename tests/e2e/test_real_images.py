@@ -6,7 +6,7 @@ import pytest
 import registry
 from harness import docker_cli
 
-from labtool.artifacts.container_images.archives import zstd
+from labtool.provision.artifacts.container_images.archives import zstd
 
 pytestmark = [pytest.mark.e2e, pytest.mark.images]
 # Nothing listens there, so no pull can leave the lab.

@@ -13,8 +13,8 @@ import docker
 import pytest
 from harness import AGNHOST, Lab, docker_cli, execute, until
 
-from labtool.pki import CertSpec, Store
-from labtool.pki.cert_specs import ADMINS, PKI
+from labtool.model.pki import CertSpec, Store
+from labtool.model.pki.cert_specs import ADMINS, PKI
 
 pytestmark = pytest.mark.e2e
 CONTROL_PLANE = "node-role.kubernetes.io/control-plane"

@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 from harness import CommandLine, Labs, docker_cli, execute
 
-from labtool.artifacts import binary_path, rootfs_entry
-from labtool.artifacts.binaries.parts import kubernetes_part, parts
-from labtool.artifacts.missing_parts import missing_parts
-from labtool.spec.versions import release, resolve
+from labtool.model.spec.versions import release, resolve
+from labtool.provision.artifacts import binary_path, rootfs_entry
+from labtool.provision.artifacts.binaries.parts import kubernetes_part, parts
+from labtool.provision.artifacts.missing_parts import missing_parts
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "artifacts" / "releases"))
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "provision/artifacts/releases"))
 from loopback import Upstream, digest, record, serving
 
 pytestmark = [pytest.mark.e2e, pytest.mark.upgrade]

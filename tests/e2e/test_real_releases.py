@@ -16,18 +16,18 @@ from typing import IO
 import httpx2
 import pytest
 
-from labtool.artifacts import missing_parts
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import Part, parts
-from labtool.artifacts.container_images import engine_images as engines
-from labtool.artifacts.container_images.archives import architecture
-from labtool.artifacts.node.containerd_root import add_bytes
-from labtool.artifacts.releases import obtain, sources
 from labtool.console import Console
-from labtool.host import engine
-from labtool.spec.versions import DEFAULT, RELEASES
+from labtool.model.spec.versions import DEFAULT, RELEASES
+from labtool.provision.artifacts import missing_parts
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import Part, parts
+from labtool.provision.artifacts.container_images import engine_images as engines
+from labtool.provision.artifacts.container_images.archives import architecture
+from labtool.provision.artifacts.node.containerd_root import add_bytes
+from labtool.provision.artifacts.releases import obtain, sources
+from labtool.provision.host import engine
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "artifacts" / "releases"))
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "provision/artifacts/releases"))
 from loopback import INDEX, MANIFEST, Upstream, record, serving
 
 pytestmark = [pytest.mark.e2e, pytest.mark.images]

@@ -18,7 +18,7 @@ import pytest
 from harness import CommandResult, Lab, Labs
 
 from labtool.paths import asset
-from labtool.scenarios import library
+from labtool.training.scenarios import library
 
 pytestmark = [pytest.mark.e2e, pytest.mark.learn]
 

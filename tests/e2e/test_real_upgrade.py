@@ -16,7 +16,7 @@ import pytest
 from harness import ROOT, Lab, Labs, docker_cli, press_ctrl_c, until
 from writer import Writer
 
-from labtool.spec.versions import RELEASES
+from labtool.model.spec.versions import RELEASES
 
 sys.path.insert(0, str(ROOT / "molecule" / "ssh"))
 import machines as stock

@@ -10,7 +10,7 @@ from breaks.injection import failure_messages, inject
 from harness import execute, until
 
 from labtool import parallel
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify.cluster.api import Api
 from labtool.verify.cluster.fixtures import Cluster, NoResponse
 

@@ -1,6 +1,6 @@
 """`labtool explain KIND/NAME` and `labtool trace -f` with working and broken objects.
 
-Run with `LABTOOL_GOLDEN=write` to renew the recording for tests/observe/test_workload_links.py.
+Run with `LABTOOL_GOLDEN=write` to renew the recording for tests/diagnosis/test_workload_links.py.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from dataclasses import asdict
 import pace
 import pytest
 from harness import until
-
-from labtool.commands import _labs
-from labtool.observe.api import Api
-from labtool.observe.workloads import chain
-from labtool.observe.workloads.reader import LabReader
-from labtool.wait import poll
 from tests.observe import workload_cases as cases
+
+from labtool.cli.commands import _labs
+from labtool.diagnosis.api import Api
+from labtool.diagnosis.workloads import chain
+from labtool.diagnosis.workloads.reader import LabReader
+from labtool.wait import poll
 
 pytestmark = [pytest.mark.e2e, pytest.mark.observe]
 

@@ -1,7 +1,7 @@
 """Tests the diagnosis on the checks that failed for each batch of faults on a real lab.
 
 To record them again, run test_verify_faults.py with
-LABTOOL_RECORD=tests/diagnosis/recordings/batches.
+LABTOOL_RECORD=tests/diagnosis/root_cause/recordings/batches.
 """
 
 from dataclasses import replace
@@ -10,7 +10,7 @@ from breaks import CORE_BATCH, HA_BATCHES
 from breaks.expected_causes import names_expected_cause
 from recordings import DIRECTORY, SUFFIX, Recording
 
-from labtool.diagnosis import display
+from labtool.diagnosis.root_cause import display
 
 REQUIRED_ACCURACY = 0.95
 

@@ -35,10 +35,10 @@ from harness import Lab
 from plans import HOST
 from recordings import SUFFIX, Recording
 
-from labtool.diagnosis.observation import Observation
-from labtool.plan import planning
-from labtool.plan.topology import Topology
-from labtool.spec import lab_yaml
+from labtool.diagnosis.root_cause.observation import Observation
+from labtool.model.plan import planning
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml
 from labtool.verify import check_registry
 
 ALL_BATCHES = (

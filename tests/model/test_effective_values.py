@@ -7,9 +7,9 @@ from plans import plan
 
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.lifecycle import target
-from labtool.spec import lab_yaml
-from labtool.state import lab
+from labtool.model.spec import lab_yaml
+from labtool.model.state import lab
+from labtool.operations.lifecycle import target
 
 SUBNET = plan().subnet
 PORT = {"host_port": 8080, "node_port": 80}

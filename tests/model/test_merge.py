@@ -8,9 +8,9 @@ import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labtool.drift import merge
-from labtool.pki import encryption
-from labtool.pki.kubeconfigs import Names, compose_kubeconfig
+from labtool.model import merge
+from labtool.model.pki import encryption
+from labtool.model.pki.kubeconfigs import Names, compose_kubeconfig
 
 POD = """\
 kind: Pod

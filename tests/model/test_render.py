@@ -25,19 +25,19 @@ import yaml
 from lightkube import codecs
 from plans import HOST, plan
 
-from labtool import render
-from labtool.ansible import inventory
 from labtool.errors import LabtoolError
-from labtool.plan import planning
-from labtool.plan.host import HostFacts
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.render import NodeFile
-from labtool.spec import lab_yaml, networks, settings
-from labtool.spec.versions import DEFAULT, RELEASES, images
+from labtool.model import render
+from labtool.model.plan import planning
+from labtool.model.plan.host import HostFacts
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.render import NodeFile
+from labtool.model.spec import lab_yaml, networks, settings
+from labtool.model.spec.versions import DEFAULT, RELEASES, images
+from labtool.provision.ansible import inventory
 
-ROOT = Path(__file__).resolve().parent.parent
-GOLDEN = Path(__file__).resolve().parent / "golden"
+ROOT = Path(__file__).resolve().parents[2]
+GOLDEN = ROOT / "tests/golden"
 CGROUP_V1_HOST_WITHOUT_DNS = replace(HOST, cgroup_version=1, nameservers=())
 SECRETS = {
     "bootstrap_token_id": "abcdef",

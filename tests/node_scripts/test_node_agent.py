@@ -10,7 +10,7 @@ import struct
 from hypothesis import given
 from hypothesis import strategies as st
 
-from labtool.observe.node_agent import AuditTail, NodeAgent, parse_endpoint
+from labtool.node_scripts.node_agent import AuditTail, NodeAgent, parse_endpoint
 
 
 @given(st.ip_addresses(), st.integers(0, 65535))

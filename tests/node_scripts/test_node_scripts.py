@@ -13,16 +13,20 @@ from pathlib import Path
 
 import pytest
 
-from labtool.diagnosis.probes import components, files, network
-from labtool.drift import node_probe as drift_probe
-from labtool.etcd.drill import shaper
-from labtool.etcd.health import node_probe as etcd_probe
-from labtool.etcd_client import port_probe
-from labtool.machines.remote import probe as host_probe
-from labtool.node_scripts import helpers
+from labtool.node_scripts import (
+    components,
+    drift_probe,
+    etcd_probe,
+    files,
+    helpers,
+    host_probe,
+    network,
+    node_agent,
+    port_probe,
+    shaper,
+)
+from labtool.node_scripts import probe as verify_probe
 from labtool.node_scripts.loader import command, program
-from labtool.observe import node_agent
-from labtool.verify.probing import probe as verify_probe
 
 SCRIPTS = (
     *(components, drift_probe, etcd_probe, files, host_probe),

@@ -17,10 +17,10 @@ from pathlib import Path
 
 import pytest
 
+from labtool.model.pki import Store
+from labtool.model.pki.cert_specs import identity_leaves
+from labtool.node_scripts import probe
 from labtool.node_scripts.loader import program
-from labtool.pki import Store
-from labtool.pki.cert_specs import identity_leaves
-from labtool.verify.probing import probe
 from labtool.verify.resources.webhook import self_signed
 
 

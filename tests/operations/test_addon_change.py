@@ -10,21 +10,22 @@ from typing import Any, ClassVar, cast
 import pytest
 from click.testing import CliRunner
 
-from labtool.ansible import inventory
-from labtool.ansible.playbook import Outcome
-from labtool.artifacts.addons import addon_images
-from labtool.commands import _labs, addon
+from labtool.cli.commands import _labs, addon
+from labtool.clients.kube import readiness
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.kube import readiness
-from labtool.lab_ops import addon_change, image_load, lookup
-from labtool.machines import Provider, binaries
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.addon_names import PRESETS
+from labtool.model.state import lab
+from labtool.operations import image_load, lookup
+from labtool.operations.addons import addon_change
 from labtool.process import ExecResult
-from labtool.spec.addon_names import PRESETS
-from labtool.state import lab
+from labtool.provision.ansible import inventory
+from labtool.provision.ansible.playbook import Outcome
+from labtool.provision.artifacts.addons import addon_images
+from labtool.provision.providers import Provider, binaries
 
 QUIET = Console(quiet=True)
 DELETED_CRD_OUTPUT = """\

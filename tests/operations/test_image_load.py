@@ -11,12 +11,12 @@ from typing import Any, cast
 import pytest
 from plans import plan
 
-from labtool import machines
 from labtool.errors import LabtoolError, UsageError
-from labtool.lab_ops import image_load
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.operations import image_load
 from labtool.process import ExecResult
+from labtool.provision import providers
 
 ID = "a" * 64
 
@@ -79,7 +79,7 @@ def test_image_is_loaded_only_into_nodes_that_lack_it(
     monkeypatch.setenv("PATH", str(tmp_path))
     (tmp_path / "docker").write_text("#!/bin/sh\nexit 0\n")
     (tmp_path / "docker").chmod(0o755)
-    provider = cast("machines.Provider", Provider(present, code))
+    provider = cast("providers.Provider", Provider(present, code))
     assert image_load.load(lab(), provider, file, lambda _: None) == loaded
     (tmp_path / "docker").write_text("#!/bin/sh\necho no space left >&2\nexit 1\n")
     if loaded:

@@ -9,11 +9,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from labtool.artifacts.container_images import archives
 from labtool.errors import UsageError
-from labtool.host import engine
-from labtool.host.engine import PingResult
-from labtool.lab_ops import image_load
+from labtool.operations import image_load
+from labtool.provision.artifacts.container_images import archives
+from labtool.provision.host import engine
+from labtool.provision.host.engine import PingResult
 
 
 @pytest.fixture(scope="module")

@@ -10,10 +10,10 @@ import tarfile
 
 import pytest
 
-from labtool.artifacts.container_images import archives
-from labtool.artifacts.container_images.archives import zstd
 from labtool.errors import UsageError
-from labtool.lab_ops import image_load
+from labtool.operations import image_load
+from labtool.provision.artifacts.container_images import archives
+from labtool.provision.artifacts.container_images.archives import zstd
 
 
 @pytest.fixture

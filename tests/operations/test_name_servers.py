@@ -7,14 +7,14 @@ from typing import ClassVar
 
 import pytest
 
-from labtool.ansible import inventory
-from labtool.ansible.playbook import Outcome
+from labtool.clients.kube import restart_workloads
 from labtool.console import Console
-from labtool.host import host_facts
-from labtool.kube import restart_workloads
-from labtool.lab_ops import name_servers
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations import name_servers
+from labtool.provision.ansible import inventory
+from labtool.provision.ansible.playbook import Outcome
+from labtool.provision.host import host_facts
 
 
 class Playbook:

@@ -9,11 +9,12 @@ import pytest
 
 from labtool.console import Console
 from labtool.errors import LabtoolError
-from labtool.etcd.drill import lab_injector, timed_faults
-from labtool.etcd.drill.timed_faults import NodeFault
-from labtool.machines import Provider
+from labtool.etcd.drill.injectors import lab_injector
+from labtool.model.state import lab, operations
+from labtool.operations import timed_faults
+from labtool.operations.timed_faults import NodeFault
 from labtool.process import ExecResult
-from labtool.state import lab, operations
+from labtool.provision.providers import Provider
 
 
 class FakeProvider:

@@ -4,9 +4,9 @@ import pytest
 from plans import plan
 
 from labtool.errors import PreflightError
-from labtool.host import host_facts
-from labtool.plan.addons import ADD_ONS
+from labtool.model.plan.addons import ADD_ONS
 from labtool.preflight import image_access
+from labtool.provision.host import host_facts
 
 
 def test_unavailable_dashboard_image_error_suggests_labtool_ui():

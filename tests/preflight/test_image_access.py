@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 from plans import plan
 
-from labtool.artifacts.container_images import imported_images
-from labtool.artifacts.container_images.imported_images import ImportedImage
 from labtool.errors import PreflightError
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.preflight import image_access, inspection
 from labtool.preflight.inspection import Level
+from labtool.provision.artifacts.container_images import imported_images
+from labtool.provision.artifacts.container_images.imported_images import ImportedImage
 
 NODE = "quay.io/calico/node:v3.32.1"
 # A proxy with no listener, which makes the real registry unreachable on any host.

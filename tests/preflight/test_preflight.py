@@ -14,17 +14,18 @@ from pathlib import Path
 import pytest
 from plans import HOST, plan
 
-from labtool import artifacts, process
-from labtool.artifacts.digests import rootfs_entry
+from labtool import process
 from labtool.console import Console
 from labtool.errors import PreflightError
-from labtool.host import engine, host_facts, kernel, packages, resources
-from labtool.host.engine import EngineFacts, PingResult
-from labtool.host.kernel import FEATURES, KernelFacts
-from labtool.host.resources import ResourceFacts
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.preflight import image_access, inspection, resource_checks, software_checks
 from labtool.preflight.inspection import Finding, Level
+from labtool.provision import artifacts
+from labtool.provision.artifacts.digests import rootfs_entry
+from labtool.provision.host import engine, host_facts, kernel, packages, resources
+from labtool.provision.host.engine import EngineFacts, PingResult
+from labtool.provision.host.kernel import FEATURES, KernelFacts
+from labtool.provision.host.resources import ResourceFacts
 
 GIB = 1024**3
 ENGINE = EngineFacts(

@@ -6,12 +6,12 @@ import platform
 import pytest
 from plans import plan
 
-from labtool.commands import doctor
+from labtool.cli.commands import doctor
 from labtool.console import Console
-from labtool.host import kernel
+from labtool.model.spec import ipvs, lab_yaml
 from labtool.preflight import proxy_mode, software_checks
 from labtool.preflight.findings import Level
-from labtool.spec import ipvs, lab_yaml
+from labtool.provision.host import kernel
 
 NFTABLES = ("CT", "MASQ", "NAT", "NUMGEN", "FIB_IPV4", "REJECT_IPV4")
 NFTABLES_IPV6 = ("FIB_IPV6", "REJECT_IPV6")

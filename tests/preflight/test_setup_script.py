@@ -12,8 +12,8 @@ import sys
 
 import pytest
 
-from labtool.host import endpoint, location, packages
 from labtool.preflight import root_step
+from labtool.provision.host import endpoint, location, packages
 
 SOCKET = "/run/docker.sock"
 COMMANDS = {
@@ -104,8 +104,9 @@ def test_denied_access_to_podman_socket_does_not_suggest_the_setup_host_script(
 
 def test_controller_prints_the_setup_host_script_path_as_seen_on_the_users_host(tmp_path):
     (tmp_path / "labtool").symlink_to(location.package())  # as mounted in the container
-    code = "from labtool.host import packages; print(packages.setup_command(), packages.__file__)"
+    code = "from labtool.provision.host import packages\n"
+    code += "print(packages.setup_command(), packages.__file__)"
     env = location.controller_environment()
     output = subprocess.check_output([sys.executable, "-c", code], env=env, cwd=tmp_path, text=True)
-    assert output == f"{packages.setup_command()} {tmp_path}/labtool/host/packages.py\n"
+    assert output == f"{packages.setup_command()} {tmp_path}/labtool/provision/host/packages.py\n"
     assert os.access(shlex.split(packages.setup_command())[-1], os.R_OK)

@@ -10,9 +10,9 @@ import pytest
 from labtool import cli, paths
 from labtool.cli import dispatch
 from labtool.console import Console
-from labtool.controller import agent, image, shares, vm
 from labtool.preflight import inspection, root_step
 from labtool.preflight.findings import Finding, Level
+from labtool.provision.in_container import agent, image, shares, vm
 
 
 @pytest.mark.parametrize(

@@ -15,9 +15,9 @@ from importlib import import_module
 from pathlib import Path
 
 from labtool import paths
-from labtool.drift import objects
-from labtool.etcd.drill import sites
-from labtool.lifecycle import standalone
+from labtool.diagnosis.drift import objects
+from labtool.etcd.drill.settings import sites
+from labtool.operations.lifecycle import standalone
 from labtool.process import ExecResult
 
 sys.path.append(str(paths.collections_path()))

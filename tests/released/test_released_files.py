@@ -15,16 +15,16 @@ from typing import Any
 
 import pytest
 
-from labtool.artifacts import older_releases
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.lifecycle import target
-from labtool.plan.topology import Topology
-from labtool.saves import archive, catalog
-from labtool.spec import lab_yaml, settings
-from labtool.spec.lab_spec import LabSpec
-from labtool.spec.versions import DEFAULT, RELEASES
-from labtool.state import lab
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml, settings
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.versions import DEFAULT, RELEASES
+from labtool.model.state import lab
+from labtool.operations.lifecycle import target
+from labtool.operations.saves import archive, catalog
+from labtool.provision.artifacts import older_releases
 
 RELEASED_FILES = Path(__file__).resolve().parent / "1b655f1"
 QUIET = Console(quiet=True)

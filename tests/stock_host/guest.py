@@ -17,10 +17,10 @@ from pathlib import Path
 import second_engine
 
 from labtool import paths
-from labtool.artifacts import digests
-from labtool.artifacts.node import debian
-from labtool.host.host_facts import free_port
 from labtool.preflight import host_setup
+from labtool.provision.artifacts import digests
+from labtool.provision.artifacts.node import debian
+from labtool.provision.host.host_facts import free_port
 from labtool.wait import poll
 
 ROOT = Path(__file__).resolve().parents[2]

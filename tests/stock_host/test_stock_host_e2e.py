@@ -14,10 +14,10 @@ import guest as guests
 import pytest
 import second_engine
 
-from labtool import artifacts
 from labtool.console import Console
+from labtool.model.spec.versions import DEFAULT, RELEASES
 from labtool.preflight import host_setup
-from labtool.spec.versions import DEFAULT, RELEASES
+from labtool.provision import artifacts
 
 pytestmark = [
     pytest.mark.e2e,

@@ -10,8 +10,8 @@ import httpx2
 import pytest
 from node_views import view_of
 
-from labtool.kube.retries import RetryTransport
-from labtool.plan.topology import Topology
+from labtool.clients.kube.retries import RetryTransport
+from labtool.model.plan.topology import Topology
 from labtool.verify.cluster.api import Api
 from labtool.verify.model import node_of
 from labtool.verify.node.node_view import NodeView

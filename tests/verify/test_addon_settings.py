@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify.model import CheckFailed
 from labtool.verify.resources import load_balancer_services
 from labtool.verify.suite import test_metallb, test_metrics

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify.cluster import admission
 from labtool.verify.resources import manifests
 

@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 import yaml
 
-from labtool.diagnosis import messages
-from labtool.diagnosis.model import API, ETCD, Cause, Facts, Kind, Part, UnavailableNode
-from labtool.diagnosis.observation import Observation
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause import messages
+from labtool.diagnosis.root_cause.model import API, ETCD, Cause, Facts, Kind, Part, UnavailableNode
+from labtool.diagnosis.root_cause.observation import Observation
+from labtool.model.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.causes import find_causes
 from labtool.verify.cluster.api import ApiRejected

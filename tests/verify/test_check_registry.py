@@ -9,8 +9,8 @@ import pytest
 from plans import plan
 
 from labtool.errors import UsageError
-from labtool.plan.components import COMPONENTS
-from labtool.plan.topology import Topology
+from labtool.model.plan.components import COMPONENTS
+from labtool.model.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.model import POD_NETWORK, POLICY_ENFORCER, RUNTIME, once
 from labtool.verify.resources import manifests

@@ -15,8 +15,8 @@ import pytest
 from node_views import sysctl_path, view_of
 from plans import plan
 
-from labtool.plan.planning import with_addons
-from labtool.plan.topology import Topology
+from labtool.model.plan.planning import with_addons
+from labtool.model.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.model import CheckFailed, node_of
 from labtool.verify.node.node_jobs import jobs

@@ -10,7 +10,7 @@ import yaml
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from labtool.verify.probing import probe
+from labtool.node_scripts import probe
 from labtool.verify.resources.webhook import self_signed
 
 ADMIN, DEV, CA = map(self_signed, ("kubernetes-admin", "dev", "kubernetes"))

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.model import CheckFailed
 from labtool.verify.running import logs

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify import waits
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources import volumes

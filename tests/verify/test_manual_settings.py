@@ -14,10 +14,10 @@ from labtool.verify import check_registry, configuration
 from labtool.verify.model import CheckFailed
 from labtool.verify.node import node_view
 from labtool.verify.node.audit_policy import records_test_request
+from labtool.verify.node.balancer_jobs import HAPROXY
 from labtool.verify.node.inspection import KUBELET_CONFIG
 from labtool.verify.node.node_jobs import jobs
 from labtool.verify.node.node_view import Lab
-from labtool.verify.probing.balancer_jobs import HAPROXY
 from labtool.verify.running.session import Order, Session
 from labtool.verify.suite import (
     test_apiserver,

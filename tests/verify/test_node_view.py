@@ -16,10 +16,11 @@ import pytest
 from node_views import view_of
 from testinfra.host import Host
 
-from labtool.host import container_exec
-from labtool.host.endpoint import EngineError
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.clients.nodes.probe_job import Jobs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.host import container_exec
+from labtool.provision.host.endpoint import EngineError
 from labtool.verify import check_registry
 from labtool.verify.cluster.api import Api
 from labtool.verify.cluster.fixtures import Cluster
@@ -29,7 +30,6 @@ from labtool.verify.node import node_view
 from labtool.verify.node.connect import background
 from labtool.verify.node.node_jobs import jobs
 from labtool.verify.node.node_view import RecordingView
-from labtool.verify.probing.probe_job import Jobs
 from labtool.verify.running import logs
 from labtool.verify.running import session as session_module
 from labtool.verify.running.session import Order, Session

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import httpx2
 import pytest
 
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify.cluster.api import Api
 from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.cluster.leftovers import NAMESPACE_PATHS

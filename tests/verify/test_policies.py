@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from plans import plan
 
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.model import CheckFailed
 from labtool.verify.resources import policies

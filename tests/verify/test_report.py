@@ -11,7 +11,7 @@ from xml.etree import ElementTree as ET
 import pytest
 
 from labtool.console import Console
-from labtool.diagnosis.model import Cause
+from labtool.diagnosis.root_cause.model import Cause
 from labtool.verify.results import Failure, Report, Result
 from labtool.verify.running import report
 

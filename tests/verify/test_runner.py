@@ -15,9 +15,9 @@ from filelock import FileLock
 
 from labtool import paths, verify
 from labtool.console import Console
-from labtool.diagnosis.model import UnavailableNode
+from labtool.diagnosis.root_cause.model import UnavailableNode
 from labtool.errors import LabBusyError, UsageError
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.resources.webhook import self_signed
 from labtool.verify.running import runner

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify.model import CheckFailed, node_of
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.suite import test_skew

@@ -11,9 +11,9 @@ import pytest
 
 from labtool import verify
 from labtool.console import Console
-from labtool.machines.remote import ssh_config
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.provision.providers.remote import ssh_config
 from labtool.verify import check_registry
 from labtool.verify.model import CheckFailed
 from labtool.verify.node.node_view import NodeView

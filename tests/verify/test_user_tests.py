@@ -15,10 +15,10 @@ import pytest
 
 from labtool import verify
 from labtool.console import Console
-from labtool.diagnosis.model import UnavailableNode
-from labtool.diagnosis.observation import Observation
+from labtool.diagnosis.root_cause.model import UnavailableNode
+from labtool.diagnosis.root_cause.observation import Observation
 from labtool.errors import UsageError
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify.results import Report, Result
 from labtool.verify.running import runner, user_plugin
 

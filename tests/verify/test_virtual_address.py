@@ -9,11 +9,11 @@ import pytest
 from node_views import view_of
 from plans import plan
 
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.model import CheckFailed
+from labtool.verify.node.balancer_jobs import KEEPALIVED, TRACK_SCRIPT, TRACK_SCRIPT_USER
 from labtool.verify.node.node_view import Lab, NodeView
-from labtool.verify.probing.balancer_jobs import KEEPALIVED, TRACK_SCRIPT, TRACK_SCRIPT_USER
 from labtool.verify.suite import test_virtual_address as suite
 
 CONFIG = (

@@ -13,5 +13,5 @@ runs:
       shell: bash
       run: |
         ./lab --version
-        .venv/bin/python -c 'from labtool.host.resources import BUILD_PACKAGES; print(*BUILD_PACKAGES)' |
+        .venv/bin/python -c 'from labtool.provision.host.resources import BUILD_PACKAGES; print(*BUILD_PACKAGES)' |
           xargs sudo sh labtool/preflight/setup-host.sh

@@ -7,17 +7,17 @@ from collections.abc import Sequence
 from rich.console import Group
 
 from labtool.console import Console
-from labtool.diagnosis import display
-from labtool.diagnosis.model import Cause, Diagnosis
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause import display
+from labtool.diagnosis.root_cause.model import Cause, Diagnosis
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 _MAX_CAUSES = 3
 
 
 def diagnosis(topology: Topology, provider: Provider) -> Diagnosis:
     """Return the diagnosis that `labtool status` reports."""
-    from labtool.diagnosis import examine  # noqa: PLC0415 - slow to import
+    from labtool.diagnosis.root_cause import examine  # noqa: PLC0415 - slow to import
 
     return examine.examine(topology, provider)[1]
 

@@ -12,7 +12,12 @@ import click
 from rich.text import Text
 
 from labtool.console import Console, counted, table
-from labtool.courses import (
+from labtool.errors import UsageError
+from labtool.model.kubeconfig import user_config
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.provision.providers import Provider
+from labtool.training.courses import (
     attempts,
     catalog,
     environment,
@@ -22,18 +27,13 @@ from labtool.courses import (
     play,
     terminal_text,
 )
-from labtool.courses.catalog import Entry
-from labtool.courses.model import Page, Scenario
-from labtool.courses.play import CheckResult, Opened
-from labtool.courses.scripts import Outcome
-from labtool.errors import UsageError
-from labtool.kubeconfig import user_config
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
-from labtool.scenarios import library
-from labtool.scenarios.aliases import current_id
-from labtool.scenarios.grading import State
-from labtool.state import lab
+from labtool.training.courses.catalog import Entry
+from labtool.training.courses.model import Page, Scenario
+from labtool.training.courses.play import CheckResult, Opened
+from labtool.training.courses.scripts import Outcome
+from labtool.training.scenarios import library
+from labtool.training.scenarios.aliases import current_id
+from labtool.training.scenarios.grading import State
 
 _OUTPUT_LINES = 40
 

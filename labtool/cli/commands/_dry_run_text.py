@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labtool.console import Console, table
-from labtool.lifecycle.dry_run import DryRun
+from labtool.operations.lifecycle.dry_run import DryRun
 
 _UNKNOWN = "(from the host)"
 

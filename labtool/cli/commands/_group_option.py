@@ -7,7 +7,7 @@ from collections.abc import Iterable
 import click
 
 from labtool.errors import UsageError
-from labtool.spec import group_roles
+from labtool.model.spec import group_roles
 
 
 def _parse(_context: click.Context, _option: object, values: Iterable[str]) -> dict[str, str]:

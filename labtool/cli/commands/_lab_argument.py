@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from labtool.commands import _labs
+from labtool.cli.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.lab_ops import lookup
-from labtool.machines import Provider, removed
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations import lookup
+from labtool.provision.providers import Provider, removed
 
 
 def split_lab(args: Sequence[str], usage: str) -> tuple[Topology, tuple[str, ...]]:

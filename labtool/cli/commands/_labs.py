@@ -5,9 +5,9 @@ from __future__ import annotations
 import click
 
 from labtool.errors import UsageError
-from labtool.lab_ops import lookup
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.operations import lookup
+from labtool.provision.providers import Provider
 
 # Commands that would overwrite what kubeadm wrote, and their manual equivalents.
 _NOT_FOR_KUBEADM = {

@@ -17,12 +17,12 @@ from rich.text import Text
 
 from labtool import paths
 from labtool.errors import UsageError
-from labtool.plan.topology import Topology
-from labtool.scenarios import pages, solution_text
-from labtool.scenarios.attempts import Attempt
-from labtool.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, State
-from labtool.scenarios.model import FILE, LocalizedText, Scenario
-from labtool.scenarios.phrases import say
+from labtool.model.plan.topology import Topology
+from labtool.training.scenarios import pages, solution_text
+from labtool.training.scenarios.attempts import Attempt
+from labtool.training.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, State
+from labtool.training.scenarios.model import FILE, LocalizedText, Scenario
+from labtool.training.scenarios.phrases import say
 
 # `labtool scenario new` copies this scenario because it is small and works on every lab.
 _EXAMPLE = "pods-stay-pending"

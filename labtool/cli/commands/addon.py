@@ -7,15 +7,15 @@ from collections.abc import Callable
 
 import click
 
-from labtool.commands import _labs
-from labtool.commands._lab_argument import split_lab
+from labtool.cli.commands import _labs
+from labtool.cli.commands._lab_argument import split_lab
 from labtool.console import Console, table
 from labtool.errors import UsageError
-from labtool.lab_ops import lookup
-from labtool.plan.addons import ADD_ONS, AddOn
-from labtool.plan.topology import Topology
+from labtool.model.plan.addons import ADD_ONS, AddOn
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import addon_names
+from labtool.operations import lookup
 from labtool.preflight import image_access
-from labtool.spec import addon_names
 
 
 @click.group()
@@ -128,7 +128,7 @@ def _parse_args(args: tuple[str, ...], usage: str) -> tuple[Topology, list[AddOn
 
 
 def _change(console: Console, topology: Topology, select: Callable[[set[str]], set[str]]) -> None:
-    from labtool.lab_ops import addon_change  # noqa: PLC0415 - the Kubernetes client is slow to import
+    from labtool.operations.addons import addon_change  # noqa: PLC0415 - the Kubernetes client is slow to import
 
     started = time.monotonic()
     updated, changed = addon_change.change(topology, lookup.provider_for(topology), console, select)

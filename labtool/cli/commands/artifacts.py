@@ -10,27 +10,22 @@ from typing import Literal
 import click
 from rich.table import Column
 
-from labtool import artifacts
-from labtool.artifacts import older_releases, patch_releases
-from labtool.artifacts.addons import addon_images
-from labtool.artifacts.cache.store import format_duration
-from labtool.artifacts.cni import cni_crds, cni_images
-from labtool.artifacts.container_images import imported_images
-from labtool.commands._renamed_option import RenamedOption
+from labtool.cli.commands._renamed_option import RenamedOption
 from labtool.console import Console, table
 from labtool.errors import ArtifactError
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.cni import NETWORKS
-from labtool.saves import catalog
-from labtool.spec import downloads, lab_yaml
-from labtool.spec.downloads import Downloads
-from labtool.spec.versions import (
-    DEFAULT,
-    DEFAULT_CNI,
-    RELEASES,
-    Versions,
-)
-from labtool.state import lab
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.spec import downloads, lab_yaml
+from labtool.model.spec.downloads import Downloads
+from labtool.model.spec.versions import DEFAULT, DEFAULT_CNI, RELEASES, Versions
+from labtool.model.state import lab
+from labtool.operations.saves import catalog
+from labtool.provision import artifacts
+from labtool.provision.artifacts import older_releases, patch_releases
+from labtool.provision.artifacts.addons import addon_images
+from labtool.provision.artifacts.cache.store import format_duration
+from labtool.provision.artifacts.cni import cni_crds, cni_images
+from labtool.provision.artifacts.container_images import imported_images
 
 _KUBERNETES = click.option(
     "--kubernetes",
@@ -140,7 +135,7 @@ def check_releases(console: Console, *, download: bool, as_json: bool) -> int:
 
     Requires internet access or a mirror. Exits with 1 if a digest differs or a file is missing.
     """
-    from labtool.artifacts.releases import check  # noqa: PLC0415 - slow to import
+    from labtool.provision.artifacts.releases import check  # noqa: PLC0415 - slow to import
 
     with console.step("Query upstream") as step:
         rows = check.compare(check.addresses(RELEASES.values()), step.update, whole=download)
@@ -165,7 +160,7 @@ def check_releases(console: Console, *, download: bool, as_json: bool) -> int:
     epilog="""\b
 Examples:
   labtool artifacts digests v1.37.4 --add     pin the release's digests on this host
-  labtool artifacts digests v1.37.4 >>labtool/artifacts/releases/digests.tsv"""
+  labtool artifacts digests v1.37.4 >>labtool/provision/artifacts/releases/digests.tsv"""
 )
 @click.argument("kubernetes", metavar="[VERSION]", default=DEFAULT)
 @click.option("--add", is_flag=True, help="Record the digests on this host.")
@@ -175,7 +170,7 @@ def digests(console: Console, kubernetes: str, *, add: bool) -> None:
 
     The digests are fetched from upstream over TLS. Review them before you trust them.
     """
-    from labtool.artifacts.releases import check, sources  # noqa: PLC0415 - slow to import
+    from labtool.provision.artifacts.releases import check, sources  # noqa: PLC0415 - slow to import
 
     version = f"v{kubernetes.removeprefix('v')}"
     minor_release = patch_releases.choose(".".join(version.split(".")[:2]), console)

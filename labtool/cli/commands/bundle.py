@@ -10,17 +10,17 @@ from pathlib import Path
 
 import click
 
-from labtool.artifacts import missing_parts, patch_releases
-from labtool.artifacts.digests import rootfs_entry
-from labtool.artifacts.releases import xterm
-from labtool.commands.load import find_save
+from labtool.cli.commands.load import find_save
 from labtool.console import Console
-from labtool.lab_ops import image_load
-from labtool.plan.runtimes import CRI_O
-from labtool.spec import lab_yaml
-from labtool.spec.lab_spec import LabSpec
-from labtool.spec.versions import DEFAULT, pinned, release
-from labtool.state import lab
+from labtool.model.plan.runtimes import CRI_O
+from labtool.model.spec import lab_yaml
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.versions import DEFAULT, pinned, release
+from labtool.model.state import lab
+from labtool.operations import image_load
+from labtool.provision.artifacts import missing_parts, patch_releases
+from labtool.provision.artifacts.digests import rootfs_entry
+from labtool.provision.artifacts.releases import xterm
 
 
 @click.group()
@@ -61,7 +61,7 @@ def create(  # noqa: PLR0913 - one per option
 
     Without --file or --image, the bundle includes the `images:` of all your labs.
     """
-    from labtool.saves import offline_bundle  # noqa: PLC0415 - the Docker SDK is slow to import
+    from labtool.operations.saves import offline_bundle  # noqa: PLC0415 - the Docker SDK is slow to import
 
     spec = lab_yaml.load(config, {}) if config else LabSpec()
     versions = patch_releases.choose(kubernetes or spec.kubernetes, console)
@@ -86,7 +86,7 @@ def create(  # noqa: PLR0913 - one per option
 @click.pass_obj
 def load(console: Console, file: Path) -> None:
     """Import the bundle in FILE so that labs can be created offline."""
-    from labtool.saves import offline_bundle  # noqa: PLC0415 - as above
+    from labtool.operations.saves import offline_bundle  # noqa: PLC0415 - as above
 
     bundle = offline_bundle.load(file, console)
     versions = release(bundle.kubernetes) if pinned(bundle.kubernetes) else None

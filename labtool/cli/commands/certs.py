@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Any
 import click
 from rich.text import Text
 
-from labtool.commands import _labs
-from labtool.commands._lab_argument import split_lab
+from labtool.cli.commands import _labs
+from labtool.cli.commands._lab_argument import split_lab
 from labtool.console import Console, counted, table
 from labtool.errors import UsageError
-from labtool.lab_ops import lookup
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.operations import lookup
 
 if TYPE_CHECKING:
-    from labtool.certs.renew import RenewalRequest
+    from labtool.operations.certs.renew import RenewalRequest
 
 _CA_NAMES = ("kubernetes", "etcd", "front-proxy", "all")
 _USAGE = "labtool certs renew LAB NAME"
@@ -40,7 +40,7 @@ def show_command(console: Console, name: str | None, *, as_json: bool) -> int:
     Exits with 1 if a certificate is invalid or a port serves a different certificate from the one
     on disk.
     """
-    from labtool.certs.show import show  # noqa: PLC0415 - slow to import
+    from labtool.operations.certs.show import show  # noqa: PLC0415 - slow to import
 
     topology, provider = _labs.find(name)
     rows, errors = show(topology, provider)
@@ -97,8 +97,8 @@ def renew_command(
     Only components that cannot reload certificates are restarted, and each port is checked
     afterwards. Run an interrupted command again to resume it.
     """
-    from labtool.certs.renew import RenewalRequest  # noqa: PLC0415 - as above
-    from labtool.certs.rotate import rotate  # noqa: PLC0415 - as above
+    from labtool.operations.certs.renew import RenewalRequest  # noqa: PLC0415 - as above
+    from labtool.operations.certs.rotate import rotate  # noqa: PLC0415 - as above
 
     topology, names = split_lab(args, _USAGE)
     if ca is None:
@@ -137,7 +137,7 @@ def age_command(
     Use 0 or a negative number for expired certificates. `labtool create` keeps them, and `labtool
     certs renew` replaces them.
     """
-    from labtool.certs.renew import RenewalRequest  # noqa: PLC0415 - as above
+    from labtool.operations.certs.renew import RenewalRequest  # noqa: PLC0415 - as above
 
     topology, names = split_lab(args, _USAGE)
     _renew(console, topology, RenewalRequest(names, nodes, days))
@@ -146,7 +146,7 @@ def age_command(
 
 
 def _renew(console: Console, topology: Topology, request: RenewalRequest) -> None:
-    from labtool.certs.renew import renew  # noqa: PLC0415 - as above
+    from labtool.operations.certs.renew import renew  # noqa: PLC0415 - as above
 
     request = replace(request, nodes=tuple(map(topology.node_name, request.nodes)))
     renewals = renew(topology, lookup.provider_for(topology), console, request)

@@ -14,22 +14,22 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
-from labtool.artifacts.releases import xterm
-from labtool.classroom import blueprint, from_save, labs, overview, record, roster
-from labtool.classroom.record import Classroom
-from labtool.classroom.server import ClassServer
-from labtool.commands import create
-from labtool.commands.load import find_save
-from labtool.commands.scenario import language_option
+from labtool.cli.commands import create
+from labtool.cli.commands.load import find_save
+from labtool.cli.commands.scenario import language_option
 from labtool.console import Console, counted, table
-from labtool.courses import catalog
 from labtool.errors import LabtoolError, UsageError
-from labtool.machines.docker import DockerProvider
-from labtool.plan.host import in_controller
-from labtool.saves.catalog import Save
-from labtool.scenarios import phrases
-from labtool.ui import server, site
-from labtool.ui.security import link
+from labtool.model.plan.host import in_controller
+from labtool.operations.saves.catalog import Save
+from labtool.provision.artifacts.releases import xterm
+from labtool.provision.providers.docker import DockerProvider
+from labtool.training.classroom import blueprint, from_save, labs, overview, record, roster
+from labtool.training.classroom.record import Classroom
+from labtool.training.classroom.server import ClassServer
+from labtool.training.courses import catalog
+from labtool.training.scenarios import phrases
+from labtool.training.ui import server, site
+from labtool.training.ui.security import link
 
 DEFAULT_PORT = 8800
 _NO_BOUNDARY = (

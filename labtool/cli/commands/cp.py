@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import click
 
-from labtool.commands import _labs
+from labtool.cli.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.lab_ops import lookup
-from labtool.machines import copy, require_running
+from labtool.operations import lookup
+from labtool.provision.providers import copy, require_running
 
 _MIN_PATHS = 2  # a source and a destination
 

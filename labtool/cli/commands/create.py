@@ -11,21 +11,21 @@ from typing import Any
 
 import click
 
-from labtool import lifecycle
-from labtool.commands import _dry_run_text
-from labtool.commands._group_option import group_option
-from labtool.commands._renamed_option import RenamedOption
-from labtool.commands.kubeconfig import report
+from labtool.cli.commands import _dry_run_text
+from labtool.cli.commands._group_option import group_option
+from labtool.cli.commands._renamed_option import RenamedOption
+from labtool.cli.commands.kubeconfig import report
+from labtool.clients.kube import blank
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.kubeconfig import user_config
-from labtool.lab_ops import blank, lookup
-from labtool.lifecycle import dry_run
+from labtool.model.kubeconfig import user_config
+from labtool.model.plan.host import in_controller
+from labtool.model.spec import downloads, host_access, lab_yaml
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.state import lab
+from labtool.operations import lifecycle, lookup
+from labtool.operations.lifecycle import dry_run
 from labtool.paths import asset
-from labtool.plan.host import in_controller
-from labtool.spec import downloads, host_access, lab_yaml
-from labtool.spec.lab_spec import LabSpec
-from labtool.state import lab
 
 # Options that set the lab.yaml field of the same name.
 _FIELDS = (
@@ -162,7 +162,7 @@ def command(console: Console, /, *, no_kubeconfig: bool, nodes_only: bool, **opt
         console.info(f"next: {blank.init_command(topology)}")
         return
     if course := options["course"]:
-        from labtool.courses import lab_config  # noqa: PLC0415 - only --for needs it
+        from labtool.training.courses import lab_config  # noqa: PLC0415 - only --for needs it
 
         lab_config.remember(topology.name, course)
         console.info(f"next: labtool scenario list {shlex.quote(str(course))}")
@@ -212,7 +212,7 @@ def _spec_for_course(
 
     With a console, this also pulls the course's images, and lists those that it could obtain.
     """
-    from labtool.courses import catalog, lab_config  # noqa: PLC0415 - only --for needs these
+    from labtool.training.courses import catalog, lab_config  # noqa: PLC0415 - only --for needs these
 
     if options["file"] or options["blank"] or values.get("provider") == "ssh":
         raise UsageError(

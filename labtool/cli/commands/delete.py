@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import click
 
-from labtool import lifecycle
-from labtool.commands import _labs
+from labtool.cli.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.lab_ops import lookup
-from labtool.machines import Provider
-from labtool.saves import catalog
-from labtool.scenarios import score_history
-from labtool.state import lab
+from labtool.model.state import lab
+from labtool.operations import lifecycle, lookup
+from labtool.operations.saves import catalog
+from labtool.provision.providers import Provider
+from labtool.training.scenarios import score_history
 
 
 @click.command(epilog="\b\nExamples:\n  labtool delete 3-master\n  labtool delete --all --yes")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import click
 
-from labtool.commands import _labs
+from labtool.cli.commands import _labs
 from labtool.console import Console
-from labtool.observe.diagram_svg import as_svg
-from labtool.observe.diagram_text import as_mermaid, as_text
-from labtool.observe.monitor import observe
+from labtool.diagnosis.diagram.diagram_svg import as_svg
+from labtool.diagnosis.diagram.diagram_text import as_mermaid, as_text
+from labtool.diagnosis.diagram.monitor import observe
 
 
 @click.command(

@@ -8,11 +8,11 @@ from dataclasses import asdict
 import click
 from rich.text import Text
 
-from labtool.commands import _causes, _labs
+from labtool.cli.commands import _causes, _labs
 from labtool.console import Console
-from labtool.diagnosis import display
-from labtool.drift import scan
-from labtool.state import lab
+from labtool.diagnosis.drift import scan
+from labtool.diagnosis.root_cause import display
+from labtool.model.state import lab
 
 # Control characters other than tab and newline, which could manipulate the user's terminal.
 _CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")

@@ -12,18 +12,18 @@ import click
 from rich.table import Column, Table
 from rich.text import Text
 
-from labtool.artifacts import node_image_tag
 from labtool.console import Console, table
 from labtool.errors import PreflightError
-from labtool.host import engine, host_facts, owners
-from labtool.lab_ops import host_ports
-from labtool.plan import planning
-from labtool.plan.host import HostFacts
-from labtool.plan.topology import Topology
+from labtool.model.plan import planning
+from labtool.model.plan.host import HostFacts
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml
+from labtool.model.state import lab
 from labtool.preflight import inspection, proxy_mode
 from labtool.preflight.inspection import Finding, Level
-from labtool.spec import lab_yaml
-from labtool.state import lab
+from labtool.provision.artifacts import node_image_tag
+from labtool.provision.host import engine, host_facts, owners
+from labtool.provision.providers import host_ports
 
 _STYLES = {Level.OK: "green", Level.WARN: "yellow", Level.FAIL: "bold red"}
 

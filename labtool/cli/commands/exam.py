@@ -7,16 +7,16 @@ from pathlib import Path
 import click
 from rich.text import Text
 
-from labtool.commands import _labs, _scenario_text
-from labtool.commands.scenario import language_option, path_option
+from labtool.cli.commands import _labs, _scenario_text
+from labtool.cli.commands.scenario import language_option, path_option
 from labtool.console import Console, table
 from labtool.errors import LabtoolError, UsageError
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
-from labtool.scenarios import attempts, library, phrases, results, score, score_history
-from labtool.scenarios import exam as exams
-from labtool.scenarios.exam import Exam
-from labtool.scenarios.model import read
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
+from labtool.training.scenarios import attempts, library, phrases, results, score, score_history
+from labtool.training.scenarios import exam as exams
+from labtool.training.scenarios.exam import Exam
+from labtool.training.scenarios.model import read
 
 _LAB = click.argument("lab", required=False)
 _TASK = click.argument("args", nargs=-1, metavar="[LAB] [NUMBER]")

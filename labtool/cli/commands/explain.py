@@ -11,21 +11,21 @@ from rich.console import RenderableType
 from rich.table import Column
 from rich.text import Text
 
-from labtool.commands import _causes, _labs
-from labtool.commands.scenario import language_option
+from labtool.cli.commands import _causes, _labs
+from labtool.cli.commands.scenario import language_option
 from labtool.console import Console, table
+from labtool.diagnosis.api import Api
+from labtool.diagnosis.diagram import explain
+from labtool.diagnosis.diagram.diagram_text import route_table, watch_list
+from labtool.diagnosis.diagram.monitor import observe
+from labtool.diagnosis.translations import translator
+from labtool.diagnosis.workloads import chain
+from labtool.diagnosis.workloads.link import Link, State
+from labtool.diagnosis.workloads.reader import LabReader
 from labtool.errors import UsageError
-from labtool.kubeconfig.namespace import default_namespace
-from labtool.observe import explain
-from labtool.observe.api import Api
-from labtool.observe.diagram_text import route_table, watch_list
-from labtool.observe.monitor import observe
-from labtool.observe.translations import translator
-from labtool.observe.workloads import chain
-from labtool.observe.workloads.link import Link, State
-from labtool.observe.workloads.reader import LabReader
-from labtool.scenarios import phrases
-from labtool.state import lab
+from labtool.model.kubeconfig.namespace import default_namespace
+from labtool.model.state import lab
+from labtool.training.scenarios import phrases
 
 _EXAMPLE = "labtool explain service/web"
 _STYLES = {

@@ -6,12 +6,12 @@ from contextlib import ExitStack
 
 import click
 
-from labtool.commands._lab_argument import split_lab
+from labtool.cli.commands._lab_argument import split_lab
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.lab_ops import image_load, lookup
-from labtool.state import operations
-from labtool.state.operations import Kind
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
+from labtool.operations import image_load, lookup
 
 
 @click.group()

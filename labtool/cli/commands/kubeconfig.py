@@ -7,10 +7,10 @@ import shlex
 import click
 
 from labtool.console import Console
-from labtool.kubeconfig import user_config
-from labtool.lab_ops import lookup
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.kubeconfig import user_config
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations import lookup
 
 
 @click.command()
@@ -37,7 +37,7 @@ def find_cluster(name: str | None) -> Topology:
     """
     topology = lab.find(name)
     if topology.by_kubeadm:
-        from labtool.lab_ops import blank  # noqa: PLC0415
+        from labtool.clients.kube import blank  # noqa: PLC0415
 
         blank.require_cluster(topology, lookup.provider_for(topology))
     return topology

@@ -13,15 +13,15 @@ from pathlib import Path
 import click
 
 from labtool import paths
-from labtool.commands._empty_values import require_name
-from labtool.commands.kubeconfig import find_cluster
+from labtool.cli.commands._empty_values import require_name
+from labtool.cli.commands.kubeconfig import find_cluster
 from labtool.console import Console
 from labtool.errors import LabtoolError
-from labtool.kubeconfig import namespace, user_config
-from labtool.lab_ops import lookup
-from labtool.plan.topology import Topology
+from labtool.model.kubeconfig import namespace, user_config
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations import lookup
 from labtool.process import clean_environment
-from labtool.state import lab
 
 _PART, _NAME = "kubernetes", "kubectl"
 
@@ -77,8 +77,8 @@ def _find_kubectl(topology: Topology, console: Console) -> Path:
     """
     if same_version := paths.cached_binaries(_PART, topology.versions.kubernetes, _NAME):
         return same_version[0]
-    from labtool import artifacts
-    from labtool.artifacts.cache import store
+    from labtool.provision import artifacts
+    from labtool.provision.artifacts.cache import store
 
     cached = artifacts.tool_path(topology.versions, _PART, _NAME)
     if cached.exists():
@@ -101,8 +101,8 @@ def _find_kubectl(topology: Topology, console: Console) -> Path:
 
 def _copy_from_node(topology: Topology, file: Path) -> dict[str, object]:
     """Copy kubectl from the first reachable control-plane node, and return its origin."""
-    from labtool.machines import start_hint
-    from labtool.machines.files import get_output
+    from labtool.provision.providers import start_hint
+    from labtool.provision.providers.files import get_output
 
     provider, errors = lookup.provider_for(topology), ""
     for node in topology.masters:

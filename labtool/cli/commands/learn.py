@@ -8,19 +8,19 @@ from pathlib import Path
 import click
 from rich.text import Text
 
-from labtool.commands import _scenario_text
-from labtool.commands._lab_argument import split_lab
-from labtool.commands.scenario import language_option, path_option
+from labtool.cli.commands import _scenario_text
+from labtool.cli.commands._lab_argument import split_lab
+from labtool.cli.commands.scenario import language_option, path_option
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.lab_ops import lookup
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
-from labtool.scenarios import attempts, exam, library, phrases, play, progress
-from labtool.scenarios.aliases import current_id
-from labtool.scenarios.grading import CheckResult, State
-from labtool.scenarios.model import Scenario
-from labtool.scenarios.stage import Stage
+from labtool.model.plan.topology import Topology
+from labtool.operations import lookup
+from labtool.provision.providers import Provider
+from labtool.training.scenarios import attempts, exam, library, phrases, play, progress
+from labtool.training.scenarios.aliases import current_id
+from labtool.training.scenarios.grading import CheckResult, State
+from labtool.training.scenarios.model import Scenario
+from labtool.training.scenarios.script_runner import Stage
 
 # Maps the keys of a Russian keyboard layout to the Latin keys in the same positions.
 _RUSSIAN_KEYS = str.maketrans("срычтй", "chsxnq")

@@ -5,12 +5,12 @@ from __future__ import annotations
 import click
 
 from labtool.console import Console, table
-from labtool.host import owners
-from labtool.host.owners import Owner
-from labtool.lab_ops import lookup
-from labtool.plan.topology import Topology
-from labtool.saves import catalog
-from labtool.state import lab, operations
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.operations import lookup
+from labtool.operations.saves import catalog
+from labtool.provision.host import owners
+from labtool.provision.host.owners import Owner
 
 
 def summary(topology: Topology, states: dict[str, str]) -> str:

@@ -11,13 +11,13 @@ from pathlib import Path
 
 import click
 
-from labtool.commands.kubeconfig import report
+from labtool.cli.commands.kubeconfig import report
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.kubeconfig import user_config
-from labtool.saves import catalog
-from labtool.saves.catalog import Save
-from labtool.state import lab
+from labtool.model.kubeconfig import user_config
+from labtool.model.state import lab
+from labtool.operations.saves import catalog
+from labtool.operations.saves.catalog import Save
 
 
 @click.command(
@@ -45,8 +45,8 @@ def command(
     Waits for the cluster if it was ready when saved. Nodes that were stopped stay stopped. Run an
     interrupted command again to resume it.
     """
-    from labtool.saves import archive, restore  # noqa: PLC0415 - the Docker SDK is slow to import
-    from labtool.scenarios import score_history  # noqa: PLC0415 - as above
+    from labtool.operations.saves import archive, restore  # noqa: PLC0415 - the Docker SDK is slow to import
+    from labtool.training.scenarios import score_history  # noqa: PLC0415 - as above
 
     started = time.monotonic()
     if file:

@@ -11,10 +11,10 @@ import click
 from click.core import ParameterSource
 
 from labtool.console import Console, counted
+from labtool.diagnosis.logs import reader
 from labtool.errors import UsageError
-from labtool.lab_ops import lookup
-from labtool.observe.logs import reader
-from labtool.state import lab
+from labtool.model.state import lab
+from labtool.operations import lookup
 
 _DEFAULT_ARCHIVE = "LAB-logs-TIME.tar.gz"
 
@@ -54,7 +54,7 @@ def command(
 
 
 def _export(console: Console, args: tuple[str, ...], file: str) -> None:
-    from labtool.observe import log_export  # noqa: PLC0415 - slow to import
+    from labtool.diagnosis import log_export  # noqa: PLC0415 - slow to import
 
     parameter_source = click.get_current_context().get_parameter_source
     if len(args) > 1 or any(

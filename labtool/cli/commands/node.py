@@ -6,13 +6,14 @@ import time
 
 import click
 
-from labtool.commands._lab_argument import split_lab
+from labtool.cli.commands._lab_argument import split_lab
+from labtool.clients.kube import manual_upgrade
+from labtool.clients.kube.drain import DRAIN_SECONDS, DrainOptions
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.kube.drain import DRAIN_SECONDS, DrainOptions
-from labtool.lab_ops import lookup, manual_upgrade
-from labtool.plan.components import Role
-from labtool.plan.topology import Topology
+from labtool.model.plan.components import Role
+from labtool.model.plan.topology import Topology
+from labtool.operations import lookup
 
 _ROLES = (Role.MASTER, Role.WORKER, Role.ETCD)
 SYNC_SECONDS = 180.0
@@ -62,8 +63,8 @@ def add_command(
     A new etcd member joins as a learner and is promoted once it has caught up. Load balancers and
     certificates are updated, as are the API servers' endpoints if etcd is external.
     """
-    from labtool.nodes.add import add  # noqa: PLC0415 - the Kubernetes client is slow to import
-    from labtool.nodes.change import ChangeContext  # noqa: PLC0415 - as above
+    from labtool.operations.nodes.add import add  # noqa: PLC0415 - the Kubernetes client is slow to import
+    from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
 
     topology, role = _parse_args(args, "labtool node add LAB worker")
     if role not in _ROLES:
@@ -108,8 +109,8 @@ def remove_command(
     Respects PodDisruptionBudgets. Fails if etcd would lose quorum or no control-plane node would
     remain. Also reverts an interrupted `node add`.
     """
-    from labtool.nodes.change import ChangeContext  # noqa: PLC0415 - as above
-    from labtool.nodes.remove import remove  # noqa: PLC0415 - as above
+    from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
+    from labtool.operations.nodes.remove import remove  # noqa: PLC0415 - as above
 
     topology, name = _parse_args(args, "labtool node remove LAB NODE")
     console.confirm(f"Remove {name} and all its data from lab {topology.name}?", yes=yes)
@@ -148,8 +149,8 @@ def replace_command(
     The old node may be down. Its etcd member is removed first. The new member joins as a learner
     with new keys and an empty data directory.
     """
-    from labtool.nodes.change import ChangeContext  # noqa: PLC0415 - as above
-    from labtool.nodes.remove import replace  # noqa: PLC0415 - as above
+    from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
+    from labtool.operations.nodes.remove import replace  # noqa: PLC0415 - as above
 
     topology, name = _parse_args(args, "labtool node replace LAB NODE")
     question = f"Replace {name} in lab {topology.name} and delete all its data?"
@@ -163,7 +164,7 @@ def replace_command(
 
 def _parse_args(args: tuple[str, ...], usage: str) -> tuple[Topology, str]:
     """Return the lab and the single remaining argument, which is a role or a node's name."""
-    from labtool.nodes import journal  # noqa: PLC0415 - as above
+    from labtool.operations.nodes import journal  # noqa: PLC0415 - as above
 
     topology, rest = split_lab(args, usage)
     if len(rest) != 1:

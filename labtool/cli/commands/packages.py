@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import click
 
-from labtool.artifacts import patch_releases
-from labtool.commands._lab_argument import split_lab
+from labtool.cli.commands._lab_argument import split_lab
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.lab_ops import lookup
-from labtool.spec.versions import RELEASES, resolve
-from labtool.state import operations
+from labtool.model.spec.versions import RELEASES, resolve
+from labtool.model.state import operations
+from labtool.operations import lookup
+from labtool.provision.artifacts import patch_releases
 
 
 @click.group()
@@ -28,7 +28,7 @@ def add(console: Console, args: tuple[str, ...]) -> None:
 
     Nothing is installed or restarted. See docs/kubeadm.md.
     """
-    from labtool.upgrade import packages  # noqa: PLC0415 - slow to import
+    from labtool.operations.upgrade import packages  # noqa: PLC0415 - slow to import
 
     topology, rest = split_lab(args, "labtool packages add LAB VERSION")
     version = " ".join(rest)

@@ -6,8 +6,8 @@ import click
 from rich.table import Column
 
 from labtool.console import Console, table
-from labtool.plan import sockets
-from labtool.state import lab
+from labtool.model.plan import sockets
+from labtool.model.state import lab
 
 
 @click.command(epilog="\b\nExamples:\n  labtool ports\n  labtool ports 3-master --json")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import click
 
-from labtool import lifecycle
-from labtool.commands import _labs
+from labtool.cli.commands import _labs
 from labtool.console import Console
-from labtool.state import operations
+from labtool.model.state import operations
+from labtool.operations import lifecycle
 
 
 @click.command(epilog="\b\nExamples:\n  labtool restart\n  labtool restart 3-master")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from labtool.commands._lab_argument import split_lab
+from labtool.cli.commands._lab_argument import split_lab
 from labtool.console import Console
 from labtool.errors import UsageError
 
@@ -25,7 +25,7 @@ def command(console: Console, args: tuple[str, ...], *, replace: bool) -> None:
     All nodes are paused together for a second or two. Restore the save with `labtool load`. See
     docs/saves.md for what a save contains.
     """
-    from labtool.saves.create import save_lab  # noqa: PLC0415 - the Docker SDK is slow to import
+    from labtool.operations.saves.create import save_lab  # noqa: PLC0415 - the Docker SDK is slow to import
 
     if not args:
         raise UsageError("missing save name", next_step="labtool save NAME")

@@ -8,21 +8,21 @@ from pathlib import Path
 import click
 from rich.text import Text
 
-from labtool.commands import _course, _labs, _scenario_text
-from labtool.commands._lab_argument import split_lab
-from labtool.commands._renamed_option import RenamedOption
+from labtool.cli.commands import _course, _labs, _scenario_text
+from labtool.cli.commands._lab_argument import split_lab
+from labtool.cli.commands._renamed_option import RenamedOption
 from labtool.console import Console, table
-from labtool.courses import attempts as course_attempts
-from labtool.courses import play as course_play
-from labtool.courses.scripts import SETUP_SECONDS, VERIFY_SECONDS
 from labtool.errors import SpecError, UsageError
-from labtool.lab_ops import lookup
+from labtool.model.plan.topology import Topology
+from labtool.operations import lookup
 from labtool.paths import asset
-from labtool.plan.topology import Topology
-from labtool.scenarios import attempts, exam, library, phrases, play
-from labtool.scenarios.attempts import Attempt
-from labtool.scenarios.grading import State
-from labtool.scenarios.model import FILE, read
+from labtool.training.courses import attempts as course_attempts
+from labtool.training.courses import play as course_play
+from labtool.training.courses.scripts import SETUP_SECONDS, VERIFY_SECONDS
+from labtool.training.scenarios import attempts, exam, library, phrases, play
+from labtool.training.scenarios.attempts import Attempt
+from labtool.training.scenarios.grading import State
+from labtool.training.scenarios.model import FILE, read
 
 _LAB = click.argument("lab", required=False)
 _JSON = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
@@ -290,7 +290,7 @@ def solve(console: Console, lab: str | None, lang: str | None, number: int, *, a
         raise UsageError(f"{scenario.id} has {len(scenario.solutions)} solutions, numbered from 1")
     console.show(_scenario_text.solution(scenario, number, language, attempt.namespace))
     if apply:
-        from labtool.scenarios import selftest  # noqa: PLC0415 - slow to import
+        from labtool.training.scenarios import selftest  # noqa: PLC0415 - slow to import
 
         selftest.solve(topology, provider, attempt, scenario.solutions[number - 1], console)
 
@@ -391,7 +391,7 @@ def test(
     console: Console, args: tuple[str, ...], extra_dirs: tuple[Path, ...], *, yes: bool
 ) -> int:
     """Test scenarios on a lab: solutions must pass; the initial state and mistakes must fail."""
-    from labtool.scenarios import selftest  # noqa: PLC0415 - slow to import
+    from labtool.training.scenarios import selftest  # noqa: PLC0415 - slow to import
 
     topology, names = split_lab(args, "labtool scenario test LAB SCENARIO")
     scenarios = [library.find(name, extra_dirs) for name in names]

@@ -7,15 +7,15 @@ import sys
 
 import click
 
-from labtool import machines
-from labtool.commands._empty_values import require_name
+from labtool.cli.commands._empty_values import require_name
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.lab_ops import lookup
-from labtool.machines import guests
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations import lookup
+from labtool.provision import providers
+from labtool.provision.providers import guests
 
 # Runs the command on the node. It falls back to admin.conf, because SSH hosts and nodes of older
 # labs have no ~/.kube/config. As with ssh, a single argument that is not an executable is run as a
@@ -54,7 +54,7 @@ def command(console: Console, /, args: tuple[str, ...], *, serial: bool) -> None
     provider = lookup.provider_for(topology)
     if serial:
         _require_console(topology, node, has_command=bool(rest), terminal=terminal)
-        machines.require_running(topology, provider, [node.name])
+        providers.require_running(topology, provider, [node.name])
         console.info(f"Serial console of {node.name}. Press Enter for a shell, or Ctrl-] to exit.")
         argv = guests.console_command(node)
     else:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import click
 
-from labtool import lifecycle
-from labtool.commands import _labs
+from labtool.cli.commands import _labs
 from labtool.console import Console
+from labtool.operations import lifecycle
 
 
 @click.command(epilog="\b\nExamples:\n  labtool start\n  labtool start 3-master")

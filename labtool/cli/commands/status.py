@@ -13,18 +13,18 @@ from rich.console import Group
 from rich.table import Table
 from rich.text import Text
 
-from labtool.commands import _causes, _labs
-from labtool.commands._lab_argument import warn_if_removed
-from labtool.commands.list import summary as lab_state
+from labtool.cli.commands import _causes, _labs
+from labtool.cli.commands._lab_argument import warn_if_removed
+from labtool.cli.commands.list import summary as lab_state
+from labtool.clients.kube import blank
 from labtool.console import Console, table
-from labtool.diagnosis import display
-from labtool.diagnosis.observation import Observation
+from labtool.diagnosis.root_cause import display
+from labtool.diagnosis.root_cause.observation import Observation
 from labtool.errors import UsageError
-from labtool.lab_ops import blank
-from labtool.machines import Provider
-from labtool.plan.components import CONTROL_PLANE
-from labtool.plan.topology import Topology
-from labtool.state import lab, operations
+from labtool.model.plan.components import CONTROL_PLANE
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.provision.providers import Provider
 
 _PAUSE_SECONDS = 1.0
 _NO_CLUSTER = "not initialized"
@@ -65,7 +65,7 @@ def command(
         with suppress(KeyboardInterrupt):
             _watch(console, topology.name, as_json=as_json)
         return
-    from labtool.diagnosis import examine, summary  # noqa: PLC0415 - slow to import
+    from labtool.diagnosis.root_cause import examine, summary  # noqa: PLC0415 - slow to import
 
     observation, diagnosis = examine.examine(topology, provider)
     if observation.api and observation.api.error:
@@ -103,7 +103,7 @@ def command(
 
 
 def _api_state(topology: Topology, observation: Observation) -> str:
-    from labtool.diagnosis import summary  # noqa: PLC0415 - slow to import
+    from labtool.diagnosis.root_cause import summary  # noqa: PLC0415 - slow to import
 
     if observation.api is None:
         return _NO_CLUSTER if "running" in observation.states.values() else "stopped"
@@ -166,7 +166,7 @@ def _watch(console: Console, name: str, *, as_json: bool) -> None:
 
 def _collect(topology: Topology, provider: Provider) -> dict[str, Any]:
     """Collect the current status for one update of `--watch`."""
-    from labtool.diagnosis import collect, summary  # noqa: PLC0415 - slow to import
+    from labtool.diagnosis.root_cause import collect, summary  # noqa: PLC0415 - slow to import
 
     observation = collect.Observer(topology, provider).health()
     return {

@@ -9,14 +9,14 @@ import click
 from rich.table import Column
 from rich.text import Text
 
-from labtool.commands import _causes, _labs
+from labtool.cli.commands import _causes, _labs
 from labtool.console import Console, table
+from labtool.diagnosis.trace import manifest
+from labtool.diagnosis.trace.run import WATCH_SECONDS, Request, Trace, trace
+from labtool.diagnosis.trace.timeline import Step, StepState
 from labtool.errors import UsageError
-from labtool.kubeconfig.namespace import default_namespace
-from labtool.observe.trace import manifest
-from labtool.observe.trace.run import WATCH_SECONDS, Request, Trace, trace
-from labtool.observe.trace.timeline import Step, StepState
-from labtool.state.lab import kubeconfig
+from labtool.model.kubeconfig.namespace import default_namespace
+from labtool.model.state.lab import kubeconfig
 
 _STYLES = {StepState.OBSERVED: "bold", StepState.STUCK: "bold red", StepState.MISSING: "yellow"}
 

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import click
 
-from labtool.artifacts.releases import xterm
-from labtool.commands import _labs
-from labtool.commands.scenario import language_option
+from labtool.cli.commands import _labs
+from labtool.cli.commands.scenario import language_option
 from labtool.console import Console
-from labtool.courses import catalog, lab_config
-from labtool.scenarios import phrases
-from labtool.ui import server
-from labtool.ui.session import Session
+from labtool.provision.artifacts.releases import xterm
+from labtool.training.courses import catalog, lab_config
+from labtool.training.scenarios import phrases
+from labtool.training.ui import server
+from labtool.training.ui.session import Session
 
 
 @click.command(

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import click
 
-from labtool.commands import _labs
+from labtool.cli.commands import _labs
 from labtool.console import Console, table
 from labtool.errors import UsageError
-from labtool.plan.topology import Topology
-from labtool.spec.versions import Versions, resolve, satisfies
-from labtool.upgrade.record import Record
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import Versions, resolve, satisfies
+from labtool.operations.upgrade.record import Record
 
 
 @click.command(
@@ -53,8 +53,8 @@ def command(  # noqa: PLR0913 - one per option
     _show_plan(console, topology, versions, as_json=as_json)
     if only_plan:
         return
-    from labtool.kube.drain import DrainOptions  # noqa: PLC0415 - slow to import
-    from labtool.upgrade.run import UpgradeRequest, upgrade  # noqa: PLC0415 - as above
+    from labtool.clients.kube.drain import DrainOptions  # noqa: PLC0415 - slow to import
+    from labtool.operations.upgrade.run import UpgradeRequest, upgrade  # noqa: PLC0415 - as above
 
     draining = DrainOptions(f"labtool upgrade {topology.name}", timeout, force)
     result = upgrade(topology, provider, console, UpgradeRequest(versions, draining))
@@ -64,7 +64,7 @@ def command(  # noqa: PLR0913 - one per option
 
 def _target_versions(topology: Topology, requested: str | None, console: Console) -> Versions:
     """Return the requested versions, or the target of the interrupted upgrade."""
-    from labtool.upgrade import plan  # noqa: PLC0415 - as above
+    from labtool.operations.upgrade import plan  # noqa: PLC0415 - as above
 
     in_progress = Record.load(topology)
     if in_progress and (
@@ -86,7 +86,7 @@ def _target_versions(topology: Topology, requested: str | None, console: Console
 
 def _show_plan(console: Console, topology: Topology, versions: Versions, *, as_json: bool) -> None:
     """Print the steps in order, and mark the completed ones."""
-    from labtool.upgrade.plan import steps  # noqa: PLC0415 - as above
+    from labtool.operations.upgrade.plan import steps  # noqa: PLC0415 - as above
 
     record = Record.load(topology)
     done = set(record.done if record else ())

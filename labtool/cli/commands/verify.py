@@ -8,10 +8,11 @@ from pathlib import Path
 import click
 
 from labtool import verify
-from labtool.commands._lab_argument import split_lab, warn_if_removed
+from labtool.cli.commands._lab_argument import split_lab, warn_if_removed
+from labtool.clients.kube import blank, manual_upgrade
 from labtool.console import Console, table
-from labtool.lab_ops import blank, lookup, manual_upgrade
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.operations import lookup
 
 
 @click.command(

@@ -6,12 +6,12 @@ disarmed (etcd, server/etcdserver/apply/capped.go and corrupt.go).
 
 from __future__ import annotations
 
+from labtool.clients.etcd.client import Client
+from labtool.clients.etcd.credentials import ClientTLS
 from labtool.errors import LabtoolError
-from labtool.etcd_client.client import Client
-from labtool.etcd_client.credentials import ClientTLS
-from labtool.plan.node import client_url
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.node import client_url
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
 
 MEANINGS = {
     "NOSPACE": "etcd has exceeded its space quota and rejects writes: API objects cannot be "

@@ -22,9 +22,9 @@ from typing import IO, TYPE_CHECKING, Any, Self
 
 import httpx2
 
-from labtool.etcd_client import error_messages, etcd_errors
-from labtool.etcd_client.credentials import Session
-from labtool.etcd_client.etcd_errors import (
+from labtool.clients.etcd import error_messages, etcd_errors
+from labtool.clients.etcd.credentials import Session
+from labtool.clients.etcd.etcd_errors import (
     CompactedError,
     EtcdError,
     GatewayError,
@@ -32,8 +32,8 @@ from labtool.etcd_client.etcd_errors import (
     TlsError,
     UnreachableError,
 )
-from labtool.etcd_client.metrics import Metrics
-from labtool.etcd_client.responses import (
+from labtool.clients.etcd.metrics import Metrics
+from labtool.clients.etcd.responses import (
     Alarm,
     Hash,
     Json,
@@ -45,7 +45,7 @@ from labtool.etcd_client.responses import (
 )
 
 if TYPE_CHECKING:
-    from labtool.etcd_client.grpc_channel import Channel
+    from labtool.clients.etcd.grpc_channel import Channel
 
 # Short, because a node that is off never responds and quorum loss must be reported within seconds.
 CONNECT_SECONDS = 2.0
@@ -310,7 +310,7 @@ class Client:
 
     def channel(self) -> Channel:
         """Return the endpoint's gRPC channel. It always connects directly, without the relay."""
-        from labtool.etcd_client.grpc_channel import Channel  # noqa: PLC0415 - slow import
+        from labtool.clients.etcd.grpc_channel import Channel  # noqa: PLC0415 - slow import
 
         return Channel(self.url, self._context, self._headers, self._connect_seconds)
 

@@ -13,14 +13,14 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from labtool import parallel
+from labtool.clients.etcd import error_messages
+from labtool.clients.etcd.client import Client
+from labtool.clients.etcd.etcd_errors import NoResponseError, UnreachableError
+from labtool.clients.etcd.metrics import Metrics
+from labtool.clients.etcd.responses import Member, Status, revision_of
+from labtool.clients.etcd.target import Target
 from labtool.errors import LabtoolError
-from labtool.etcd.target import Target
-from labtool.etcd_client import error_messages
-from labtool.etcd_client.client import Client
-from labtool.etcd_client.etcd_errors import NoResponseError, UnreachableError
-from labtool.etcd_client.metrics import Metrics
-from labtool.etcd_client.responses import Member, Status, revision_of
-from labtool.plan.node import client_url
+from labtool.model.plan.node import client_url
 
 # This key is never written. Reading it shows whether reads work and how long they take.
 READ_KEY = "labtool/read"

@@ -6,9 +6,9 @@ from http import HTTPStatus
 
 import httpx2
 
+from labtool.clients.etcd.error_messages import COMPACTED, NO_SPACE
+from labtool.clients.etcd.tls import inspect_tls
 from labtool.errors import LabtoolError
-from labtool.etcd_client.error_messages import COMPACTED, NO_SPACE
-from labtool.etcd_client.tls import inspect_tls
 
 
 class EtcdError(LabtoolError):

@@ -13,16 +13,16 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Any
 
+from labtool.clients.etcd import error_messages
+from labtool.clients.etcd.responses import Status, members_of
+from labtool.clients.nodes.probe_client import run_probe_jobs
+from labtool.clients.nodes.probe_job import ETCD_CLIENT, ETCD_PKI, etcdctl, web
 from labtool.errors import LabtoolError, ProviderError, WaitTimeoutError
-from labtool.etcd_client import error_messages
-from labtool.etcd_client.responses import Status, members_of
-from labtool.machines import Provider
-from labtool.plan.components import ETCD_READY
-from labtool.plan.node import Node, peer_url
-from labtool.plan.topology import Topology
-from labtool.spec.quorum import quorum_size
-from labtool.verify.probing.probe_client import run_probe_jobs
-from labtool.verify.probing.probe_job import ETCD_CLIENT, ETCD_PKI, etcdctl, web
+from labtool.model.plan.components import ETCD_READY
+from labtool.model.plan.node import Node, peer_url
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.quorum import quorum_size
+from labtool.provision.providers import Provider
 from labtool.wait import poll
 
 # etcd rejects a new member until all voters have been connected for 5 s, such as after a restart

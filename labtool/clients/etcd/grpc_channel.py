@@ -21,8 +21,8 @@ from h2 import events
 from h2.connection import H2Connection
 from h2.exceptions import H2Error
 
-from labtool.etcd_client import etcd_errors, grpc_messages
-from labtool.etcd_client.responses import Json
+from labtool.clients.etcd import etcd_errors, grpc_messages
+from labtool.clients.etcd.responses import Json
 
 # Precedes each message: compression flag and length.
 _PREFIX = struct.Struct(">BI")

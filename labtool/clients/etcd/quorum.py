@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from labtool.clients.etcd.cluster_status import ClusterStatus
 from labtool.errors import LabtoolError
-from labtool.etcd.health.observe import ClusterStatus
-from labtool.machines import start_hint
-from labtool.spec.quorum import quorum_size
+from labtool.model.spec.quorum import quorum_size
+from labtool.provision.providers import start_hint
 
 
 @dataclass(frozen=True, slots=True)

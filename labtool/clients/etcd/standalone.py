@@ -7,12 +7,12 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
-from labtool.artifacts.binaries import local_etcd
+from labtool.clients.etcd.client import Client
+from labtool.clients.etcd.credentials import Session
+from labtool.clients.etcd.error_messages import DENIED, NO_USER
+from labtool.clients.etcd.etcd_errors import EtcdError
 from labtool.errors import LabtoolError
-from labtool.etcd_client.client import Client
-from labtool.etcd_client.credentials import Session
-from labtool.etcd_client.error_messages import DENIED, NO_USER
-from labtool.etcd_client.etcd_errors import EtcdError
+from labtool.provision.artifacts.binaries import local_etcd
 
 
 @contextmanager

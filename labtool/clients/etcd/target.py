@@ -13,17 +13,17 @@ from urllib.parse import urlsplit
 
 import httpx2
 
+from labtool.clients.etcd.client import Client
+from labtool.clients.etcd.credentials import ClientTLS, Session
+from labtool.clients.etcd.tls import PortProbe, inspect_tls
+from labtool.clients.nodes import remote_call
 from labtool.errors import LabtoolError, ProviderError, UsageError
-from labtool.etcd import remote_call
-from labtool.etcd_client import port_probe
-from labtool.etcd_client.client import Client
-from labtool.etcd_client.credentials import ClientTLS, Session
-from labtool.etcd_client.tls import PortProbe, inspect_tls
-from labtool.machines import Provider
-from labtool.machines.remote import tunnel
-from labtool.plan.node import Node, client_url
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.node import Node, client_url
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.node_scripts import port_probe
+from labtool.provision.providers import Provider
+from labtool.provision.providers.remote import tunnel
 
 
 class NodeRelay(httpx2.BaseTransport, ABC):

@@ -11,7 +11,7 @@ from typing import Any
 
 from cryptography import x509
 
-from labtool.etcd_client import port_probe
+from labtool.node_scripts import port_probe
 
 
 @dataclass(frozen=True, slots=True)

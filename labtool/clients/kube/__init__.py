@@ -7,6 +7,6 @@ stale_state.py        detects status that predates a restart of nodes
 workloads.py          selects the pods to wait for, and measures rollouts
 restart_workloads.py  restarts system workloads, and propagates a new CA
 drain.py              drains a node
-
-Operations on a whole lab are in `labtool.lab_ops`.
+blank.py              connects to a cluster that kubeadm built
+manual_upgrade.py     detects that the user has upgraded it
 """

@@ -14,10 +14,10 @@ from lightkube.config.client_adapter import verify_cluster
 from lightkube.config.kubeconfig import SingleConfig
 from lightkube.core.exceptions import ConfigError
 
+from labtool.clients.kube import retries
 from labtool.errors import LabtoolError
-from labtool.kube import retries
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
 
 # The user may have set another default in the kubeconfig.
 _NAMESPACE = "default"
@@ -31,8 +31,8 @@ def client(
     Args:
         topology: the lab.
         seconds: the timeout of each request.
-        retry_seconds: how many seconds to retry failed requests for (labtool.kube.retries). Pass 0
-            if the caller polls, or needs the state at this moment.
+        retry_seconds: how many seconds to retry failed requests for (labtool.clients.kube.retries).
+            Pass 0 if the caller polls, or needs the state at this moment.
     """
     lab.require_keys(topology)
     config = _config(topology)

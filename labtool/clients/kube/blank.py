@@ -9,15 +9,15 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import replace
 
+from labtool.clients.kube.manual_upgrade import READ_IMAGE, release_of
 from labtool.errors import LabtoolError, ProviderError
-from labtool.lab_ops.manual_upgrade import READ_IMAGE, release_of
-from labtool.machines import Provider
+from labtool.model.plan.node import Node
+from labtool.model.plan.planning import with_versions
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import release
+from labtool.model.state import lab
 from labtool.paths import write_private
-from labtool.plan.node import Node
-from labtool.plan.planning import with_versions
-from labtool.plan.topology import Topology
-from labtool.spec.versions import release
-from labtool.state import lab
+from labtool.provision.providers import Provider
 
 # Names in the state directory, and the paths of the same files on a control-plane node.
 _CA_FILES = {
@@ -124,8 +124,8 @@ def joined_topology(topology: Topology, provider: Provider) -> Topology | None:
 
 def _store_cas(topology: Topology, files: dict[str, str]) -> bool:
     """Store the CAs unless one is damaged; return whether they were stored."""
-    from labtool import pki  # noqa: PLC0415 - importing cryptography takes 0.1 s
-    from labtool.pki import cert_specs, certificates, rotation  # noqa: PLC0415
+    from labtool.model import pki  # noqa: PLC0415 - importing cryptography takes 0.1 s
+    from labtool.model.pki import cert_specs, certificates, rotation  # noqa: PLC0415
 
     try:
         for name in rotation.AUTHORITIES:

@@ -21,9 +21,9 @@ from lightkube.models.meta_v1 import ObjectMeta
 from lightkube.resources.core_v1 import Namespace, Pod
 from lightkube.resources.core_v1 import Node as KubeNode
 
+from labtool.clients.kube import api_client, workloads
 from labtool.errors import UsageError, WaitTimeoutError
-from labtool.kube import api_client, workloads
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.wait import poll
 
 DRAIN_SECONDS = 120.0

@@ -8,12 +8,12 @@ from __future__ import annotations
 from contextlib import suppress
 
 from labtool.errors import LabtoolError, ProviderError
-from labtool.machines import Provider
-from labtool.plan.skew import parse_release
-from labtool.plan.topology import Topology
-from labtool.spec.versions import DEFAULT, minor, resolve
-from labtool.state import operations
-from labtool.state.operations import Kind
+from labtool.model.plan.skew import parse_release
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import DEFAULT, minor, resolve
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
+from labtool.provision.providers import Provider
 
 # Prints the `image:` line of the API server's manifest, or nothing if there is no manifest.
 READ_IMAGE = "grep -m1 ' image:' /etc/kubernetes/manifests/kube-apiserver.yaml 2>/dev/null || true"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 _KUBECTL = ("kubectl", "--kubeconfig=/etc/kubernetes/super-admin.conf")
 # Log lines and warnings, such as those about an unavailable metrics-server.

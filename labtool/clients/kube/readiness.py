@@ -17,14 +17,14 @@ from lightkube import Client
 from lightkube.core.exceptions import ApiError
 from lightkube.resources.core_v1 import Node as KubeNode
 
+from labtool.clients.etcd import alarms
+from labtool.clients.kube import api_client, stale_state, workloads
 from labtool.errors import WaitTimeoutError
-from labtool.etcd_client import alarms
-from labtool.kube import api_client, stale_state, workloads
-from labtool.plan.components import ETCD_READY
-from labtool.plan.node import API_PORT, Node, client_url, peer_url
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.components import ETCD_READY
+from labtool.model.plan.node import API_PORT, Node, client_url, peer_url
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
 from labtool.wait import poll
 
 if TYPE_CHECKING:

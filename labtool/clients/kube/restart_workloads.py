@@ -15,11 +15,11 @@ from lightkube.models.meta_v1 import ObjectMeta
 from lightkube.resources.apps_v1 import DaemonSet, Deployment
 from lightkube.resources.core_v1 import ConfigMap, Namespace, Pod
 
+from labtool.clients.kube import api_client, stale_state, workloads
 from labtool.errors import WaitTimeoutError
-from labtool.kube import api_client, stale_state, workloads
-from labtool.pki import Store
-from labtool.plan.components import COMPONENTS, RunsAs
-from labtool.plan.topology import Topology
+from labtool.model.pki import Store
+from labtool.model.plan.components import COMPONENTS, RunsAs
+from labtool.model.plan.topology import Topology
 from labtool.wait import poll
 
 PUBLISH_SECONDS = 90

@@ -18,11 +18,11 @@ from lightkube.resources.coordination_v1 import Lease
 from lightkube.resources.core_v1 import Pod
 from lightkube.resources.discovery_v1 import EndpointSlice
 
+from labtool.clients.kube import workloads
 from labtool.console import counted
-from labtool.kube import workloads
-from labtool.plan.components import ELECTED
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
+from labtool.model.plan.components import ELECTED
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
 
 
 def stale(topology: Topology, api: Client, restarted: Restarted) -> list[str]:

@@ -12,9 +12,9 @@ from lightkube.models.core_v1 import PodStatus
 from lightkube.resources.apps_v1 import DaemonSet, Deployment
 from lightkube.resources.core_v1 import Node, Pod
 
-from labtool.plan.components import RunsAs
-from labtool.plan.planning import with_addons
-from labtool.plan.topology import Topology
+from labtool.model.plan.components import RunsAs
+from labtool.model.plan.planning import with_addons
+from labtool.model.plan.topology import Topology
 
 _TERMINAL_PHASES = frozenset({"Succeeded", "Failed"})
 _NOT_FOUND = 404

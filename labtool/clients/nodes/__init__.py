@@ -1,1 +1,6 @@
-"""The probe: a script that runs a batch of jobs on a node, and the builders of those jobs."""
+"""Calls the scripts of labtool.node_scripts on the nodes of a lab.
+
+remote_call.py   calls one function
+probe_client.py  runs a batch of jobs, which probe_job.py builds
+agent.py         keeps node_agent.py running, and sends it requests
+"""

@@ -14,11 +14,10 @@ from typing import Any
 
 from labtool import process
 from labtool.errors import ProviderError
-from labtool.machines import Provider
-from labtool.node_scripts import loader
-from labtool.observe import node_agent
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.node_scripts import loader, node_agent
+from labtool.provision.providers import Provider
 
 _TIMEOUT_SECONDS = 20
 

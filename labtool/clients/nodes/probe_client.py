@@ -8,13 +8,12 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from labtool.clients.nodes.probe_job import Jobs
 from labtool.errors import ProviderError
-from labtool.machines import Provider
-from labtool.node_scripts import loader
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.verify.probing import probe
-from labtool.verify.probing.probe_job import Jobs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.node_scripts import loader, probe
+from labtool.provision.providers import Provider
 
 
 def run_probe_jobs(

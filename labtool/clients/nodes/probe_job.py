@@ -12,9 +12,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.plan.urls import url
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.plan.urls import url
 
 PKI = "/etc/kubernetes/pki"
 ETCD_PKI = f"{PKI}/etcd"

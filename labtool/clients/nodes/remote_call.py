@@ -11,11 +11,11 @@ from collections.abc import Callable
 from typing import Any
 
 from labtool.errors import ProviderError
-from labtool.machines import Provider
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 from labtool.node_scripts.loader import PYTHON, program
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
 from labtool.process import ExecResult
+from labtool.provision.providers import Provider
 
 # Runs Python source as root on one node.
 Python = Callable[[str], ExecResult]

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import jinja2
 
-from labtool.observe.diagram_text import watch_list
-from labtool.observe.layout import Layout, Point, kind_of
-from labtool.observe.snapshot import LinkState, Snapshot
+from labtool.diagnosis.diagram.diagram_text import watch_list
+from labtool.diagnosis.diagram.layout import Layout, Point, kind_of
+from labtool.diagnosis.diagram.snapshot import LinkState, Snapshot
 
 _CORNER_RADIUS = 7
 

@@ -15,7 +15,7 @@ from rich.table import Column
 from rich.text import Text
 
 from labtool.console import table
-from labtool.observe.snapshot import RUNNING, Connection, LinkState, Snapshot
+from labtool.diagnosis.diagram.snapshot import RUNNING, Connection, LinkState, Snapshot
 
 _STYLES = {LinkState.ESTABLISHED: "", LinkState.IDLE: "dim", LinkState.MISSING: "bold red"}
 _WATCHES_SHOWN = 8

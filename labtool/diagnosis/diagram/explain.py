@@ -15,15 +15,15 @@ from pathlib import Path
 import yaml
 from cryptography import x509
 
+from labtool.clients.nodes.agent import Agent
+from labtool.diagnosis.diagram.diagram_text import Route, routes
+from labtool.diagnosis.diagram.snapshot import RUNNING, Instance, Snapshot
 from labtool.errors import ProviderError, UsageError
-from labtool.machines import Provider
-from labtool.observe.agent import Agent
-from labtool.observe.diagram_text import Route, routes
-from labtool.observe.snapshot import RUNNING, Instance, Snapshot
-from labtool.pki import x509_info
-from labtool.pki.consumers import USES
-from labtool.plan.components import COMPONENTS, Component, Port
-from labtool.plan.topology import Topology
+from labtool.model.pki import x509_info
+from labtool.model.pki.consumers import USES
+from labtool.model.plan.components import COMPONENTS, Component, Port
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 _ALIASES = {
     "api-server": "kube-apiserver",

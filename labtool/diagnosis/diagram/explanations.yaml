@@ -1,5 +1,5 @@
 ---
-# The text of `labtool explain`, for each component in labtool/plan/components.py.
+# The text of `labtool explain`, for each component in labtool/model/plan/components.py.
 kube-apiserver:
   purpose:
     en: >-

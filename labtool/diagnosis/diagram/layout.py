@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from labtool.observe.snapshot import Connection, Instance, NodeState, Snapshot
-from labtool.observe.survey import API_SERVER, BALANCER, ETCD
-from labtool.plan.components import Role
+from labtool.diagnosis.diagram.snapshot import Connection, Instance, NodeState, Snapshot
+from labtool.diagnosis.diagram.survey import API_SERVER, BALANCER, ETCD
+from labtool.model.plan.components import Role
 
 Point = tuple[float, float]
 _TIERS = (Role.ETCD, Role.MASTER, Role.LOAD_BALANCER, Role.WORKER)

@@ -17,18 +17,24 @@ from dataclasses import replace
 from cryptography import x509
 
 from labtool import parallel
-from labtool.diagnosis import summary
+from labtool.clients.etcd.responses import Status
+from labtool.clients.nodes.agent import Agent
+from labtool.diagnosis.api import Api
+from labtool.diagnosis.diagram.snapshot import RUNNING, Snapshot
+from labtool.diagnosis.diagram.survey import (
+    API_SERVER,
+    CERTIFICATE_FLAGS,
+    Sample,
+    observable,
+    survey,
+)
+from labtool.diagnosis.root_cause import summary
 from labtool.errors import LabtoolError, ProviderError
-from labtool.etcd_client.responses import Status
-from labtool.machines import Provider
-from labtool.observe.agent import Agent
-from labtool.observe.api import Api
-from labtool.observe.snapshot import RUNNING, Snapshot
-from labtool.observe.survey import API_SERVER, CERTIFICATE_FLAGS, Sample, observable, survey
-from labtool.pki import x509_info
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.pki import x509_info
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.provision.providers import Provider
 
 # The seconds between pulses and between socket samples. The slow intervals apply while nothing
 # changes, and the fast ones for _ALERT_SECONDS after a change.

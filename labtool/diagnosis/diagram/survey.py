@@ -10,12 +10,8 @@ import ipaddress
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from labtool.diagnosis.clues.etcd import separate_members
-from labtool.diagnosis.observation import NodeFacts, Observation
-from labtool.diagnosis.summary import NO_LEADER
-from labtool.observe.api import Json
-from labtool.observe.logs import pod_prefix
-from labtool.observe.snapshot import (
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.diagram.snapshot import (
     LEADER,
     RUNNING,
     Connection,
@@ -24,10 +20,14 @@ from labtool.observe.snapshot import (
     NodeState,
     Snapshot,
 )
-from labtool.plan import runtimes
-from labtool.plan.components import ELECTED, Bind, Component, Port, RunsAs
-from labtool.plan.node import PEER_PORT, Node
-from labtool.plan.topology import Topology
+from labtool.diagnosis.logs import pod_prefix
+from labtool.diagnosis.root_cause.clues.etcd import separate_members
+from labtool.diagnosis.root_cause.observation import NodeFacts, Observation
+from labtool.diagnosis.root_cause.summary import NO_LEADER
+from labtool.model.plan import runtimes
+from labtool.model.plan.components import ELECTED, Bind, Component, Port, RunsAs
+from labtool.model.plan.node import PEER_PORT, Node
+from labtool.model.plan.topology import Topology
 
 API_SERVER, BALANCER, ETCD = "kube-apiserver", "haproxy", "etcd"
 _API_ENTRY_POINTS = (API_SERVER, BALANCER)

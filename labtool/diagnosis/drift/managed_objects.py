@@ -1,17 +1,17 @@
-"""Connects labtool.drift.objects to a control-plane node's own API server."""
+"""Connects labtool.diagnosis.drift.objects to a control-plane node's own API server."""
 
 from __future__ import annotations
 
 import subprocess
 from collections.abc import Sequence
 
-from labtool.drift import objects
-from labtool.machines import Provider
-from labtool.plan.node import API_PORT, Node
-from labtool.plan.topology import Topology
+from labtool.diagnosis.drift import objects
+from labtool.model.plan.node import API_PORT, Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import host_port
+from labtool.model.state import lab
 from labtool.process import ExecResult
-from labtool.spec.networks import host_port
-from labtool.state import lab
+from labtool.provision.providers import Provider
 
 
 def managed_objects(topology: Topology, provider: Provider, node: Node) -> objects.Cluster:

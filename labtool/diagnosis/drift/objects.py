@@ -16,8 +16,8 @@ from typing import Any
 
 import yaml
 
-from labtool.drift.merge import ABSENT, Merge, by_name, documents
 from labtool.errors import LabtoolError
+from labtool.model.merge import ABSENT, Merge, by_name, documents
 from labtool.paths import write_private
 from labtool.process import ExecResult
 

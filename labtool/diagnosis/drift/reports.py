@@ -1,6 +1,6 @@
 """Collects a report of manual changes from each node, for `labtool diff` and `labtool create`.
 
-A `Report` is the JSON that the script node_probe.py (the "probe") prints on a node.
+A `Report` is the JSON that the script drift_probe.py (the "probe") prints on a node.
 """
 
 from __future__ import annotations
@@ -12,15 +12,14 @@ from pathlib import Path
 from typing import Any
 
 from labtool import parallel, paths
-from labtool.artifacts import older_releases
-from labtool.artifacts.node import node_archive
-from labtool.drift import node_probe
 from labtool.errors import ProviderError
-from labtool.machines import Provider
-from labtool.node_scripts import loader
-from labtool.plan.components import Role
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.node_scripts import drift_probe, loader
+from labtool.provision.artifacts import older_releases
+from labtool.provision.artifacts.node import node_archive
+from labtool.provision.providers import Provider
 
 Report = dict[str, Any]
 
@@ -33,7 +32,7 @@ def probe(topology: Topology, provider: Provider) -> dict[Node, Report]:
     """
 
     def run(node: Node) -> Report:
-        argv = loader.command(node_probe.scan, list(installed_files(topology, node)))
+        argv = loader.command(drift_probe.scan, list(installed_files(topology, node)))
         result = provider.execute(topology, node, argv)
         if result.code:
             raise ProviderError(

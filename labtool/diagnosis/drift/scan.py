@@ -11,24 +11,24 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from labtool import render
-from labtool.artifacts.container_images.images import images
-from labtool.artifacts.node import node_archive
-from labtool.artifacts.older_releases import is_offered
-from labtool.diagnosis import collect, summary
-from labtool.diagnosis.clues import etcd
-from labtool.diagnosis.observation import Observation
-from labtool.drift import merge, objects
-from labtool.drift.reports import Report, installed_files, probe
+from labtool.clients.etcd.etcd_members import Etcd
+from labtool.diagnosis.drift import objects
+from labtool.diagnosis.drift.managed_objects import managed_objects
+from labtool.diagnosis.drift.reports import Report, installed_files, probe
+from labtool.diagnosis.root_cause import collect, summary
+from labtool.diagnosis.root_cause.clues import etcd
+from labtool.diagnosis.root_cause.observation import Observation
 from labtool.errors import LabtoolError
-from labtool.lab_ops.managed_objects import managed_objects
-from labtool.machines import Provider
-from labtool.nodes.etcd_members import Etcd
-from labtool.plan.components import CLUSTER, Role
-from labtool.plan.node import Node, peer_url
-from labtool.plan.topology import Topology
-from labtool.spec import node_settings
-from labtool.state import lab
+from labtool.model import merge, render
+from labtool.model.plan.components import CLUSTER, Role
+from labtool.model.plan.node import Node, peer_url
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import node_settings
+from labtool.model.state import lab
+from labtool.provision.artifacts.container_images.images import images
+from labtool.provision.artifacts.node import node_archive
+from labtool.provision.artifacts.older_releases import is_offered
+from labtool.provision.providers import Provider
 
 ETCD_DATA = "data directory"
 PEER_URL = "peer URL"

@@ -3,7 +3,6 @@
 model.py            parts, symptoms, clues, causes and notes
 parts.py            which parts depend on which
 observation.py      the facts about a lab at one moment
-probes/             the scripts that collect the facts on a node
 api_facts.py        collects the facts from the API
 probe_request.py    what the probes need to know about a node
 collect.py          runs the probes and the API queries, with deadlines

@@ -14,19 +14,19 @@ from typing import Any
 import httpx2
 
 from labtool import parallel
-from labtool.diagnosis.observation import ApiFacts, Json
-from labtool.diagnosis.parts import TEST_NAMESPACE, namespaces
-from labtool.diagnosis.upstream_errors import CONNECTION_KINDS, classify, failed_policy
-from labtool.drift import objects
-from labtool.drift.merge import ABSENT
+from labtool.clients.kube import api_client
+from labtool.diagnosis.drift import objects
+from labtool.diagnosis.drift.managed_objects import managed_objects
+from labtool.diagnosis.root_cause.observation import ApiFacts, Json
+from labtool.diagnosis.root_cause.parts import TEST_NAMESPACE, namespaces
+from labtool.diagnosis.root_cause.upstream_errors import CONNECTION_KINDS, classify, failed_policy
 from labtool.errors import LabtoolError
-from labtool.kube import api_client
-from labtool.lab_ops.managed_objects import managed_objects
-from labtool.machines import Provider
-from labtool.plan.cni.pod_network import Tunnel
-from labtool.plan.components import CLUSTER, ELECTED
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.merge import ABSENT
+from labtool.model.plan.cni.pod_network import Tunnel
+from labtool.model.plan.components import CLUSTER, ELECTED
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 _FAILURES = (httpx2.HTTPError, OSError, ValueError, LabtoolError)
 _EVENT_SECONDS = 300

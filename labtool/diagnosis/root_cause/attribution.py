@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 from enum import IntEnum
 from http import HTTPStatus
 
-from labtool.diagnosis import upstream_errors
-from labtool.diagnosis.localization import Finding
-from labtool.diagnosis.model import (
+from labtool.diagnosis.root_cause import upstream_errors
+from labtool.diagnosis.root_cause.localization import Finding
+from labtool.diagnosis.root_cause.model import (
     API,
     DNS,
     ETCD,
@@ -33,12 +33,12 @@ from labtool.diagnosis.model import (
     Symptom,
     Weight,
 )
-from labtool.diagnosis.observation import Instance, NodeFacts, Observation
-from labtool.diagnosis.parts import NEEDED_BY_PODS, Dependencies
-from labtool.plan import runtimes
-from labtool.plan.components import ELECTED
-from labtool.plan.topology import Topology
-from labtool.spec.networks import host_port
+from labtool.diagnosis.root_cause.observation import Instance, NodeFacts, Observation
+from labtool.diagnosis.root_cause.parts import NEEDED_BY_PODS, Dependencies
+from labtool.model.plan import runtimes
+from labtool.model.plan.components import ELECTED
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import host_port
 
 _MAX_ERRORS = 2
 _SERVERS = {API, ETCD}

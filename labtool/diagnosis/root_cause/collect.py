@@ -18,19 +18,19 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from labtool import parallel, render
-from labtool.diagnosis import follow_up, probe_request
-from labtool.diagnosis.observation import RUNNING, ApiFacts, Json, NodeFacts, Observation
-from labtool.diagnosis.probes import components, files, network
-from labtool.drift import node_probe
+from labtool import parallel
+from labtool.diagnosis.root_cause import follow_up, probe_request
+from labtool.diagnosis.root_cause.observation import RUNNING, ApiFacts, Json, NodeFacts, Observation
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.machines.docker import DockerProvider
+from labtool.model import render
+from labtool.model.plan import vm_sizes
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.node_scripts import components, drift_probe, files, network
 from labtool.node_scripts.loader import Collector, collector_command
-from labtool.plan import vm_sizes
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.provision.providers import Provider
+from labtool.provision.providers.docker import DockerProvider
 
 _REQUEST_SECONDS = 1.5
 # A request that is repeated gets this many times its first timeout.
@@ -42,7 +42,7 @@ _LATE, _RESPOND, _FINISH = 2, 2, 10
 _BUSY_LOAD, _MAX_BUSY_FACTOR = 4.0, 3
 _NODES_AT_ONCE = 5
 
-_SURVEY = (components.collect, network.collect, files.collect, node_probe.collect)
+_SURVEY = (components.collect, network.collect, files.collect, drift_probe.collect)
 _REQUESTS = (components.query_members, network.send_requests)
 _DETAILS = (components.inspect, network.send_requests, network.inspect, files.inspect)
 
@@ -102,7 +102,7 @@ class Observer:
 
     def compare_objects(self, observation: Observation) -> Observation:
         """Add the edits of the managed objects. This is by far the most expensive fact."""
-        from labtool.diagnosis import api_facts  # noqa: PLC0415 - slow to import
+        from labtool.diagnosis.root_cause import api_facts  # noqa: PLC0415 - slow to import
 
         topology, api = self._topology, observation.api
         if not api or api.error or topology.by_kubeadm:
@@ -148,7 +148,7 @@ class Observer:
         has_cluster = not topology.blank or lab.kubeconfig(topology).exists()
         if queries is None or not (self._running and has_cluster):
             return None
-        from labtool.diagnosis import api_facts  # noqa: PLC0415 - loads while the probes run
+        from labtool.diagnosis.root_cause import api_facts  # noqa: PLC0415 - loads while the probes run
 
         return api_facts.collect(topology, nodes, queries, timeout)
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from labtool.diagnosis import clues, messages, symptoms, upstream_errors
-from labtool.diagnosis.attribution import Attribution, Explanation, Fit, overlaps
-from labtool.diagnosis.localization import Finding, localize
-from labtool.diagnosis.model import (
+from labtool.diagnosis.root_cause import clues, messages, symptoms, upstream_errors
+from labtool.diagnosis.root_cause.attribution import Attribution, Explanation, Fit, overlaps
+from labtool.diagnosis.root_cause.localization import Finding, localize
+from labtool.diagnosis.root_cause.model import (
     HOST,
     CheckResults,
     Clue,
@@ -19,9 +19,9 @@ from labtool.diagnosis.model import (
     UnavailableNode,
     Weight,
 )
-from labtool.diagnosis.observation import RUNNING, Observation
-from labtool.diagnosis.parts import Dependencies
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause.observation import RUNNING, Observation
+from labtool.diagnosis.root_cause.parts import Dependencies
+from labtool.model.plan.topology import Topology
 
 # Load average per CPU. A healthy lab on two CPUs reaches 10 while the test pods start.
 _OVERLOAD_THRESHOLD = 20.0

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from rich.text import Text
 
-from labtool.diagnosis.model import Cause, Note
+from labtool.diagnosis.root_cause.model import Cause, Note
 
 # The longest headline that leaves room for the next step on the same line.
 _HEADLINE_WIDTH = 62

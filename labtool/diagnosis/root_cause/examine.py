@@ -6,14 +6,14 @@ import re
 from collections.abc import Collection
 from dataclasses import replace
 
-from labtool.diagnosis import collect, follow_up
-from labtool.diagnosis.diagnose import diagnose, is_explained, stopped_nodes
-from labtool.diagnosis.model import Diagnosis
-from labtool.diagnosis.observation import RUNNING, Observation
-from labtool.lab_ops import blank
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
-from labtool.state.redaction import Redactor
+from labtool.clients.kube import blank
+from labtool.diagnosis.root_cause import collect, follow_up
+from labtool.diagnosis.root_cause.diagnose import diagnose, is_explained, stopped_nodes
+from labtool.diagnosis.root_cause.model import Diagnosis
+from labtool.diagnosis.root_cause.observation import RUNNING, Observation
+from labtool.model.plan.topology import Topology
+from labtool.model.state.redaction import Redactor
+from labtool.provision.providers import Provider
 
 _CONTROL_CHARACTERS = re.compile(r"[\x00-\x1f\x7f-\x9f]+")
 

@@ -10,12 +10,18 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, fields, replace
 from typing import Any
 
-from labtool.diagnosis import clues, summary, symptoms
-from labtool.diagnosis.model import NODE, Kind, Part, Symptom, Weight
-from labtool.diagnosis.observation import ApiFacts, Instance, Json, NodeFacts, Observation
-from labtool.diagnosis.parts import Dependencies
-from labtool.diagnosis.upstream_errors import classify
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause import clues, summary, symptoms
+from labtool.diagnosis.root_cause.model import NODE, Kind, Part, Symptom, Weight
+from labtool.diagnosis.root_cause.observation import (
+    ApiFacts,
+    Instance,
+    Json,
+    NodeFacts,
+    Observation,
+)
+from labtool.diagnosis.root_cause.parts import Dependencies
+from labtool.diagnosis.root_cause.upstream_errors import classify
+from labtool.model.plan.topology import Topology
 
 # The fields of ApiFacts that a survey fills, and those that only explain a failure.
 SURVEY_QUERIES = (

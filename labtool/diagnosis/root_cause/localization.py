@@ -17,9 +17,18 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from labtool.diagnosis import parts
-from labtool.diagnosis.model import ADMISSION, HOST, NODE, Clue, Facts, Kind, Part, Symptom
-from labtool.diagnosis.parts import Dependencies
+from labtool.diagnosis.root_cause import parts
+from labtool.diagnosis.root_cause.model import (
+    ADMISSION,
+    HOST,
+    NODE,
+    Clue,
+    Facts,
+    Kind,
+    Part,
+    Symptom,
+)
+from labtool.diagnosis.root_cause.parts import Dependencies
 
 
 @dataclass(slots=True)

@@ -7,9 +7,9 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labtool.diagnosis.attribution import Explanation, Fit
-from labtool.diagnosis.localization import Finding
-from labtool.diagnosis.model import (
+from labtool.diagnosis.root_cause.attribution import Explanation, Fit
+from labtool.diagnosis.root_cause.localization import Finding
+from labtool.diagnosis.root_cause.model import (
     ADMISSION,
     CERTIFICATES,
     ETCD,
@@ -29,11 +29,11 @@ from labtool.diagnosis.model import (
     UnavailableNode,
     Weight,
 )
-from labtool.diagnosis.parts import layer
-from labtool.machines import join_names, start_hint
-from labtool.plan import runtimes
-from labtool.plan.components import CONTROL_PLANE
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause.parts import layer
+from labtool.model.plan import runtimes
+from labtool.model.plan.components import CONTROL_PLANE
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import join_names, start_hint
 
 # The messages of these parts describe the problem but do not always name the node.
 _PARTS_WITHOUT_PREFIX = {NODE, KERNEL, CERTIFICATES}

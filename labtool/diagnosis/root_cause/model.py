@@ -28,8 +28,9 @@ class Part:
     """A part of a lab that can fail, usually one component on one node.
 
     Attributes:
-        component: a name from `labtool.plan.components`, or one of the names above. In the subject
-            or peer of a failure, an empty name stands for the component that the check tests.
+        component: a name from `labtool.model.plan.components`, or one of the names above. In the
+            subject or peer of a failure, an empty name stands for the component that the check
+            tests.
         node: the node's name. Empty for a cluster-wide part, or for all instances together.
     """
 

@@ -43,7 +43,7 @@ class NodeFacts:
         cri_timed_out: whether the containers are unknown because listing them took too long.
         etcd: the local member's own `status` and `members`, or an `error`.
         haproxy: HAProxy's statistics, as CSV.
-        drift: how the node differs from what labtool deployed (labtool.drift.node_probe).
+        drift: how the node differs from what labtool deployed (labtool.node_scripts.drift_probe).
         files: the `text` and time of manifests and configuration files, by path. An edited file of
             kubelet flags also has the kubelet's `error` for them.
         paths: the type of each path that those files refer to, such as `directory` or `absent`.

@@ -1,7 +1,8 @@
 """Models which parts of a lab depend on which, so that symptoms can be traced to a cause.
 
 A part is a component on a node, such as etcd on m1, a whole node, or something cluster-wide. For
-example, a static pod needs its node's kubelet. The graph is derived from labtool.plan.components.
+example, a static pod needs its node's kubelet. The graph is derived from
+labtool.model.plan.components.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ import re
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
-from labtool.diagnosis.model import (
+from labtool.diagnosis.root_cause.model import (
     API,
     BALANCER,
     CERTIFICATES,
@@ -25,13 +26,13 @@ from labtool.diagnosis.model import (
     SCHEDULER,
     Part,
 )
-from labtool.pki.user_access import SHELL_ADMIN
-from labtool.plan import runtimes
-from labtool.plan.cni import NETWORKS
-from labtool.plan.components import CLUSTER, Component, Role, RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec.quorum import quorum_size
+from labtool.model.pki.user_access import SHELL_ADMIN
+from labtool.model.plan import runtimes
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.plan.components import CLUSTER, Component, Role, RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.quorum import quorum_size
 
 # Lowest layer first. If two parts are broken, the lower one is analysed first.
 LAYERS = (

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterator
 
-from labtool.diagnosis.model import API, BALANCER, DNS, ETCD, KUBELET, PROXY
-from labtool.diagnosis.observation import Json
-from labtool.diagnosis.parts import HOME_CERTIFICATE, kubeconfigs, pod_pattern
-from labtool.drift.reports import installed_files
-from labtool.plan.components import CLUSTER, KUBELET_PORT, STATS_PORT, Role, RunsAs
-from labtool.plan.node import API_PORT, CLIENT_PORT, PEER_PORT, Node
-from labtool.plan.topology import Topology
-from labtool.spec.networks import IPV4, host_port
+from labtool.diagnosis.drift.reports import installed_files
+from labtool.diagnosis.root_cause.model import API, BALANCER, DNS, ETCD, KUBELET, PROXY
+from labtool.diagnosis.root_cause.observation import Json
+from labtool.diagnosis.root_cause.parts import HOME_CERTIFICATE, kubeconfigs, pod_pattern
+from labtool.model.plan.components import CLUSTER, KUBELET_PORT, STATS_PORT, Role, RunsAs
+from labtool.model.plan.node import API_PORT, CLIENT_PORT, PEER_PORT, Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import IPV4, host_port
 
 _OWN_CHAINS = ("KUBE-", "DOCKER", "LABTOOL", "labtool", "cali", "CNI-")
 _OWN_TABLES = ("kube-", "labtool", "docker-")

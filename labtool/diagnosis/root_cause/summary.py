@@ -6,12 +6,12 @@ import csv
 import io
 from http import HTTPStatus
 
-from labtool.diagnosis.model import API
-from labtool.diagnosis.observation import Json, NodeFacts, Observation
-from labtool.etcd_client.responses import Status
-from labtool.plan.components import CONTROL_PLANE
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.clients.etcd.responses import Status
+from labtool.diagnosis.root_cause.model import API
+from labtool.diagnosis.root_cause.observation import Json, NodeFacts, Observation
+from labtool.model.plan.components import CONTROL_PLANE
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 
 NO_RESPONSE, NO_LEADER = "no answer", "no leader"
 # A component that rejects the anonymous health request is nevertheless serving.

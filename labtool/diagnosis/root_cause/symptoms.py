@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from labtool.diagnosis import summary, upstream_errors
-from labtool.diagnosis.model import (
+from labtool.diagnosis.root_cause import summary, upstream_errors
+from labtool.diagnosis.root_cause.model import (
     ADMISSION,
     API,
     BALANCER,
@@ -27,13 +27,20 @@ from labtool.diagnosis.model import (
     Symptom,
     Weight,
 )
-from labtool.diagnosis.observation import RUNNING, ApiFacts, Instance, Json, NodeFacts, Observation
-from labtool.diagnosis.parts import kubeconfigs, pod_pattern
-from labtool.plan import runtimes
-from labtool.plan.components import ELECTED, Component, RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec.networks import host_port
+from labtool.diagnosis.root_cause.observation import (
+    RUNNING,
+    ApiFacts,
+    Instance,
+    Json,
+    NodeFacts,
+    Observation,
+)
+from labtool.diagnosis.root_cause.parts import kubeconfigs, pod_pattern
+from labtool.model.plan import runtimes
+from labtool.model.plan.components import ELECTED, Component, RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import host_port
 
 _STARTING, _START_SECONDS = "has just started, and is not ready yet", 15
 # How long a restarted component may take to pass its probes, or to take over an expired Lease.

@@ -13,8 +13,8 @@ from contextlib import suppress
 from http import HTTPStatus
 from typing import Any
 
-from labtool.diagnosis.model import ADMISSION, API, Kind, Part
-from labtool.diagnosis.observation import Instance
+from labtool.diagnosis.root_cause.model import ADMISSION, API, Kind, Part
+from labtool.diagnosis.root_cause.observation import Instance
 
 # A lasting error is logged again within this time. Those right after a start are usually transient.
 _RECENT_SECONDS, _START_SECONDS = 50, 8

@@ -6,8 +6,8 @@ import ipaddress
 from collections.abc import Iterable, Sequence
 from urllib.parse import urlsplit
 
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 
 
 def etcd_member(topology: Topology, api_node: str, endpoints: Sequence[str]) -> str:

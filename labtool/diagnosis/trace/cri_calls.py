@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from labtool.plan.runtimes import CONTAINERD, CRI_O
+from labtool.model.plan.runtimes import CONTAINERD, CRI_O
 
 _METHODS = "RunPodSandbox|PullImage|CreateContainer|StartContainer"
 # Each captures the time and the message.

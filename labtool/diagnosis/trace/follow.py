@@ -12,12 +12,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 
+from labtool.diagnosis.api import Api, Json, message_of, resource_path
+from labtool.diagnosis.trace.recorder import Recorder
+from labtool.diagnosis.workloads import controllers, pods, services
+from labtool.diagnosis.workloads.facts import Facts, Reader
+from labtool.diagnosis.workloads.link import Link, State, follow
 from labtool.errors import LabtoolError
-from labtool.observe.api import Api, Json, message_of, resource_path
-from labtool.observe.trace.recorder import Recorder
-from labtool.observe.workloads import controllers, pods, services
-from labtool.observe.workloads.facts import Facts, Reader
-from labtool.observe.workloads.link import Link, State, follow
 from labtool.wait import poll
 
 # How long an error must persist: a missing service account or volume often appears in a moment.

@@ -5,8 +5,8 @@ The etcd watch shows when the pod was written. These versions show what each wri
 
 from __future__ import annotations
 
-from labtool.observe.api import Api, Json, resource_path
-from labtool.observe.trace.recorder import etcd_key
+from labtool.diagnosis.api import Api, Json, resource_path
+from labtool.diagnosis.trace.recorder import etcd_key
 
 # A pod that waits for a node can be written many times.
 _MAX_VERSIONS = 20

@@ -6,10 +6,10 @@ import json
 import secrets
 from typing import IO, Any
 
+from labtool.diagnosis.api import Json
 from labtool.errors import UsageError
-from labtool.observe.api import Json
-from labtool.plan.topology import Topology
-from labtool.spec import versions, yaml_file
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import versions, yaml_file
 
 WORKLOADS = ("Pod", "Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job")
 

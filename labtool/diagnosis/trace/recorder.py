@@ -13,15 +13,15 @@ from datetime import datetime
 from typing import Any
 
 from labtool import parallel
+from labtool.clients.etcd.metrics import Metrics
+from labtool.clients.nodes.agent import Agent
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.diagram.monitor import node_states
+from labtool.diagnosis.diagram.snapshot import RUNNING
+from labtool.diagnosis.trace import attribution
 from labtool.errors import ProviderError
-from labtool.etcd_client.metrics import Metrics
-from labtool.machines import Provider
-from labtool.observe.agent import Agent
-from labtool.observe.api import Json
-from labtool.observe.monitor import node_states
-from labtool.observe.snapshot import RUNNING
-from labtool.observe.trace import attribution
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 ATTEMPT_METRIC = "scheduler_scheduling_algorithm_duration_seconds"
 

@@ -11,17 +11,17 @@ from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
 
 from labtool.console import Console
+from labtool.diagnosis.api import Api, Json, resource_path
+from labtool.diagnosis.diagram.monitor import lease_holders
+from labtool.diagnosis.trace import history
+from labtool.diagnosis.trace.follow import Follower, Obstacle, Progress
+from labtool.diagnosis.trace.recorder import Recorder
+from labtool.diagnosis.trace.timeline import Step, Timeline, milliseconds
+from labtool.diagnosis.trace.workload import Workload
+from labtool.diagnosis.workloads.reader import LabReader
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.observe.api import Api, Json, resource_path
-from labtool.observe.monitor import lease_holders
-from labtool.observe.trace import history
-from labtool.observe.trace.follow import Follower, Obstacle, Progress
-from labtool.observe.trace.recorder import Recorder
-from labtool.observe.trace.timeline import Step, Timeline, milliseconds
-from labtool.observe.trace.workload import Workload
-from labtool.observe.workloads.reader import LabReader
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 from labtool.wait import poll
 
 # An admission webhook may take up to 30 s.

@@ -13,13 +13,13 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from http import HTTPStatus
 
-from labtool.etcd_client.metrics import Metrics
-from labtool.observe.api import Json
-from labtool.observe.trace import cri_calls
-from labtool.observe.trace.follow import Obstacle, Progress
-from labtool.observe.trace.recorder import ATTEMPT_METRIC, Evidence, etcd_key, timestamp
-from labtool.observe.workloads.link import Crash
-from labtool.plan.runtimes import CONTAINERD, CRI_O
+from labtool.clients.etcd.metrics import Metrics
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.trace import cri_calls
+from labtool.diagnosis.trace.follow import Obstacle, Progress
+from labtool.diagnosis.trace.recorder import ATTEMPT_METRIC, Evidence, etcd_key, timestamp
+from labtool.diagnosis.workloads.link import Crash
+from labtool.model.plan.runtimes import CONTAINERD, CRI_O
 
 _KCM = "kube-controller-manager"
 _STEPS = {

@@ -7,8 +7,8 @@ import time
 from dataclasses import dataclass
 from http import HTTPStatus
 
+from labtool.diagnosis.api import Api, Json, message_of, resource_path
 from labtool.errors import LabtoolError, UsageError
-from labtool.observe.api import Api, Json, message_of, resource_path
 
 ANNOTATION = "labtool/trace"
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.workloads import claims, controllers, ingresses, network, pods, services
+from labtool.diagnosis.workloads.facts import Facts, Reader
+from labtool.diagnosis.workloads.link import Link, Links, follow
 from labtool.errors import UsageError
-from labtool.observe.api import Json
-from labtool.observe.workloads import claims, controllers, ingresses, network, pods, services
-from labtool.observe.workloads.facts import Facts, Reader
-from labtool.observe.workloads.link import Link, Links, follow
 
 # The plural of each kind, with the other names that kubectl accepts.
 KINDS = {

@@ -7,10 +7,10 @@ import signal
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labtool.observe.api import Json
-from labtool.observe.workloads import network
-from labtool.observe.workloads.facts import Facts, seconds
-from labtool.observe.workloads.link import (
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.workloads import network
+from labtool.diagnosis.workloads.facts import Facts, seconds
+from labtool.diagnosis.workloads.link import (
     Check,
     Crash,
     Link,

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 
 from labtool.console import counted
-from labtool.observe.api import Json
-from labtool.observe.workloads import pods, scheduling
-from labtool.observe.workloads.facts import Facts
-from labtool.observe.workloads.link import (
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.workloads import pods, scheduling
+from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.link import (
     Check,
     Link,
     Links,

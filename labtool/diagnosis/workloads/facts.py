@@ -7,8 +7,8 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Any
 
-from labtool.observe.api import Json
-from labtool.observe.workloads.link import name_of, namespace_of
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.workloads.link import name_of, namespace_of
 
 # Runs a query, given the name and the arguments of a method of `reader.LabReader`.
 Reader = Callable[..., Any]

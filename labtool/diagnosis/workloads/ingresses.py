@@ -8,11 +8,11 @@ from fnmatch import fnmatchcase
 from http import HTTPStatus
 from urllib.parse import quote
 
-from labtool.observe.api import Json
-from labtool.observe.workloads import network, pods, services
-from labtool.observe.workloads.facts import Facts, node_of
-from labtool.observe.workloads.labels import labels_of
-from labtool.observe.workloads.link import (
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.workloads import network, pods, services
+from labtool.diagnosis.workloads.facts import Facts, node_of
+from labtool.diagnosis.workloads.labels import labels_of
+from labtool.diagnosis.workloads.link import (
     Check,
     Link,
     Links,

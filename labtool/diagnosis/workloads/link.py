@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
-from labtool.observe.api import Json
+from labtool.diagnosis.api import Json
 
 _LINE_LENGTH = 1000
 # Color codes and control characters, which a container must not send to the user's terminal.

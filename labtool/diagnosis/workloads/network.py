@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import ipaddress
 
-from labtool.observe.api import Json
-from labtool.observe.workloads import policies
-from labtool.observe.workloads.facts import Facts
-from labtool.observe.workloads.labels import format_labels, labels_of
-from labtool.observe.workloads.link import (
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.workloads import policies
+from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.labels import format_labels, labels_of
+from labtool.diagnosis.workloads.link import (
     Check,
     Link,
     Links,
@@ -20,7 +20,7 @@ from labtool.observe.workloads.link import (
     namespace_of,
     ref,
 )
-from labtool.observe.workloads.policies import Flow
+from labtool.diagnosis.workloads.policies import Flow
 
 _DNS_PORT = 53
 # How long kube-proxy may take to program a change.

@@ -6,10 +6,10 @@ Each request comes from another node, if there is one. kube-proxy exempts a node
 
 from __future__ import annotations
 
-from labtool.observe.api import Json
-from labtool.observe.workloads import network, policies
-from labtool.observe.workloads.facts import Facts, on_node
-from labtool.observe.workloads.link import (
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.workloads import network, policies
+from labtool.diagnosis.workloads.facts import Facts, on_node
+from labtool.diagnosis.workloads.link import (
     Check,
     Link,
     Links,
@@ -20,7 +20,7 @@ from labtool.observe.workloads.link import (
     name_of,
     ref,
 )
-from labtool.observe.workloads.policies import Flow
+from labtool.diagnosis.workloads.policies import Flow
 
 
 def links(facts: Facts, service: Json, port: Json, hosts: set[str], flows: list[Flow]) -> Links:

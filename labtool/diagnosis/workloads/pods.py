@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from labtool.observe.api import Json
-from labtool.observe.workloads import containers, references, scheduling
-from labtool.observe.workloads.facts import Facts
-from labtool.observe.workloads.link import (
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.workloads import containers, references, scheduling
+from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.link import (
     Check,
     Link,
     Links,

@@ -6,10 +6,10 @@ import ipaddress
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from labtool.observe.api import Json
-from labtool.observe.workloads.facts import Facts
-from labtool.observe.workloads.labels import format_selector, labels_of, selects
-from labtool.observe.workloads.link import name_of, namespace_of
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.labels import format_selector, labels_of, selects
+from labtool.diagnosis.workloads.link import name_of, namespace_of
 
 _PEERS = {"Ingress": "from", "Egress": "to"}
 

@@ -7,12 +7,11 @@ import re
 from email.utils import parsedate_to_datetime
 from typing import Any
 
+from labtool.diagnosis.api import Api, Json, resource_path
 from labtool.errors import ProviderError
-from labtool.machines import Provider
-from labtool.node_scripts import loader
-from labtool.observe.api import Api, Json, resource_path
-from labtool.plan.topology import Topology
-from labtool.verify.probing import probe
+from labtool.model.plan.topology import Topology
+from labtool.node_scripts import loader, probe
+from labtool.provision.providers import Provider
 
 _GROUPS = {
     "apps/v1": ("deployments", "replicasets", "statefulsets", "daemonsets"),

@@ -5,10 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from labtool.observe.api import Json
-from labtool.observe.workloads import claims, containers
-from labtool.observe.workloads.facts import Facts
-from labtool.observe.workloads.link import Check, Link, Links, State, kubectl, listed, namespace_of
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.workloads import claims, containers
+from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.link import (
+    Check,
+    Link,
+    Links,
+    State,
+    kubectl,
+    listed,
+    namespace_of,
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,11 +7,11 @@ from decimal import Decimal
 
 from lightkube.utils.quantity import parse_quantity
 
-from labtool.observe.api import Json
-from labtool.observe.workloads import claims, references
-from labtool.observe.workloads.facts import Facts
-from labtool.observe.workloads.labels import format_labels, format_selector, labels_of, selects
-from labtool.observe.workloads.link import (
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.workloads import claims, references
+from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.labels import format_labels, format_selector, labels_of, selects
+from labtool.diagnosis.workloads.link import (
     Check,
     Link,
     Links,

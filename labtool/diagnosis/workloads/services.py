@@ -8,11 +8,11 @@ from contextlib import suppress
 from dataclasses import replace
 
 from labtool.console import counted
-from labtool.observe.api import Json
-from labtool.observe.workloads import controllers, network, node_ports, pods, policies
-from labtool.observe.workloads.facts import Facts, node_of
-from labtool.observe.workloads.labels import format_labels, labels_of
-from labtool.observe.workloads.link import (
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.workloads import controllers, network, node_ports, pods, policies
+from labtool.diagnosis.workloads.facts import Facts, node_of
+from labtool.diagnosis.workloads.labels import format_labels, labels_of
+from labtool.diagnosis.workloads.link import (
     Check,
     Link,
     Links,
@@ -24,7 +24,7 @@ from labtool.observe.workloads.link import (
     namespace_of,
     ref,
 )
-from labtool.observe.workloads.policies import Flow
+from labtool.diagnosis.workloads.policies import Flow
 
 # Each pod costs a request from its node, so only this many pods of a Service are checked.
 _MAX_PODS = 10

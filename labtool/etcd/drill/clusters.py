@@ -13,15 +13,16 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtool.console import Console
-from labtool.etcd.drill import local, timed_faults
-from labtool.etcd.drill.deployment import Deployment, upgraded, version
-from labtool.etcd.drill.injector import SETTLE_SECONDS, FaultInjector, wait_until_ready
-from labtool.etcd.drill.lab_injector import REPAIR_SECONDS, LabInjector
-from labtool.etcd.drill.local_injector import LocalInjector, Upgrade
+from labtool.etcd.drill.injectors import local
+from labtool.etcd.drill.injectors.injector import SETTLE_SECONDS, FaultInjector, wait_until_ready
+from labtool.etcd.drill.injectors.lab_injector import REPAIR_SECONDS, LabInjector
+from labtool.etcd.drill.injectors.local_injector import LocalInjector, Upgrade
 from labtool.etcd.drill.runner import Options
-from labtool.machines import Provider, guests
-from labtool.plan.topology import Topology
-from labtool.state import operations
+from labtool.etcd.drill.settings.deployment import Deployment, upgraded, version
+from labtool.model.plan.topology import Topology
+from labtool.model.state import operations
+from labtool.operations import timed_faults
+from labtool.provision.providers import Provider, guests
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,16 +15,16 @@ from typing import Any
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.etcd.drill import runner
-from labtool.etcd.drill.deployment import Deployment
-from labtool.etcd.drill.drill_result import DrillResult
+from labtool.etcd.drill.checkers.linearizability import Verdict
 from labtool.etcd.drill.faults import Fault
-from labtool.etcd.drill.injector import FaultInjector
-from labtool.etcd.drill.linearizability import Verdict
+from labtool.etcd.drill.injectors.injector import FaultInjector
+from labtool.etcd.drill.reports.drill_result import DrillResult
 from labtool.etcd.drill.runner import Options
-from labtool.etcd.drill.sites import Sites
+from labtool.etcd.drill.settings.deployment import Deployment
+from labtool.etcd.drill.settings.sites import Sites
 from labtool.etcd.drill.timing import Timing
 
-# A stage provides a healthy cluster that runs with the given settings (see stages.py).
+# A stage provides a healthy cluster that runs with the given settings (see clusters.py).
 Stage = Callable[[Deployment], AbstractContextManager[FaultInjector]]
 
 

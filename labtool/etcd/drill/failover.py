@@ -6,10 +6,10 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 
+from labtool.clients.etcd.cluster_status import inspect_cluster
 from labtool.errors import LabtoolError
-from labtool.etcd.drill.injector import FaultContext, FaultInjector, slowdown
-from labtool.etcd.health.observe import inspect_cluster
-from labtool.spec.quorum import quorum_size
+from labtool.etcd.drill.injectors.injector import FaultContext, FaultInjector, slowdown
+from labtool.model.spec.quorum import quorum_size
 from labtool.wait import poll
 
 

@@ -13,26 +13,33 @@ from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
 from dataclasses import dataclass
 
+from labtool.clients.etcd.cluster_status import inspect_cluster
+from labtool.clients.etcd.responses import Hash
 from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.etcd import known_bugs
-from labtool.etcd.drill import drill_result, leadership, store_checks, violations, watch_checks
-from labtool.etcd.drill.drill_result import ClientStats, DrillResult, FaultResult, RoundTrip
+from labtool.etcd.drill.checkers import store_checks, violations, watch_checks
+from labtool.etcd.drill.checkers.judge import judge
+from labtool.etcd.drill.checkers.observations import Observations
 from labtool.etcd.drill.failover import NoEffectError, OutageError
 from labtool.etcd.drill.faults import Fault, move_leader
-from labtool.etcd.drill.injector import SETTLE_SECONDS, FaultInjector, slowdown, wait_until_ready
-from labtool.etcd.drill.judge import judge
-from labtool.etcd.drill.leadership import LeaderTerm, longest_gap
-from labtool.etcd.drill.ledger import DataLossError
-from labtool.etcd.drill.local_faults import disposable
-from labtool.etcd.drill.observations import Observations
-from labtool.etcd.drill.sites import Sites
-from labtool.etcd.drill.store_workload import StoreWorkload
-from labtool.etcd.drill.watching import Watcher
-from labtool.etcd.drill.workload import Workload, key_prefix
+from labtool.etcd.drill.faults.local_faults import disposable
+from labtool.etcd.drill.injectors.injector import (
+    SETTLE_SECONDS,
+    FaultInjector,
+    slowdown,
+    wait_until_ready,
+)
+from labtool.etcd.drill.reports import drill_result
+from labtool.etcd.drill.reports.drill_result import ClientStats, DrillResult, FaultResult, RoundTrip
+from labtool.etcd.drill.settings.sites import Sites
+from labtool.etcd.drill.workloads import leadership
+from labtool.etcd.drill.workloads.leadership import LeaderTerm, longest_gap
+from labtool.etcd.drill.workloads.ledger import DataLossError
+from labtool.etcd.drill.workloads.store_workload import StoreWorkload
+from labtool.etcd.drill.workloads.watching import Watcher
+from labtool.etcd.drill.workloads.workload import Workload, key_prefix
 from labtool.etcd.health.evidence import hashes
-from labtool.etcd.health.observe import inspect_cluster
-from labtool.etcd_client.responses import Hash
 from labtool.wait import poll, retry
 
 # The fault-free time before the first fault and after each one, for comparison.

@@ -1,11 +1,9 @@
 """Inspects an etcd cluster for `labtool etcd status`, and checks it for `labtool etcd check`.
 
-observe.py           queries every member
-quorum.py            decides whether the cluster has a quorum
 overview.py          builds the status table
 evidence.py          collects the input of the checks
 checks/              defines the checks; finding.py defines their results
 inventory_target.py  reaches an existing cluster over SSH
-node_facts.py        reads flags and files from nodes, using node_probe.py
+node_facts.py        reads flags and files from nodes
 check_report.py      writes the results as JSON, JUnit XML and HTML
 """

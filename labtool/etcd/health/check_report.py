@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from labtool.clients.etcd.quorum import quorum
 from labtool.etcd import reporting
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Check, Finding, Level
-from labtool.etcd.health.quorum import quorum
 from labtool.etcd.reporting import Case
 
 _WORST_FIRST = (Level.FAILED, Level.WARNING, Level.OK, Level.SKIPPED)

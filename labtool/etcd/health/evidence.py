@@ -15,16 +15,16 @@ from typing import TypeVar
 from cryptography import x509
 
 from labtool import parallel
-from labtool.certs.observe import parse_certificates
+from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
+from labtool.clients.etcd.responses import Hash
+from labtool.clients.etcd.target import Target
+from labtool.clients.etcd.tls import PortProbe
 from labtool.errors import LabtoolError
-from labtool.etcd.backup.snapshot_check import TrialRestore, trial_restore
 from labtool.etcd.health import node_facts
 from labtool.etcd.health.inventory_target import Nodes
 from labtool.etcd.health.node_facts import NodeFacts
-from labtool.etcd.health.observe import ClusterStatus, MemberStatus, inspect_cluster
-from labtool.etcd.target import Target
-from labtool.etcd_client.responses import Hash
-from labtool.etcd_client.tls import PortProbe
+from labtool.operations.certs.inspection import parse_certificates
+from labtool.operations.etcd.backup.snapshot_check import TrialRestore, trial_restore
 
 # How many times to query members that are lagging or compacting.
 TRIES = 3

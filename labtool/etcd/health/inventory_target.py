@@ -17,20 +17,20 @@ from pathlib import Path
 import httpx2
 
 from labtool import parallel, process
+from labtool.clients.etcd.credentials import ClientTLS
+from labtool.clients.etcd.target import NodeRelay, Target
+from labtool.clients.etcd.tls import PortProbe
+from labtool.clients.nodes.remote_call import Python, call
 from labtool.errors import LabtoolError
-from labtool.etcd.health import node_facts, node_probe
+from labtool.etcd.health import node_facts
 from labtool.etcd.health.node_facts import ZONE_LABEL, NodeFacts
-from labtool.etcd.remote_call import Python, call
-from labtool.etcd.target import NodeRelay, Target
-from labtool.etcd_client import port_probe
-from labtool.etcd_client.credentials import ClientTLS
-from labtool.etcd_client.tls import PortProbe
-from labtool.machines.remote import ansible_inventory, connection, ssh_config
-from labtool.machines.remote.ansible_inventory import Host
-from labtool.machines.remote.groups import describe_unused
-from labtool.machines.remote.layout import MissingRoleError
+from labtool.model.plan.components import Role
+from labtool.node_scripts import etcd_probe, port_probe
 from labtool.node_scripts.loader import PYTHON
-from labtool.plan.components import Role
+from labtool.provision.providers.remote import ansible_inventory, connection, ssh_config
+from labtool.provision.providers.remote.ansible_inventory import Host
+from labtool.provision.providers.remote.groups import describe_unused
+from labtool.provision.providers.remote.layout import MissingRoleError
 
 
 class Nodes(NodeRelay):
@@ -54,7 +54,7 @@ class Nodes(NodeRelay):
         url, body = str(request.url), request.read().decode()
         node, seconds = self._origin(url), request.extensions["timeout"]["read"]
         python = self._pythons[node.name]
-        reply = call(python, node_probe.request, url, body, node.credentials, seconds)
+        reply = call(python, etcd_probe.request, url, body, node.credentials, seconds)
         if "error" in reply:
             raise httpx2.ReadError(f"{reply['error']} (from {node.name})")
         return httpx2.Response(

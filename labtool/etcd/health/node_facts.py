@@ -1,7 +1,7 @@
 """Collects the flags and files of the etcd, API server and kubelet running on a node.
 
 `labtool etcd check` needs these facts, which etcd's API does not expose. They are read by running
-functions of node_probe.py on the node.
+functions of etcd_probe.py on the node.
 """
 
 from __future__ import annotations
@@ -14,14 +14,15 @@ import yaml
 from cryptography import x509
 
 from labtool import parallel
-from labtool.certs.observe import parse_certificates
+from labtool.clients.nodes import remote_call
+from labtool.clients.nodes.remote_call import Python, call
 from labtool.errors import LabtoolError
-from labtool.etcd import remote_call, settings
-from labtool.etcd.health import node_probe
-from labtool.etcd.remote_call import Python, call
-from labtool.machines import Provider
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.etcd import settings
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.node_scripts import etcd_probe
+from labtool.operations.certs.inspection import parse_certificates
+from labtool.provision.providers import Provider
 
 ZONE_LABEL = "topology.kubernetes.io/zone"
 
@@ -119,7 +120,7 @@ def collect(python: Python, known: NodeFacts, *, audit: bool = False) -> NodeFac
     Raises:
         ProviderError: the node could not be inspected.
     """
-    processes = call(python, node_probe.processes)
+    processes = call(python, etcd_probe.processes)
     present = {*processes["running"], *processes["manifests"]}
     etcd, api, kubelet = (
         _Process(processes["running"].get(name, {}))
@@ -128,7 +129,7 @@ def collect(python: Python, known: NodeFacts, *, audit: bool = False) -> NodeFac
     if etcd.proc:
         etcd.flags = {"name": "default"} | settings.from_environment(etcd.environment) | etcd.flags
     if config := etcd.path("config-file"):  # etcd then ignores flags and environment
-        content = _mapping(call(python, node_probe.text, config))
+        content = _mapping(call(python, etcd_probe.text, config))
         etcd.flags = {"name": "default"} | settings.from_config(content)
     # Each job names a function of node_probe and its arguments. Jobs with an empty argument are
     # skipped.
@@ -141,7 +142,7 @@ def collect(python: Python, known: NodeFacts, *, audit: bool = False) -> NodeFac
     if audit and "etcd" in present and not known.zone:
         node = kubelet.flags.get("hostname-override", processes["hostname"])
         jobs["labels"] = ["labels", kubelet.path("kubeconfig"), node]
-    facts = call(python, node_probe.batch, {key: job for key, job in jobs.items() if all(job)})
+    facts = call(python, etcd_probe.batch, {key: job for key, job in jobs.items() if all(job)})
     return replace(
         known,
         has_member=known.has_member or "etcd" in present,

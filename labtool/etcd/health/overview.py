@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
+from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus
+from labtool.clients.etcd.metrics import Metrics
+from labtool.clients.etcd.quorum import describe, quorum
 from labtool.etcd.health.checks.performance import LIMITS, P99, ROUND_TRIP
-from labtool.etcd.health.observe import ClusterStatus, MemberStatus
-from labtool.etcd.health.quorum import describe, quorum
-from labtool.etcd.quantities import format_duration, format_size
-from labtool.etcd_client.metrics import Metrics
+from labtool.operations.etcd.quantities import format_duration, format_size
 
 # The role of an endpoint that is not part of the cluster with the highest revision.
 FOREIGN_ROLE = "another cluster"

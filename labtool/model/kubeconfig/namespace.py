@@ -15,9 +15,9 @@ from pathlib import Path
 import yaml
 
 from labtool import paths
-from labtool.kubeconfig import user_config
-from labtool.kubeconfig.yamltext import Document
-from labtool.spec.text_file import TextFile
+from labtool.model.kubeconfig import user_config
+from labtool.model.kubeconfig.yamltext import Document
+from labtool.model.spec.text_file import TextFile
 
 Warn = Callable[[str], None]
 

@@ -22,10 +22,10 @@ import yaml
 
 from labtool import paths
 from labtool.errors import LabtoolError
-from labtool.kubeconfig.lock import locked
-from labtool.kubeconfig.yamltext import Document
-from labtool.spec import text_file
-from labtool.spec.text_file import TextFile
+from labtool.model.kubeconfig.lock import locked
+from labtool.model.kubeconfig.yamltext import Document
+from labtool.model.spec import text_file
+from labtool.model.spec.text_file import TextFile
 
 CURRENT_CONTEXT = "current-context"
 _BODY_KEYS = {"clusters": "cluster", "users": "user", "contexts": "context"}

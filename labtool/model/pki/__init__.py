@@ -14,8 +14,8 @@ consumers.py     lists the components that read each file, and whether they relo
 
 from __future__ import annotations
 
-from labtool.pki.cert_specs import CertSpec
-from labtool.pki.files import node_files, write_admin_kubeconfig
-from labtool.pki.store import Pair, Store
+from labtool.model.pki.cert_specs import CertSpec
+from labtool.model.pki.files import node_files, write_admin_kubeconfig
+from labtool.model.pki.store import Pair, Store
 
 __all__ = ["CertSpec", "Pair", "Store", "node_files", "write_admin_kubeconfig"]

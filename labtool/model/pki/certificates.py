@@ -13,8 +13,14 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import NameOID
 
-from labtool.pki.cert_specs import CertSpec
-from labtool.pki.x509_info import missing_names, signed_by, unexpected_names, usage_names, usages
+from labtool.model.pki.cert_specs import CertSpec
+from labtool.model.pki.x509_info import (
+    missing_names,
+    signed_by,
+    unexpected_names,
+    usage_names,
+    usages,
+)
 
 PrivateKey: TypeAlias = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from labtool.pki.cert_specs import KUBELET_PKI, PKI
+from labtool.model.pki.cert_specs import KUBELET_PKI, PKI
 
 _DYNAMIC = "k8s.io/apiserver, pkg/server/dynamiccertificates"
 _CLIENT_GO = "k8s.io/client-go, transport/cert_rotation.go"
@@ -30,7 +30,7 @@ class Use:
     """A component's use of a file.
 
     Attributes:
-        component: its name in labtool.plan.components, or the client `kubectl` or `etcdctl`.
+        component: its name in labtool.model.plan.components, or the client `kubectl` or `etcdctl`.
         reads: whether it reloads the file or needs a restart.
         source: the upstream source for that behaviour.
     """

@@ -10,9 +10,9 @@ from typing import Any
 
 from cryptography import x509
 
-from labtool.kubeconfig import user_config
-from labtool.pki import user_access
-from labtool.pki.cert_specs import (
+from labtool.model.kubeconfig import user_config
+from labtool.model.pki import user_access
+from labtool.model.pki.cert_specs import (
     KUBELET_PKI,
     PKI,
     CertSpec,
@@ -21,12 +21,12 @@ from labtool.pki.cert_specs import (
     kubelet_serving_leaf,
     master_leaves,
 )
-from labtool.pki.certificates import issued_at
-from labtool.pki.kubeconfigs import Names, compose_kubeconfig
-from labtool.pki.rotation import signing_pair
-from labtool.pki.store import Pair, Store
-from labtool.render import NodeFile
-from labtool.spec.networks import host_port
+from labtool.model.pki.certificates import issued_at
+from labtool.model.pki.kubeconfigs import Names, compose_kubeconfig
+from labtool.model.pki.rotation import signing_pair
+from labtool.model.pki.store import Pair, Store
+from labtool.model.render import NodeFile
+from labtool.model.spec.networks import host_port
 
 
 def node_files(store: Store, lab: dict[str, Any], node: dict[str, Any]) -> list[NodeFile]:

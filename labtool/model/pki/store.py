@@ -20,9 +20,8 @@ from pathlib import Path
 
 from filelock import FileLock
 
-from labtool.paths import private_dir, write_private
-from labtool.pki.cert_specs import CertSpec
-from labtool.pki.certificates import (
+from labtool.model.pki.cert_specs import CertSpec
+from labtool.model.pki.certificates import (
     Authority,
     certificate_pem,
     issue,
@@ -32,8 +31,9 @@ from labtool.pki.certificates import (
     public_pem,
     self_signed,
 )
-from labtool.pki.kubeconfigs import Names, compose_kubeconfig
-from labtool.pki.rotation import AUTHORITIES, Rotation, Stage, state_file
+from labtool.model.pki.kubeconfigs import Names, compose_kubeconfig
+from labtool.model.pki.rotation import AUTHORITIES, Rotation, Stage, state_file
+from labtool.paths import private_dir, write_private
 
 _SECRETS, _PREVIOUS_KEYS = "secrets.json", "earlier-encryption-keys"
 

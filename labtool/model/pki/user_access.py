@@ -11,13 +11,13 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from filelock import FileLock
 
+from labtool.model.pki.cert_specs import ADMINS, PKI, CertSpec
+from labtool.model.pki.kubeconfigs import Names, compose_kubeconfig
+from labtool.model.pki.store import Store
+from labtool.model.plan.node import ROLE_LAYOUT
+from labtool.model.render import NodeFile
+from labtool.model.spec import networks
 from labtool.paths import private_dir, write_private
-from labtool.pki.cert_specs import ADMINS, PKI, CertSpec
-from labtool.pki.kubeconfigs import Names, compose_kubeconfig
-from labtool.pki.store import Store
-from labtool.plan.node import ROLE_LAYOUT
-from labtool.render import NodeFile
-from labtool.spec import networks
 
 _SSH = "/etc/ssh/labtool"
 SHELL_ADMIN = CertSpec("/var/lib/labtool/shell-admin", "ca", "kubernetes-admin", ADMINS)

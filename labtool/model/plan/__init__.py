@@ -9,6 +9,8 @@ listeners.py         applies `extra_args` to that table
 sockets.py           socket-activated services on nodes
 cni/                 one module per CNI plugin
 addons/              one module per add-on
+urls.py              the addresses of a node's ports
+host.py              what a plan needs to know about the host
 subnets.py           chooses free node subnets
 skew.py              the version skew policy
 restarted.py         tracks recently restarted nodes

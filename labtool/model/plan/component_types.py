@@ -1,6 +1,7 @@
 """Defines the types that describe a lab's components: where they run, how, and on which ports.
 
-A component is a service such as etcd or the kubelet. `labtool.plan.components` lists them all.
+A component is a service such as etcd or the kubelet. `labtool.model.plan.components` lists them
+all.
 """
 
 from __future__ import annotations

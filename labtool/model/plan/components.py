@@ -13,10 +13,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from labtool.plan import runtimes
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.cni import NETWORKS
-from labtool.plan.component_types import (
+from labtool.model.plan import runtimes
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.plan.component_types import (
     BALANCERS,
     CLUSTER,
     ETCD_NODES,
@@ -29,7 +29,7 @@ from labtool.plan.component_types import (
     Role,
     RunsAs,
 )
-from labtool.plan.node import NODE_PROXY_PORT
+from labtool.model.plan.node import NODE_PROXY_PORT
 
 __all__ = [
     "BALANCERS",

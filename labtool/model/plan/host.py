@@ -1,11 +1,11 @@
-"""Describes the host on which a lab is planned. `labtool.host.host_facts` gathers these facts."""
+"""Describes the host on which a lab is planned. `labtool.provision.host` gathers the facts."""
 
 from __future__ import annotations
 
 import os
 from dataclasses import dataclass
 
-from labtool.spec import networks
+from labtool.model.spec import networks
 
 DOCKER_DNS = "127.0.0.11"
 # Set only in the controller container: the kernel release of the user's host.

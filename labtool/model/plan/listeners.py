@@ -1,7 +1,7 @@
 """Works out where a component listens if the user changed its flags in lab.yaml's `extra_args`.
 
-`labtool.plan.components` lists the default ports and health URLs. They are adjusted here, so that
-commands such as `labtool verify` and `labtool ports` use the real ones.
+`labtool.model.plan.components` lists the default ports and health URLs. They are adjusted here, so
+that commands such as `labtool verify` and `labtool ports` use the real ones.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ import urllib.parse
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from labtool.plan.component_types import KUBELET_PORT, Bind, Component, Port
-from labtool.spec.networks import in_url
+from labtool.model.plan.component_types import KUBELET_PORT, Bind, Component, Port
+from labtool.model.spec.networks import in_url
 
 Flags = Mapping[str, str]
 WILDCARDS = frozenset({"0.0.0.0", "::"})  # noqa: S104 - only compared

@@ -6,8 +6,8 @@ import ipaddress
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from labtool.plan.component_types import Role
-from labtool.spec import networks, node_names
+from labtool.model.plan.component_types import Role
+from labtool.model.spec import networks, node_names
 
 API_PORT = 6443
 # Without a load balancer host, each node proxies this address to all API servers.

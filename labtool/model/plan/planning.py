@@ -11,17 +11,17 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from labtool.errors import UsageError
-from labtool.plan import subnets
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.addons.registry import REGISTRY
-from labtool.plan.components import Role
-from labtool.plan.host import HostFacts, pod_nameservers
-from labtool.plan.node import API_PORT, ROLE_LAYOUT, Node, build_node
-from labtool.plan.topology import Topology, with_initial_cluster
-from labtool.spec import networks, node_names
-from labtool.spec.lab_spec import LabSpec
-from labtool.spec.topology_name import parse_topology
-from labtool.spec.versions import Versions, release
+from labtool.model.plan import subnets
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.addons.registry import REGISTRY
+from labtool.model.plan.components import Role
+from labtool.model.plan.host import HostFacts, pod_nameservers
+from labtool.model.plan.node import API_PORT, ROLE_LAYOUT, Node, build_node
+from labtool.model.plan.topology import Topology, with_initial_cluster
+from labtool.model.spec import networks, node_names
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.topology_name import parse_topology
+from labtool.model.spec.versions import Versions, release
 
 # Roles that expose the API, in order of preference.
 _API_ROLES = (Role.LOAD_BALANCER, Role.MASTER)
@@ -63,7 +63,8 @@ def plan(  # noqa: PLR0913 - the inputs come from different sources
     gateway = ",".join(networks.host_addresses(cidrs, 1))
     topology = Topology(
         name=name,
-        # labtool.lab_ops.addon_change installs and records add-ons once the cluster is ready.
+        # labtool.operations.addons.addon_change installs and records add-ons once the cluster is
+        # ready.
         spec={**spec.model_dump(mode="json"), "kubernetes": spec.release, "addons": []},
         versions=release(spec.release),
         nodes=nodes,
@@ -96,7 +97,8 @@ def _host_address(gateway: str, outside_vm: str) -> str:
 def with_spec(topology: Topology, spec: LabSpec) -> Topology:
     """Apply a new spec to an existing lab, keeping its Kubernetes version and add-ons."""
     sans = api_sans(spec, topology.nodes, topology.api_service_address, topology.virtual_address)
-    # Only an upgrade changes the version, and only labtool.lab_ops.addon_change changes add-ons.
+    # Only an upgrade changes the version, and only labtool.operations.addons.addon_change changes
+    # add-ons.
     preserved = {
         "kubernetes": topology.spec["kubernetes"],
         "addons": [a.name for a in topology.addons],

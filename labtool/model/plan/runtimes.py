@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from labtool.plan.component_types import CLUSTER, Bind, Component, Port, RunsAs
+from labtool.model.plan.component_types import CLUSTER, Bind, Component, Port, RunsAs
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from labtool.spec.versions import minor
+from labtool.model.spec.versions import minor
 
 POLICY = "https://kubernetes.io/releases/version-skew-policy/"
 KUBEADM = "kubeadm, kubernetes/cmd/kubeadm/app/phases/upgrade/policy.go"

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from labtool.plan.addons.registry import NODE_PORT
-from labtool.plan.component_types import CLUSTER, EVERYWHERE, Bind, Component, Port, RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec.networks import host_port
-from labtool.spec.settings import Registry
+from labtool.model.plan.addons.registry import NODE_PORT
+from labtool.model.plan.component_types import CLUSTER, EVERYWHERE, Bind, Component, Port, RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import host_port
+from labtool.model.spec.settings import Registry
 
 # `check` is the prefix of a component's `labtool verify` check IDs, and `where` is its unit file.
 _SSH = Component(

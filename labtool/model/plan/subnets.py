@@ -6,9 +6,9 @@ import ipaddress
 from collections.abc import Iterable
 
 from labtool.errors import PreflightError
-from labtool.plan.host import HostFacts
-from labtool.spec import networks
-from labtool.spec.lab_spec import LabSpec
+from labtool.model.plan.host import HostFacts
+from labtool.model.spec import networks
+from labtool.model.spec.lab_spec import LabSpec
 
 # Private address space (RFC 1918, RFC 4193) in order of preference, and the size of a node subnet.
 # Home and office networks, which a laptop may join later, favor the low end of each block.

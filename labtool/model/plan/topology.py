@@ -1,6 +1,6 @@
 """Defines `Topology`, the complete plan of a lab.
 
-labtool.plan.planning builds it before anything is created, and other code only reads it. Its
+labtool.model.plan.planning builds it before anything is created, and other code only reads it. Its
 addresses are static, which lets the cluster survive restarts.
 """
 
@@ -12,14 +12,14 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
 from labtool.errors import PreflightError
-from labtool.plan import capabilities
-from labtool.plan.addons import ADD_ONS, AddOn
-from labtool.plan.capabilities import Capabilities
-from labtool.plan.cni import NETWORKS, PodNetwork
-from labtool.plan.components import CLUSTER, COMPONENTS, Component, Role
-from labtool.plan.host import in_controller
-from labtool.plan.listeners import configured
-from labtool.plan.node import (
+from labtool.model.plan import capabilities
+from labtool.model.plan.addons import ADD_ONS, AddOn
+from labtool.model.plan.capabilities import Capabilities
+from labtool.model.plan.cni import NETWORKS, PodNetwork
+from labtool.model.plan.components import CLUSTER, COMPONENTS, Component, Role
+from labtool.model.plan.host import in_controller
+from labtool.model.plan.listeners import configured
+from labtool.model.plan.node import (
     API_PORT,
     CLIENT_PORT,
     NODE_PROXY_ENDPOINT,
@@ -27,12 +27,12 @@ from labtool.plan.node import (
     client_url,
     initial_cluster,
 )
-from labtool.plan.runtimes import CONTAINERD, CRI_O, RUNTIMES, Runtime
-from labtool.spec import ipvs, networks, node_names
-from labtool.spec.versions import Versions
+from labtool.model.plan.runtimes import CONTAINERD, CRI_O, RUNTIMES, Runtime
+from labtool.model.spec import ipvs, networks, node_names
+from labtool.model.spec.versions import Versions
 
 if TYPE_CHECKING:
-    from labtool.spec.vm import Vm
+    from labtool.model.spec.vm import Vm
 
 # The format version of a stored topology.
 SCHEMA = 1
@@ -47,8 +47,8 @@ class Topology:
     """A lab's nodes, addresses and settings. `as_dict` and `from_dict` serialize it.
 
     In a dual-stack lab, `subnet`, `gateway`, `pod_cidr` and `service_cidr` each hold two
-    comma-separated values, primary first (see labtool.spec.networks). All other addresses are in
-    the primary IP family.
+    comma-separated values, primary first (see labtool.model.spec.networks). All other addresses are
+    in the primary IP family.
 
     Attributes:
         spec: the user's configuration, with defaults filled in.
@@ -155,7 +155,7 @@ class Topology:
     @property
     def vm(self) -> Vm:
         """The `vm` section of lab.yaml."""
-        from labtool.spec.vm import Vm
+        from labtool.model.spec.vm import Vm
 
         return Vm.model_construct(**self.spec.get("vm", {}))
 
@@ -390,7 +390,7 @@ class Topology:
             for c in COMPONENTS
             if node.role in c.roles and c.name not in absent
         )
-        from labtool.spec.component_config import effective_flags
+        from labtool.model.spec.component_config import effective_flags
 
         extra_args = effective_flags(self.spec)
         return tuple(configured(c.for_families(self.families), extra_args) for c in present)
@@ -408,7 +408,7 @@ class Topology:
 
     def default_taints(self, node: Node) -> tuple[str, ...]:
         """Return the taints of a node for which lab.yaml lists none."""
-        from labtool.spec.node_settings import CONTROL_PLANE_TAINT
+        from labtool.model.spec.node_settings import CONTROL_PLANE_TAINT
 
         dedicated = node.role is Role.MASTER and self.workers and not node.schedulable
         return (CONTROL_PLANE_TAINT,) if dedicated else ()
@@ -427,7 +427,7 @@ class Topology:
 
     def immutable_fields(self) -> dict[str, Any]:
         """Return the fields that cannot change after the lab is created, as plain data."""
-        from labtool.spec import settings
+        from labtool.model.spec import settings
 
         data: dict[str, Any] = json.loads(self.as_json())
         # Upgrades change the versions, `labtool node` changes the nodes, and moving the host to

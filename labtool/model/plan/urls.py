@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from labtool.plan.components import Bind, Port
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec.networks import IPV4, LOOPBACK, in_url
+from labtool.model.plan.components import Bind, Port
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import IPV4, LOOPBACK, in_url
 
 
 def port(topology: Topology, node: Node, default: int) -> Port | None:

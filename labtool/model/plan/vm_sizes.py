@@ -6,11 +6,11 @@ import math
 import os
 from dataclasses import dataclass
 
-from labtool.host import kvm
-from labtool.plan.component_types import CLUSTER, Role
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec.lab_spec import LabSpec
+from labtool.model.plan import kvm
+from labtool.model.plan.component_types import CLUSTER, Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.lab_spec import LabSpec
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,6 @@
 """The add-on names that lab.yaml accepts, including presets, aliases and retired projects.
 
-`labtool.plan.addons` describes how each add-on runs.
+`labtool.model.plan.addons` describes how each add-on runs.
 """
 
 from __future__ import annotations

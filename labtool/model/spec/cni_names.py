@@ -1,4 +1,4 @@
-"""The CNI plugins that lab.yaml accepts. `labtool.plan.cni` describes how each one runs."""
+"""The CNI plugins that lab.yaml accepts. `labtool.model.plan.cni` describes how each one runs."""
 
 from __future__ import annotations
 

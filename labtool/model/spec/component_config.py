@@ -15,8 +15,8 @@ from typing import Annotated, Any, TypeAlias
 
 from pydantic import AfterValidator, Field
 
-from labtool.spec import component_fields
-from labtool.spec.settings import stringify
+from labtool.model.spec import component_fields
+from labtool.model.spec.settings import stringify
 
 # The kubelet settings that labtool's probes and checks depend on, and their equivalent flags.
 KUBELET_FLAGS = {

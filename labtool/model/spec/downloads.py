@@ -14,7 +14,7 @@ from typing import Annotated, Any, Literal
 from pydantic import AfterValidator, Field, ValidationError
 
 from labtool.errors import UsageError
-from labtool.spec.fields import ReadableFile, Strict
+from labtool.model.spec.fields import ReadableFile, Strict
 
 # The environment variable for each field.
 _VARIABLES = {

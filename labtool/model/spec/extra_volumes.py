@@ -8,7 +8,7 @@ from typing import Annotated, Literal, TypeAlias
 
 from pydantic import AfterValidator, Field
 
-from labtool.spec.fields import Strict
+from labtool.model.spec.fields import Strict
 
 
 def _path(value: str) -> str:

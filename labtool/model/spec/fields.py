@@ -14,7 +14,7 @@ from typing import Annotated, Any, Literal, TypeAlias, get_args, get_origin
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, ValidationInfo, model_validator
 
-from labtool.spec import yaml_file
+from labtool.model.spec import yaml_file
 
 _GROUP_AND_OTHERS = stat.S_IRWXG | stat.S_IRWXO
 

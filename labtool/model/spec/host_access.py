@@ -15,8 +15,8 @@ from typing import Annotated, Any, Literal, TypeAlias
 from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo
 
 from labtool.errors import PreflightError
-from labtool.spec import node_names
-from labtool.spec.fields import Strict, absolute
+from labtool.model.spec import node_names
+from labtool.model.spec.fields import Strict, absolute
 
 # A mount on or above one of these would hide files that the node needs.
 _SYSTEM_PATHS = (

@@ -14,11 +14,18 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from labtool.spec import kind_containerd, kind_gates, kind_kubeadm, kind_patches, names, versions
-from labtool.spec.kind_schema import WILDCARDS, KindConfig, Networking, Node, Patched
-from labtool.spec.kind_translation import Field, Translation
-from labtool.spec.topology_name import NODES_MAX
-from labtool.spec.validation_errors import Positions, format_error
+from labtool.model.spec import (
+    kind_containerd,
+    kind_gates,
+    kind_kubeadm,
+    kind_patches,
+    names,
+    versions,
+)
+from labtool.model.spec.kind_schema import WILDCARDS, KindConfig, Networking, Node, Patched
+from labtool.model.spec.kind_translation import Field, Translation
+from labtool.model.spec.topology_name import NODES_MAX
+from labtool.model.spec.validation_errors import Positions, format_error
 
 _IMAGE = re.compile(r"(?:.+/)?kindest/node:(v[\d.]+)(?:@sha256:\w+)?")
 _PROXY_MODES = ("iptables", "ipvs", "nftables", "none")

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import PurePosixPath
 from typing import Any
 
-from labtool.spec.kind_translation import LAB_NAME, Field, Translation
+from labtool.model.spec.kind_translation import LAB_NAME, Field, Translation
 
 # The CRI plugin's names in configuration versions 1, 2 and 3.
 _CRI = {

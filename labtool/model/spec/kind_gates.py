@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from labtool.spec.kind_translation import Field, Translation
+from labtool.model.spec.kind_translation import Field, Translation
 
 # Gates that older files commonly enable. Their features are stable, and no supported version
 # starts with the gate.

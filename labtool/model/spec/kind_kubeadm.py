@@ -10,12 +10,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from labtool.spec import kind_gates
-from labtool.spec.fields import merged
-from labtool.spec.kind_patches import Patch
-from labtool.spec.kind_translation import Field, Translation
-from labtool.spec.node_settings import CONTROL_PLANE_TAINT, pairs, split
-from labtool.spec.settings import stringify
+from labtool.model.spec import kind_gates
+from labtool.model.spec.fields import merged
+from labtool.model.spec.kind_patches import Patch
+from labtool.model.spec.kind_translation import Field, Translation
+from labtool.model.spec.node_settings import CONTROL_PLANE_TAINT, pairs, split
+from labtool.model.spec.settings import stringify
 
 FIRST_NODE = "m1"
 _JOIN = "JoinConfiguration"

@@ -9,9 +9,9 @@ from typing import Any
 
 import yaml
 
-from labtool.spec import yaml_file
-from labtool.spec.kind_translation import Field, Translation
-from labtool.spec.validation_errors import record_positions
+from labtool.model.spec import yaml_file
+from labtool.model.spec.kind_translation import Field, Translation
+from labtool.model.spec.validation_errors import record_positions
 
 
 @dataclass(frozen=True, slots=True)

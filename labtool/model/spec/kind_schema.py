@@ -7,9 +7,9 @@ from typing import Annotated, Any, Literal, TypeAlias
 
 from pydantic import BeforeValidator, Field, StringConstraints
 
-from labtool.spec.fields import Strict
-from labtool.spec.host_access import NodePath, PortNumber
-from labtool.spec.kind_containerd import UNSUPPORTED
+from labtool.model.spec.fields import Strict
+from labtool.model.spec.host_access import NodePath, PortNumber
+from labtool.model.spec.kind_containerd import UNSUPPORTED
 
 WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 - only compared
 

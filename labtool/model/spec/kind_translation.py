@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
-from labtool.spec.validation_errors import Positions, position_of
+from labtool.model.spec.validation_errors import Positions, position_of
 
 # The path of a field, such as ("nodes", "0", "image").
 Field: TypeAlias = tuple[str, ...]

@@ -17,7 +17,7 @@ from pydantic import (
     model_validator,
 )
 
-from labtool.spec import (
+from labtool.model.spec import (
     addon_names,
     cni_names,
     host_access,
@@ -28,18 +28,18 @@ from labtool.spec import (
     runtime_names,
     versions,
 )
-from labtool.spec.component_config import KubeletConfig, KubeProxyConfig
-from labtool.spec.downloads import Downloads
-from labtool.spec.extra_volumes import ExtraVolumes
-from labtool.spec.fields import Strict
-from labtool.spec.group_roles import GroupRoles
-from labtool.spec.image_names import ImageName
-from labtool.spec.node_settings import Nodes, with_actual_names
-from labtool.spec.runtime_names import RuntimeName
-from labtool.spec.settings import ExtraArgs, FeatureGates, Overrides, Proxy, Registries
-from labtool.spec.topology_name import Counts, parse_topology
-from labtool.spec.validation_errors import at_fields
-from labtool.spec.vm import ALL, Vm
+from labtool.model.spec.component_config import KubeletConfig, KubeProxyConfig
+from labtool.model.spec.downloads import Downloads
+from labtool.model.spec.extra_volumes import ExtraVolumes
+from labtool.model.spec.fields import Strict
+from labtool.model.spec.group_roles import GroupRoles
+from labtool.model.spec.image_names import ImageName
+from labtool.model.spec.node_settings import Nodes, with_actual_names
+from labtool.model.spec.runtime_names import RuntimeName
+from labtool.model.spec.settings import ExtraArgs, FeatureGates, Overrides, Proxy, Registries
+from labtool.model.spec.topology_name import Counts, parse_topology
+from labtool.model.spec.validation_errors import at_fields
+from labtool.model.spec.vm import ALL, Vm
 
 if TYPE_CHECKING:
     NetworkName: TypeAlias = str

@@ -14,11 +14,11 @@ import yaml
 from pydantic import ValidationError
 
 from labtool.errors import SpecError
-from labtool.spec import host_access, names, yaml_file
-from labtool.spec.fields import merged
-from labtool.spec.kind_translation import LAB_NAME, Field, Translation
-from labtool.spec.lab_spec import LabSpec
-from labtool.spec.validation_errors import Positions, format_error, record_positions
+from labtool.model.spec import host_access, names, yaml_file
+from labtool.model.spec.fields import merged
+from labtool.model.spec.kind_translation import LAB_NAME, Field, Translation
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.validation_errors import Positions, format_error, record_positions
 
 if TYPE_CHECKING:
     from labtool.console import Console
@@ -56,7 +56,7 @@ def load(
     elif values is not None:  # a file with only comments uses the defaults
         raise SpecError(source, ["1:1: the file must be a mapping, such as `topology: 3-master`"])
     if values and {"kind", "apiVersion"} & values.keys():
-        from labtool.spec import kind_config  # noqa: PLC0415 - models are slow to define
+        from labtool.model.spec import kind_config  # noqa: PLC0415 - models are slow to define
 
         translation = kind_config.translate(values, positions, overrides or {})
         translation.errors += duplicates

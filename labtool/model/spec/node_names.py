@@ -10,8 +10,8 @@ import re
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from labtool.spec import names
-from labtool.spec.topology_name import ETCD_MAX, MASTERS_MAX, NODES_MAX, Counts
+from labtool.model.spec import names
+from labtool.model.spec.topology_name import ETCD_MAX, MASTERS_MAX, NODES_MAX, Counts
 
 # The prefixes of default names.
 MASTER, WORKER, ETCD, BALANCER = "m", "w", "e", "lb"

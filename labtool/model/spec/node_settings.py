@@ -14,11 +14,11 @@ from pydantic import (
     model_serializer,
 )
 
-from labtool.spec import names, node_names
-from labtool.spec.component_config import KUBELET_FLAGS
-from labtool.spec.fields import Strict
-from labtool.spec.runtime_names import RuntimeName
-from labtool.spec.settings import Flags, stringify
+from labtool.model.spec import names, node_names
+from labtool.model.spec.component_config import KUBELET_FLAGS
+from labtool.model.spec.fields import Strict
+from labtool.model.spec.runtime_names import RuntimeName
+from labtool.model.spec.settings import Flags, stringify
 
 CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 # The taint that a control-plane node has by default if the lab has workers.

@@ -24,9 +24,8 @@ from pydantic import (
 )
 
 from labtool.errors import LabtoolError
-from labtool.paths import asset
-from labtool.spec import fixed_ports
-from labtool.spec.fields import (
+from labtool.model.spec import fixed_ports
+from labtool.model.spec.fields import (
     LoginFile,
     ProxyUrl,
     ReadableFile,
@@ -35,7 +34,8 @@ from labtool.spec.fields import (
     absolute,
     read_login,
 )
-from labtool.spec.image_names import REGISTRY_HOST
+from labtool.model.spec.image_names import REGISTRY_HOST
+from labtool.paths import asset
 
 # The lab.yaml fields that `create` can apply to an existing lab. `patience` is the multiplier for
 # its timeouts.

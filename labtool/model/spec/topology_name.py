@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from labtool.spec.quorum import failure_tolerance, quorum_size
+from labtool.model.spec.quorum import failure_tolerance, quorum_size
 
 # N-master[-M-worker][-K-etcd] or N-node. Plurals are accepted.
 _TOPOLOGY = re.compile(r"(\d+)-(master|node)s?(?:-(\d+)-workers?)?(?:-(\d+)-etcds?)?")

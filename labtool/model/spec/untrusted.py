@@ -2,7 +2,7 @@
 
 These values become file names, container names and parts of URLs, so a reader validates all of them
 before it writes anything. The paths of a course can contain symbolic links, so
-labtool.courses.files resolves them instead.
+labtool.training.courses.files resolves them instead.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from enum import Enum
 
-from labtool.spec import names
+from labtool.model.spec import names
 
 _FILE = r"\w[\w.+-]{0,254}"
 _NO_PARENT = r"(?!(.*/)?\.\.(/|\Z))"

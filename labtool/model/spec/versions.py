@@ -125,8 +125,8 @@ def pinned(requested: str) -> Versions | None:
 def resolve(requested: str) -> str | None:
     """Return the full form of a version such as `v1.37` or `1.37.3`, or None if it is unsupported.
 
-    A minor version resolves to its pinned patch. labtool.artifacts.patch_releases decides whether
-    another patch can be obtained.
+    A minor version resolves to its pinned patch. labtool.provision.artifacts.patch_releases decides
+    whether another patch can be obtained.
     """
     if (default := pinned(requested)) is None:
         return None

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 
 from pydantic import Field, field_validator, model_validator
 
-from labtool.spec.fields import Strict
+from labtool.model.spec.fields import Strict
 
 ALL = "all"
 # The role names that users type, and the values of `plan.component_types.Role`.

@@ -10,7 +10,7 @@ from typing import IO, Any
 
 import yaml
 
-from labtool.spec.text_file import TextFile
+from labtool.model.spec.text_file import TextFile
 
 _MAX_KIB = 256
 _MAX_VALUES = 50_000

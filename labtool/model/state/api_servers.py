@@ -8,7 +8,7 @@ from contextlib import closing
 from pathlib import Path
 
 from labtool import parallel
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 
 _TIMEOUT_SECONDS = 2
 

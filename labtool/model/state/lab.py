@@ -18,11 +18,11 @@ import yaml
 
 from labtool import paths
 from labtool.errors import LabtoolError, SpecError, UsageError
-from labtool.kubeconfig.user_config import current_server, points_only_to_lab
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import names
-from labtool.state import api_servers
+from labtool.model.kubeconfig.user_config import current_server, points_only_to_lab
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import names
+from labtool.model.state import api_servers
 
 _READY = "ready"
 # The exact command is unknown here, because a lab's name may differ from its topology's.
@@ -52,7 +52,7 @@ def kubeconfig(topology: Topology) -> Path:
         )
     server = api_servers.choose(topology, api_server(topology), path.with_name("ca.crt"))
     if not points_only_to_lab(path, topology.context, server):
-        from labtool import pki  # noqa: PLC0415 - cryptography costs a tenth of a second
+        from labtool.model import pki  # noqa: PLC0415 - cryptography costs a tenth of a second
 
         if path.with_name("ca.key").exists():
             store = pki.Store(path.parent, topology.spec["pki"]["algorithm"])
@@ -95,7 +95,7 @@ def published_kubeconfig(topology: Topology) -> Path:
 def etcd_client(topology: Topology, member: Node) -> tuple[Path, Path, Path]:
     """Return the paths of the CA, certificate and key that labtool uses to connect to etcd.
 
-    They are the member's health check credentials, and may not exist yet (labtool.pki).
+    They are the member's health check credentials, and may not exist yet (labtool.model.pki).
     """
     base = state(topology) / "pki" / "nodes" / member.name / _ETCD_CLIENT
     ca = state(topology) / "pki" / "etcd-ca.crt"

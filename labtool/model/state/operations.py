@@ -47,8 +47,8 @@ class Kind(StrEnum):
 
 # For commands that supersede or tolerate every kind of unfinished operation.
 ALL_KINDS = frozenset(Kind)
-# The record file of each kind. The PKI store (labtool.pki) writes the rotation's record, because it
-# needs the current stage whenever it provides a key.
+# The record file of each kind. The PKI store (labtool.model.pki) writes the rotation's record,
+# because it needs the current stage whenever it provides a key.
 _RECORDS = {
     Kind.LOAD: "loading",
     Kind.RESTORE: "etcd-restore.json",
@@ -71,8 +71,8 @@ _RESUMED_BY = {
 }
 # Operations that do not block other commands. During a rotation or renewal, both old and new
 # certificates are always trusted. The fault left by a killed drill is reverted before any command
-# starts (labtool.commands._labs). A learner may repair a scenario with any command, except those
-# that would make the files restored by its reset obsolete (see `lock`).
+# starts (labtool.cli.commands._labs). A learner may repair a scenario with any command, except
+# those that would make the files restored by its reset obsolete (see `lock`).
 _NON_BLOCKING = frozenset({Kind.ROTATION, Kind.RENEWAL, Kind.DRILL, Kind.SCENARIO})
 
 

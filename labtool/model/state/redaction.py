@@ -9,10 +9,10 @@ import urllib.parse
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from labtool.pki import encryption
-from labtool.plan.topology import Topology
-from labtool.spec.fields import read_login
-from labtool.state import lab
+from labtool.model.pki import encryption
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.fields import read_login
+from labtool.model.state import lab
 
 MARK = b"[REDACTED]"
 _PRIVATE_KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----([^-]*)-----END")

@@ -7,23 +7,25 @@ import shutil
 from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 
-from labtool import parallel, paths, render
-from labtool.ansible import inventory
-from labtool.ansible.playbook import Playbook
-from labtool.artifacts.addons import addon_images
+from labtool import parallel, paths
+from labtool.clients.kube import readiness
+from labtool.clients.kube.node_kubectl import kubectl
 from labtool.console import Console, Step
 from labtool.errors import LabtoolError, UsageError
-from labtool.kube import readiness
-from labtool.kube.node_kubectl import kubectl
-from labtool.lab_ops import cloud_nodes, host_ports, image_load, local_registry
-from labtool.machines import Provider, binaries, require_running
-from labtool.plan.addons import ADD_ONS, AddOn
-from labtool.plan.addons.registry import REGISTRY
-from labtool.plan.node import Node
-from labtool.plan.planning import with_addons
-from labtool.plan.topology import Topology
-from labtool.spec import addon_names
-from labtool.state import lab, operations
+from labtool.model import render
+from labtool.model.plan.addons import ADD_ONS, AddOn
+from labtool.model.plan.addons.registry import REGISTRY
+from labtool.model.plan.node import Node
+from labtool.model.plan.planning import with_addons
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import addon_names
+from labtool.model.state import lab, operations
+from labtool.operations import image_load
+from labtool.operations.addons import cloud_nodes, local_registry
+from labtool.provision.ansible import inventory
+from labtool.provision.ansible.playbook import Playbook
+from labtool.provision.artifacts.addons import addon_images
+from labtool.provision.providers import Provider, binaries, host_ports, require_running
 
 _MANIFEST_DIR = "/etc/kubernetes/addons"
 _DELETE_SECONDS = 60

@@ -6,14 +6,14 @@ sets that taint only when it first registers, so labtool adds it to the existing
 
 from __future__ import annotations
 
-from labtool.ansible.playbook import Playbook
+from labtool.clients.kube.node_kubectl import kubectl
 from labtool.console import Step
 from labtool.errors import LabtoolError
-from labtool.kube.node_kubectl import kubectl
-from labtool.machines import Provider
-from labtool.plan.addons.cloud_controller import MANAGER, UNINITIALIZED
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.addons.cloud_controller import MANAGER, UNINITIALIZED
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.provision.ansible.playbook import Playbook
+from labtool.provision.providers import Provider
 
 _TIMEOUT_SECONDS = 120
 

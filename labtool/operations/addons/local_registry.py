@@ -8,15 +8,14 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from labtool.ansible.playbook import Playbook
 from labtool.console import Console, Step
 from labtool.errors import ProviderError
-from labtool.host import host_facts
-from labtool.lab_ops import host_ports
-from labtool.machines import Provider, docker_forwarder
-from labtool.plan.addons.registry import DIRECTORY, NODE_PORT, REGISTRY
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.addons.registry import DIRECTORY, NODE_PORT, REGISTRY
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.provision.ansible.playbook import Playbook
+from labtool.provision.host import host_facts
+from labtool.provision.providers import Provider, docker_forwarder, host_ports
 
 # macOS uses port 5000 for AirPlay. kind's guide also uses 5001.
 _HOST_PORTS = range(5001, 5100)

@@ -1,6 +1,6 @@
 """Inspects, renews and rotates a lab's certificates while the cluster keeps running.
 
-observe.py     collects a node's certificate files, served certificates and process start times
+inspection.py  collects a node's certificate files, served certificates and process start times
 rows.py        turns those observations into table rows that describe each problem
 show.py        lists every certificate of a lab
 install.py     writes certificates to a node and restarts components that do not reload them

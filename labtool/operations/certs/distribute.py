@@ -9,18 +9,18 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from labtool.ansible.playbook import Playbook
-from labtool.certs.install import InstallStep
-from labtool.certs.observe import inspect_node
-from labtool.certs.renew import open_store, refresh_kubeconfigs
+from labtool.clients.kube import restart_workloads
 from labtool.console import Console
-from labtool.kube import restart_workloads
-from labtool.machines import Provider
-from labtool.pki import Store
-from labtool.pki.cert_specs import identity_leaves
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.restart.pods_and_units import Restart
+from labtool.model.pki import Store
+from labtool.model.pki.cert_specs import identity_leaves
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.operations.certs.inspection import inspect_node
+from labtool.operations.certs.install import InstallStep
+from labtool.operations.certs.renew import open_store, refresh_kubeconfigs
+from labtool.operations.restart.pods_and_units import Restart
+from labtool.provision.ansible.playbook import Playbook
+from labtool.provision.providers import Provider
 
 
 def to_nodes(

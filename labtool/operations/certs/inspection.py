@@ -16,18 +16,18 @@ from typing import Any
 
 from cryptography import x509
 
+from labtool.clients.nodes.probe_client import run_probe_jobs
+from labtool.clients.nodes.probe_job import Jobs
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.pki import Store
-from labtool.pki.cert_specs import KUBELET_PKI, PKI, identity_leaves
-from labtool.pki.consumers import read_at_start
-from labtool.pki.files import kubelet_client_path
-from labtool.plan import urls
-from labtool.plan.components import CLUSTER, KUBELET_PORT, Component, RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.verify.probing.probe_client import run_probe_jobs
-from labtool.verify.probing.probe_job import Jobs
+from labtool.model.pki import Store
+from labtool.model.pki.cert_specs import KUBELET_PKI, PKI, identity_leaves
+from labtool.model.pki.consumers import read_at_start
+from labtool.model.pki.files import kubelet_client_path
+from labtool.model.plan import urls
+from labtool.model.plan.components import CLUSTER, KUBELET_PORT, Component, RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 KUBELET_CLIENT_CERT = f"{KUBELET_PKI}/kubelet-client-current.pem"
 KUBELET_CONF = "/etc/kubernetes/kubelet.conf"

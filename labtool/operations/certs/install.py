@@ -14,19 +14,19 @@ from pathlib import Path
 
 from cryptography import x509
 
-from labtool.ansible.playbook import Playbook
-from labtool.certs.observe import NodeCerts, inspect_node
+from labtool.clients.kube import readiness
+from labtool.clients.nodes.probe_client import run_probe_jobs
+from labtool.clients.nodes.probe_job import ADMIN, web
 from labtool.console import Console
 from labtool.errors import LabtoolError, WaitTimeoutError
-from labtool.kube import readiness
-from labtool.machines import Provider
-from labtool.pki import Store
-from labtool.plan.node import API_PORT, Node
-from labtool.plan.topology import Topology
-from labtool.restart.pods_and_units import Restart
-from labtool.state import lab
-from labtool.verify.probing.probe_client import run_probe_jobs
-from labtool.verify.probing.probe_job import ADMIN, web
+from labtool.model.pki import Store
+from labtool.model.plan.node import API_PORT, Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations.certs.inspection import NodeCerts, inspect_node
+from labtool.operations.restart.pods_and_units import Restart
+from labtool.provision.ansible.playbook import Playbook
+from labtool.provision.providers import Provider
 from labtool.wait import poll
 
 # The API server watches its certificate files, and also reloads them every minute regardless

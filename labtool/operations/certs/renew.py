@@ -12,25 +12,29 @@ from dataclasses import dataclass
 
 from cryptography import x509
 
-from labtool import pki
-from labtool.ansible import inventory
-from labtool.certs.install import InstallStep, install_on_node, wait_for_kubelet_connection
+from labtool.clients.kube import readiness, restart_workloads
 from labtool.console import Console
-from labtool.drift import keys
 from labtool.errors import UsageError
-from labtool.kube import readiness, restart_workloads
-from labtool.kubeconfig import user_config
-from labtool.lab_ops import power
-from labtool.machines import Provider, require_running
-from labtool.pki import CertSpec, Store
-from labtool.pki.cert_specs import identity_leaves, node_leaves
-from labtool.pki.certificates import issued_at
-from labtool.pki.user_access import SHELL_ADMIN
-from labtool.plan.components import Role
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
+from labtool.model import pki
+from labtool.model.kubeconfig import user_config
+from labtool.model.pki import CertSpec, Store
+from labtool.model.pki.cert_specs import identity_leaves, node_leaves
+from labtool.model.pki.certificates import issued_at
+from labtool.model.pki.user_access import SHELL_ADMIN
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations import power
+from labtool.operations.certs.install import (
+    InstallStep,
+    install_on_node,
+    wait_for_kubelet_connection,
+)
+from labtool.operations.manual_changes import keys
+from labtool.provision.ansible import inventory
+from labtool.provision.providers import Provider, require_running
 
 # The pseudo node name for the client certificate in the state directory's `pki/admin.conf`.
 HOST = "host"

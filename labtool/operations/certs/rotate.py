@@ -3,8 +3,8 @@
 A rotation has three stages: trust both CAs, issue certificates from the new CA, and stop trusting
 the old one. See https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/.
 
-The current stage is recorded in the PKI store (labtool.pki.rotation). After an interruption, the
-same command repeats that stage, which changes nothing on nodes that have completed it.
+The current stage is recorded in the PKI store (labtool.model.pki.rotation). After an interruption,
+the same command repeats that stage, which changes nothing on nodes that have completed it.
 """
 
 from __future__ import annotations
@@ -13,23 +13,23 @@ import datetime as dt
 import time
 from dataclasses import replace
 
-from labtool.ansible import inventory
-from labtool.ansible.playbook import Playbook
-from labtool.certs.install import InstallStep, install_on_node
-from labtool.certs.renew import open_store, refresh_kubeconfigs, renewal_order
+from labtool.clients.etcd import alarms
+from labtool.clients.kube import readiness, restart_workloads
 from labtool.console import Console
-from labtool.drift import keys
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd_client import alarms
-from labtool.kube import readiness, restart_workloads
-from labtool.lab_ops import power
-from labtool.machines import Provider, require_running
-from labtool.pki import Store
-from labtool.pki.cert_specs import identity_leaves
-from labtool.pki.rotation import Rotation, Stage
-from labtool.plan.topology import Topology
-from labtool.state import operations
-from labtool.state.operations import Kind
+from labtool.model.pki import Store
+from labtool.model.pki.cert_specs import identity_leaves
+from labtool.model.pki.rotation import Rotation, Stage
+from labtool.model.plan.topology import Topology
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
+from labtool.operations import power
+from labtool.operations.certs.install import InstallStep, install_on_node
+from labtool.operations.certs.renew import open_store, refresh_kubeconfigs, renewal_order
+from labtool.operations.manual_changes import keys
+from labtool.provision.ansible import inventory
+from labtool.provision.ansible.playbook import Playbook
+from labtool.provision.providers import Provider, require_running
 
 # Maps the CA names on the command line to their names in the store.
 NAMES = {"kubernetes": "ca", "etcd": "etcd-ca", "front-proxy": "front-proxy-ca"}

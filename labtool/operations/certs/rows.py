@@ -12,12 +12,12 @@ from typing import Any
 
 from cryptography import x509
 
-from labtool.certs.observe import NodeCerts
-from labtool.pki import CertSpec
-from labtool.pki.cert_specs import KUBELET_PKI, PKI
-from labtool.pki.certificates import RENEW_BEFORE, spec_mismatches
-from labtool.pki.consumers import USES
-from labtool.pki.x509_info import days_left, names
+from labtool.model.pki import CertSpec
+from labtool.model.pki.cert_specs import KUBELET_PKI, PKI
+from labtool.model.pki.certificates import RENEW_BEFORE, spec_mismatches
+from labtool.model.pki.consumers import USES
+from labtool.model.pki.x509_info import days_left, names
+from labtool.operations.certs.inspection import NodeCerts
 
 CA_FILES = {
     "ca": f"{PKI}/ca.crt",

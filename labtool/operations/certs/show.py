@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from labtool.certs.observe import (
+from labtool.model.pki import CertSpec, Store
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.node_scripts import probe
+from labtool.operations.certs.inspection import (
     NodeCerts,
     inspect_all_nodes,
     kubeconfig_certificates,
     parse_certificates,
 )
-from labtool.certs.renew import HOST, all_leaves
-from labtool.certs.rows import CA_FILES, CertRow, leaf_path, rows, trusted_cas
-from labtool.machines import Provider
-from labtool.pki import CertSpec, Store
-from labtool.plan.topology import Topology
-from labtool.state import lab
-from labtool.verify.probing import probe
+from labtool.operations.certs.renew import HOST, all_leaves
+from labtool.operations.certs.rows import CA_FILES, CertRow, leaf_path, rows, trusted_cas
+from labtool.provision.providers import Provider
 
 
 def show(topology: Topology, provider: Provider) -> tuple[list[CertRow], dict[str, str]]:

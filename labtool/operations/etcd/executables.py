@@ -6,10 +6,11 @@ import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtool import artifacts, process
+from labtool import process
 from labtool.errors import LabtoolError
-from labtool.plan.topology import Topology
-from labtool.spec import versions
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import versions
+from labtool.provision import artifacts
 
 
 @dataclass(frozen=True, slots=True)

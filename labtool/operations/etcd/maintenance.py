@@ -6,13 +6,13 @@ import time
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from labtool.clients.etcd import quorum
+from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
+from labtool.clients.etcd.responses import Alarm
+from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
-from labtool.etcd.health import quorum
-from labtool.etcd.health.observe import ClusterStatus, MemberStatus, inspect_cluster
-from labtool.etcd.quantities import format_duration, format_size
-from labtool.etcd.target import Target
-from labtool.etcd_client.responses import Alarm
+from labtool.operations.etcd.quantities import format_duration, format_size
 from labtool.wait import poll
 
 HEALTHY_SECONDS = 60.0

@@ -2,24 +2,24 @@
 
 This repairs a member whose data is corrupt or has diverged. The member and its data are removed. It
 is then added again as a learner, and promoted once it has caught up. If the node is lost too,
-labtool.nodes.remove replaces the whole node instead.
+labtool.operations.nodes.remove replaces the whole node instead.
 """
 
 from __future__ import annotations
 
 import dataclasses
 
+from labtool.clients.etcd.etcd_members import Etcd
 from labtool.errors import UsageError
-from labtool.etcd.backup.restore_steps import RestoreSteps
-from labtool.lab_ops import power
-from labtool.nodes import retire, voter_change
-from labtool.nodes.add import JoinState, join_state, prepare_etcd_for_join, promote
-from labtool.nodes.change import ChangeContext, lock_lab, run_playbook, save_keys
-from labtool.nodes.etcd_members import Etcd
-from labtool.plan.node import ETCD_DATA, Node, initial_cluster
-from labtool.plan.topology import Topology
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
+from labtool.model.plan.node import ETCD_DATA, Node, initial_cluster
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations import power
+from labtool.operations.etcd.backup.restore_steps import RestoreSteps
+from labtool.operations.nodes import retire, voter_change
+from labtool.operations.nodes.add import JoinState, join_state, prepare_etcd_for_join, promote
+from labtool.operations.nodes.change import ChangeContext, lock_lab, run_playbook, save_keys
 
 _DELETE_DATA = f"! pidof etcd || {{ echo 'etcd did not exit'; exit 1; }}; rm -rf {ETCD_DATA}/member"
 

@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from labtool import parallel
-from labtool.machines import Provider
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 _REJECT_PEERS = ("systemctl", "restart", "etcd-begin")
 
@@ -39,7 +39,7 @@ def together(
             will not return.
         start: starts the member on one node.
     """
-    from labtool.kube import readiness  # noqa: PLC0415 - the Kubernetes client is slow to import
+    from labtool.clients.kube import readiness  # noqa: PLC0415 - the Kubernetes client is slow to import
 
     def start_member(node: Node) -> None:
         # If this fails, the members still start, only a few seconds later.

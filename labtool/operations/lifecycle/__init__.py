@@ -5,6 +5,7 @@ dry_run.py        `create --dry-run`
 target.py         resolves a request to a new or an existing lab
 free_ports.py     chooses the host ports that a request leaves open
 sequences.py      the order of the steps; steps.py implements them
+stock.py          checks the cluster that kubeadm created in a stock lab
 stop_start.py     `stop` and `start`
 stopped_nodes.py  starts stopped containers
 rebuild.py        recovers from removed containers and volumes
@@ -15,8 +16,8 @@ standalone.py     plans a cluster for users of labtool's Ansible collection
 
 from __future__ import annotations
 
-from labtool.lifecycle.creation import Created, create
-from labtool.lifecycle.deletion import delete
-from labtool.lifecycle.stop_start import ALLOWED_DURING_START, start, stop
+from labtool.operations.lifecycle.creation import Created, create
+from labtool.operations.lifecycle.deletion import delete
+from labtool.operations.lifecycle.stop_start import ALLOWED_DURING_START, start, stop
 
 __all__ = ["ALLOWED_DURING_START", "Created", "create", "delete", "start", "stop"]

@@ -6,14 +6,14 @@ from dataclasses import dataclass
 
 from labtool.console import Console
 from labtool.errors import ProviderError
-from labtool.lifecycle import free_ports, sequences
-from labtool.lifecycle.steps import Run
-from labtool.lifecycle.target import is_api_port_rejected, resolve
-from labtool.machines.remote import hosts
-from labtool.plan.topology import Topology
-from labtool.spec.lab_spec import LabSpec
-from labtool.state import operations
-from labtool.state.operations import Kind
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
+from labtool.operations.lifecycle import free_ports, sequences
+from labtool.operations.lifecycle.steps import Run
+from labtool.operations.lifecycle.target import is_api_port_rejected, resolve
+from labtool.provision.providers.remote import hosts
 
 # The interrupted operations that do not block `create`.
 ALLOWED = frozenset({Kind.REBUILD, Kind.NODES})

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from labtool import paths
-from labtool.ansible import inventory
-from labtool.ansible.playbook import Playbook
 from labtool.console import Console, Step
 from labtool.errors import AnsibleError, LabBusyError, LabtoolError, UsageError
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
-from labtool.state import lab, operations
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.provision.ansible import inventory
+from labtool.provision.ansible.playbook import Playbook
+from labtool.provision.providers import Provider
 
 
 def delete(
@@ -26,7 +26,7 @@ def delete(
         console: receives progress.
         forget: do not reset SSH hosts, because they no longer exist.
     """
-    from labtool.kubeconfig import user_config  # noqa: PLC0415 - slow to import
+    from labtool.model.kubeconfig import user_config  # noqa: PLC0415 - slow to import
 
     with operations.lock(name, operations.ALL_KINDS), console.step(f"Delete {name}") as step:
         remote = next((t for t in lab.known() if t.name == name and t.over_ssh), None)

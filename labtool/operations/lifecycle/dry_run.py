@@ -9,19 +9,19 @@ from contextlib import suppress
 from dataclasses import dataclass, fields, replace
 
 from labtool.console import Console
-from labtool.host import host_facts
-from labtool.lifecycle import creation, free_ports, sequences, target
-from labtool.machines import ssh
-from labtool.machines.remote import hosts
-from labtool.plan import planning, vm_sizes
-from labtool.plan.components import Role
-from labtool.plan.host import HostFacts
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import settings
-from labtool.spec.lab_spec import LabSpec
-from labtool.spec.versions import RELEASES, is_later
-from labtool.state import lab, operations
+from labtool.model.plan import planning, vm_sizes
+from labtool.model.plan.components import Role
+from labtool.model.plan.host import HostFacts
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import settings
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.versions import RELEASES, is_later
+from labtool.model.state import lab, operations
+from labtool.operations.lifecycle import creation, free_ports, sequences, target
+from labtool.provision.host import host_facts
+from labtool.provision.providers import ssh
+from labtool.provision.providers.remote import hosts
 
 # Planning needs only a host's routes, and these can be read only on Linux.
 _UNKNOWN_HOST = HostFacts(2, 0, 0, 0, (), (), "")

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from labtool.lab_ops import host_ports
-from labtool.spec.host_access import PublishedPort
-from labtool.spec.lab_spec import LabSpec
-from labtool.state import lab
+from labtool.model.spec.host_access import PublishedPort
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.state import lab
+from labtool.provision.providers import host_ports
 
 
 def assign(spec: LabSpec) -> LabSpec:

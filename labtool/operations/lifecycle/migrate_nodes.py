@@ -19,20 +19,20 @@ from pathlib import Path
 from labtool import paths
 from labtool.console import Console
 from labtool.errors import ProviderError, WaitTimeoutError
-from labtool.lab_ops import power
-from labtool.lifecycle.stopped_nodes import start_stopped_nodes
-from labtool.machines import Provider
-from labtool.machines.docker import DockerProvider
-from labtool.machines.docker_access import HostAccess
-from labtool.machines.docker_disks import PausedNodes
-from labtool.nodes import journal
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import text_file
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind, Operation
+from labtool.operations import power
+from labtool.operations.lifecycle.stopped_nodes import start_stopped_nodes
+from labtool.operations.nodes import journal
 from labtool.preflight import host_access, inspection
 from labtool.preflight.findings import Finding, Level
-from labtool.spec import text_file
-from labtool.state import lab, operations
-from labtool.state.operations import Kind, Operation
+from labtool.provision.providers import Provider
+from labtool.provision.providers.docker import DockerProvider
+from labtool.provision.providers.docker_access import HostAccess
+from labtool.provision.providers.docker_disks import PausedNodes
 
 
 def migrate(
@@ -183,8 +183,8 @@ class _Migration:
     def _replace_running(self, target: Topology, nodes: Sequence[Node]) -> None:
         """Replace nodes one at a time, and wait for the cluster after each."""
         # These import the probes of `verify`, which a new lab does not need.
-        from labtool.nodes import retire  # noqa: PLC0415
-        from labtool.restart import pods_and_units  # noqa: PLC0415
+        from labtool.operations.nodes import retire  # noqa: PLC0415
+        from labtool.operations.restart import pods_and_units  # noqa: PLC0415
 
         provider, console, was_ready = self.provider, self.console, self._wait_for_cluster()
         for node in nodes:

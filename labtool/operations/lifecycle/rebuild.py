@@ -13,15 +13,15 @@ from dataclasses import replace
 
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.machines import Provider
-from labtool.machines.removed import Removed, replaceable
-from labtool.plan.planning import with_versions
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
-from labtool.upgrade import plan
-from labtool.upgrade.record import Record
+from labtool.model.plan.planning import with_versions
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations.upgrade import plan
+from labtool.operations.upgrade.record import Record
+from labtool.provision.providers import Provider
+from labtool.provision.providers.removed import Removed, replaceable
 
 
 def begin_rebuild(topology: Topology, removed: Removed) -> tuple[tuple[str, ...], Restarted]:
@@ -93,8 +93,8 @@ def replace_lost_members(
     if replacement and [*lost] == [replacement.data["member"]] and not removed.nodes:
         console.warn(str(replacement))
         return
-    from labtool.kube.drain import DrainOptions  # noqa: PLC0415 - slow to import
-    from labtool.nodes import change, remove  # noqa: PLC0415 - slow to import
+    from labtool.clients.kube.drain import DrainOptions  # noqa: PLC0415 - slow to import
+    from labtool.operations.nodes import change, remove  # noqa: PLC0415 - slow to import
 
     name, (first, *other_lost) = topology.name, lost
     with_volumes = [member for member in lost if member not in removed.without_volumes]

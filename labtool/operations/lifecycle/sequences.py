@@ -11,10 +11,10 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Protocol
 
-from labtool.lifecycle import steps
-from labtool.lifecycle.steps import Run
-from labtool.plan.topology import Topology
-from labtool.state import lab, operations
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.operations.lifecycle import steps
+from labtool.operations.lifecycle.steps import Run
 
 
 class Request(Protocol):

@@ -12,25 +12,26 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from labtool import paths, pki
-from labtool.ansible import inventory
-from labtool.artifacts import older_releases, patch_releases
-from labtool.artifacts.node import node_archive
+from labtool import paths
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.lifecycle import target
-from labtool.machines import ssh
-from labtool.machines.remote import hosts, layout, ssh_topology
-from labtool.machines.remote.facts import InspectedHost
-from labtool.machines.remote.groups import STANDARD, Groups
-from labtool.machines.remote.layout import Layout
-from labtool.plan.components import Role
-from labtool.plan.planning import with_spec, with_versions
-from labtool.plan.topology import Topology
+from labtool.model import pki
+from labtool.model.plan.components import Role
+from labtool.model.plan.planning import with_spec, with_versions
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import downloads, lab_yaml
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.state import lab, operations
+from labtool.operations.lifecycle import target
 from labtool.preflight import proxy_mode
-from labtool.spec import downloads, lab_yaml
-from labtool.spec.lab_spec import LabSpec
-from labtool.state import lab, operations
+from labtool.provision.ansible import inventory
+from labtool.provision.artifacts import older_releases, patch_releases
+from labtool.provision.artifacts.node import node_archive
+from labtool.provision.providers import ssh
+from labtool.provision.providers.remote import hosts, layout, ssh_topology
+from labtool.provision.providers.remote.facts import InspectedHost
+from labtool.provision.providers.remote.groups import STANDARD, Groups
+from labtool.provision.providers.remote.layout import Layout
 
 
 def arrange(

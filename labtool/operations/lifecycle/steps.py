@@ -17,26 +17,27 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labtool import pki, render
-from labtool.ansible import inventory
-from labtool.ansible.playbook import Outcome, Playbook
-from labtool.artifacts.cni import cni_crds
+from labtool.clients.kube import blank
 from labtool.console import Console, counted
-from labtool.etcd.drill import timed_faults
-from labtool.host import kvm
-from labtool.lab_ops import blank, image_load, local_registry, name_servers, power, stock
-from labtool.lifecycle import migrate_nodes, rebuild
-from labtool.lifecycle.stopped_nodes import start_stopped_nodes
-from labtool.machines import Provider, guests
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
+from labtool.model import pki, render
+from labtool.model.plan import kvm
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations import image_load, name_servers, power, timed_faults
+from labtool.operations.addons import local_registry
+from labtool.operations.lifecycle import migrate_nodes, rebuild, stock
+from labtool.operations.lifecycle.stopped_nodes import start_stopped_nodes
 from labtool.preflight import image_access, inspection
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
+from labtool.provision.ansible import inventory
+from labtool.provision.ansible.playbook import Outcome, Playbook
+from labtool.provision.artifacts.cni import cni_crds
+from labtool.provision.providers import Provider, guests
 
 if TYPE_CHECKING:
-    from labtool.drift.repair import Repair
+    from labtool.operations.manual_changes.repair import Repair
 
 
 @dataclass(slots=True)
@@ -113,7 +114,7 @@ def fetch_addon_images(run: Run) -> None:
     """Fetch add-on images first, so that a failed download is reported before any node exists."""
     installed = {addon.name for addon in run.topology.addons}
     if missing := [ADD_ONS[name] for name in run.addons or () if name not in installed]:
-        from labtool.artifacts.addons import addon_images
+        from labtool.provision.artifacts.addons import addon_images
 
         with _release_new_lab_on_failure(run):
             image_access.require_for_add_ons(run.topology, missing)
@@ -144,7 +145,7 @@ def build_cni_images(run: Run) -> None:
     """Build the CNI plugin's images if they can be neither pulled nor found in the cache."""
     with _release_new_lab_on_failure(run):
         if image_access.should_build(run.topology):
-            from labtool.artifacts.cni import cni_images
+            from labtool.provision.artifacts.cni import cni_images
 
             cni_images.ensure(run.topology.versions, run.topology.cni.name, run.console)
 
@@ -193,13 +194,13 @@ def start_nodes(run: Run) -> None:
 
 def collect_keys(run: Run) -> None:
     """Save the keys that the user added on the nodes, so that the roles do not overwrite them."""
-    from labtool.drift import keys
+    from labtool.operations.manual_changes import keys
 
     keys.collect(run.available, run.provider, run.store, run.console, fresh=True)
 
 
 def begin_repair(run: Run) -> None:
-    from labtool.drift.repair import Repair
+    from labtool.operations.manual_changes.repair import Repair
 
     run.repair = Repair(run.available, run.provider, run.console)
     run.repair.before_roles()
@@ -253,7 +254,7 @@ def configure_nodes(run: Run, *, overwrite_edits: bool) -> None:
         if overlaps:
             prepare_nodes(run)
         # Import the Kubernetes client now, while this process has nothing else to do.
-        from labtool.kube import readiness  # noqa: F401
+        from labtool.clients.kube import readiness  # noqa: F401
 
         with run.console.step("Run Ansible roles") as step:
             run.playbook = playbook.follow(step.update)
@@ -276,7 +277,7 @@ def finish_repair(run: Run) -> None:
 
 def restart_for_new_keys(run: Run) -> None:
     if run.playbook.rekeyed:
-        from labtool.certs import install
+        from labtool.operations.certs import install
 
         install.load_new_certificates(run.available, run.provider, run.store, run.console)
 
@@ -284,7 +285,7 @@ def restart_for_new_keys(run: Run) -> None:
 def load_addon_images(run: Run) -> None:
     # The containers of an interrupted rebuild exist, but may lack the images.
     if run.created or run.rebuilt.nodes:
-        from labtool.lab_ops import addon_change
+        from labtool.operations.addons import addon_change
 
         addon_change.distribute_artifacts(run.available, run.provider, run.console)
 
@@ -329,7 +330,7 @@ def has_node_settings(topology: Topology) -> bool:
 
 
 def apply_labels_and_taints(run: Run) -> None:
-    from labtool.nodes import labels_and_taints
+    from labtool.operations.nodes import labels_and_taints
 
     topology = run.topology
     if absent := topology.spec.get("nodes", {}).keys() - {n.name for n in topology.cluster_nodes}:
@@ -358,7 +359,7 @@ def replace_lost_members(run: Run) -> None:
 
 
 def change_addons(run: Run) -> None:
-    from labtool.lab_ops import addon_change
+    from labtool.operations.addons import addon_change
 
     run.topology, changed = addon_change.change(
         run.topology, run.provider, run.console, run.addons or ()

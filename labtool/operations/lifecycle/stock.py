@@ -6,13 +6,13 @@ The `stock` role runs kubeadm. `blank.py` then connects to the cluster, as in a 
 from __future__ import annotations
 
 from labtool import parallel
+from labtool.clients.kube.node_kubectl import kubectl
 from labtool.console import Console
 from labtool.errors import WaitTimeoutError
-from labtool.kube.node_kubectl import kubectl
-from labtool.machines import Provider
-from labtool.plan.components import RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.components import RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 from labtool.wait import poll
 
 # A kubelet may report a static pod only at its next sync, which is a minute later by default.

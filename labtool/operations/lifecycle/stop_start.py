@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from labtool.console import Console
-from labtool.lab_ops import local_registry, name_servers, power
-from labtool.lifecycle import migrate_nodes, rebuild, sequences
-from labtool.lifecycle.steps import Run
-from labtool.lifecycle.stopped_nodes import start_stopped_nodes
-from labtool.machines import Provider, removed
-from labtool.nodes import journal
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations import name_servers, power
+from labtool.operations.addons import local_registry
+from labtool.operations.lifecycle import migrate_nodes, rebuild, sequences
+from labtool.operations.lifecycle.steps import Run
+from labtool.operations.lifecycle.stopped_nodes import start_stopped_nodes
+from labtool.operations.nodes import journal
+from labtool.operations.upgrade.record import Record
 from labtool.preflight import inspection
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
-from labtool.upgrade.record import Record
+from labtool.provision.providers import Provider, removed
 
 # Unfinished operations that do not block `start`. It resumes a rebuild itself, and the others need
 # a running lab to resume.

@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 from labtool.console import Console
-from labtool.lab_ops import power
-from labtool.machines import Provider
-from labtool.nodes import journal
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
+from labtool.operations import power
+from labtool.operations.nodes import journal
+from labtool.provision.providers import Provider
 
 
 def start_stopped_nodes(

@@ -14,27 +14,27 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
-from labtool import machines, paths
-from labtool.artifacts import node_image_tag, patch_releases
+from labtool import paths
 from labtool.console import Console
 from labtool.errors import ProviderError, UsageError
-from labtool.host import engine, host_address, host_facts, owners
-from labtool.lab_ops import host_ports
-from labtool.machines import Provider
-from labtool.machines.docker import DockerProvider
-from labtool.machines.remote import ssh_topology as remote_plan
-from labtool.machines.ssh import SshProvider
-from labtool.plan import vm_sizes
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.planning import keep_node_names, plan, with_spec, with_versions
-from labtool.plan.topology import Topology
+from labtool.model.plan import vm_sizes
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.planning import keep_node_names, plan, with_spec, with_versions
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import ipvs, networks, runtime_names, settings
+from labtool.model.spec.lab_spec import LabSpec, Ssh
+from labtool.model.spec.topology_name import parse_topology
+from labtool.model.spec.versions import is_later, satisfies
+from labtool.model.state import lab
+from labtool.operations.saves import catalog
 from labtool.preflight import image_access, inspection, proxy_mode
-from labtool.saves import catalog
-from labtool.spec import ipvs, networks, runtime_names, settings
-from labtool.spec.lab_spec import LabSpec, Ssh
-from labtool.spec.topology_name import parse_topology
-from labtool.spec.versions import is_later, satisfies
-from labtool.state import lab
+from labtool.provision import providers
+from labtool.provision.artifacts import node_image_tag, patch_releases
+from labtool.provision.host import engine, host_address, host_facts, owners
+from labtool.provision.providers import Provider, host_ports
+from labtool.provision.providers.docker import DockerProvider
+from labtool.provision.providers.remote import ssh_topology as remote_plan
+from labtool.provision.providers.ssh import SshProvider
 
 
 def resolve(spec: LabSpec, console: Console) -> tuple[Topology, bool, Provider]:
@@ -46,7 +46,7 @@ def resolve(spec: LabSpec, console: Console) -> tuple[Topology, bool, Provider]:
     rename_hint = (
         f"choose another name: {console.command_line('--name', owners.suggest_name(spec.lab_name))}"
     )
-    machines.reject_other_users_lab(spec.lab_name, provider, rename_hint)
+    providers.reject_other_users_lab(spec.lab_name, provider, rename_hint)
     known = {t.name: t for t in (*lab.known(), *provider.labs())}
     existing = known.pop(spec.lab_name, None)
     if existing and _is_reserved_only(existing, provider):
@@ -70,7 +70,7 @@ def resolve(spec: LabSpec, console: Console) -> tuple[Topology, bool, Provider]:
     versions = patch_releases.select(spec.kubernetes, console)
     with lab.planning_lock():
         # Another user may have created the same lab while this process waited for the lock.
-        machines.reject_other_users_lab(spec.lab_name, provider, rename_hint)
+        providers.reject_other_users_lab(spec.lab_name, provider, rename_hint)
         # A lab keeps its subnet even if its Docker network was removed.
         used = (*provider.used_subnets(), *(t.subnet for t in known.values() if not t.over_ssh))
         saved = saved_subnets(except_lab=spec.lab_name)

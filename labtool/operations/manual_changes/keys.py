@@ -2,7 +2,7 @@
 
 Commands call this before they run the Ansible roles, which would otherwise overwrite those files
 and could make encrypted data unreadable. To "adopt" a key is to save it in the store, the lab's
-local PKI directory. A `Report` describes the manual changes on one node (see node_probe.py).
+local PKI directory. A `Report` describes the manual changes on one node (see drift_probe.py).
 """
 
 from __future__ import annotations
@@ -13,17 +13,17 @@ from dataclasses import replace
 from typing import Any
 
 from labtool import parallel
-from labtool.ansible import inventory
 from labtool.console import Console
-from labtool.drift import merge
-from labtool.drift.reports import Report, edited, probe
-from labtool.drift.signers import Signers
+from labtool.diagnosis.drift.reports import Report, edited, probe
 from labtool.errors import LabtoolError, ProviderError
-from labtool.machines import Provider
-from labtool.pki import CertSpec, Pair, Store, encryption
-from labtool.pki.cert_specs import node_leaves
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model import merge
+from labtool.model.pki import CertSpec, Pair, Store, encryption
+from labtool.model.pki.cert_specs import node_leaves
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.operations.manual_changes.signers import Signers
+from labtool.provision.ansible import inventory
+from labtool.provision.providers import Provider
 
 _API_SERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 

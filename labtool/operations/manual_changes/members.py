@@ -9,15 +9,15 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import replace
 
-from labtool.drift.scan import ETCD_DATA, Scan
+from labtool.clients.etcd.etcd_members import ELECTION_SECONDS, Etcd
+from labtool.diagnosis.drift.scan import ETCD_DATA, Scan
 from labtool.errors import LabtoolError
-from labtool.etcd.replace import remove_member, with_current_initial_cluster
-from labtool.nodes.add import promote
-from labtool.nodes.change import ChangeContext, run_playbook
-from labtool.nodes.etcd_members import ELECTION_SECONDS, Etcd
-from labtool.plan.node import Node, peer_url
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.node import Node, peer_url
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations.etcd.replace import remove_member, with_current_initial_cluster
+from labtool.operations.nodes.add import promote
+from labtool.operations.nodes.change import ChangeContext, run_playbook
 from labtool.wait import poll
 
 

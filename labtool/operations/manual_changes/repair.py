@@ -11,27 +11,28 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from labtool.artifacts import missing_parts
-from labtool.artifacts.node import node_archive
-from labtool.certs import distribute
+from labtool.clients.etcd.etcd_members import Etcd
 from labtool.console import Console
-from labtool.drift import keys, members, scan
-from labtool.drift.reports import installed_files
-from labtool.drift.scan import Difference
+from labtool.diagnosis.drift import scan
+from labtool.diagnosis.drift.reports import installed_files
+from labtool.diagnosis.drift.scan import Difference
 from labtool.errors import LabtoolError
-from labtool.lab_ops import addon_change
-from labtool.machines import Provider
-from labtool.machines.archives import RECORDS
-from labtool.machines.files import put_file
-from labtool.nodes import change
-from labtool.nodes.etcd_members import Etcd
-from labtool.pki.cert_specs import PKI
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.pki.cert_specs import PKI
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations.addons import addon_change
+from labtool.operations.certs import distribute
+from labtool.operations.manual_changes import keys, members
+from labtool.operations.nodes import change
+from labtool.operations.upgrade.node_binaries import NodeBinaries
 from labtool.process import ExecResult
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
-from labtool.upgrade.node_binaries import NodeBinaries
+from labtool.provision.artifacts import missing_parts
+from labtool.provision.artifacts.node import node_archive
+from labtool.provision.providers import Provider
+from labtool.provision.providers.archives import RECORDS
+from labtool.provision.providers.files import put_file
 
 # Restarts the kubelet and recreates all pods except the static control-plane pods, then waits up to
 # $1 seconds for a CNI configuration. A kubelet registers its Node only at startup, and may then get

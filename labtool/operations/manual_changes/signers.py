@@ -17,14 +17,14 @@ from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.serialization import load_pem_private_key, load_pem_public_key
 
 from labtool.console import Console
-from labtool.drift.reports import Report, edited
+from labtool.diagnosis.drift.reports import Report, edited
 from labtool.errors import LabtoolError
-from labtool.pki import Pair, Store, x509_info
-from labtool.pki.cert_specs import PKI
-from labtool.pki.certificates import PrivateKey, public_pem
-from labtool.plan.components import Role
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.pki import Pair, Store, x509_info
+from labtool.model.pki.cert_specs import PKI
+from labtool.model.pki.certificates import PrivateKey, public_pem
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 
 _CAS = {"ca": f"{PKI}/ca", "etcd-ca": f"{PKI}/etcd/ca", "front-proxy-ca": f"{PKI}/front-proxy-ca"}
 _SA = f"{PKI}/sa"

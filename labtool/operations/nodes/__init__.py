@@ -6,7 +6,6 @@ change.py            locking, playbook runs and other steps that all node change
 journal.py           records an unfinished change so that it can be resumed
 topology_change.py   computes and validates the topology with a node added or removed
 voter_change.py      etcd quorum calculations
-etcd_members.py      adds, promotes and removes etcd members
 node_objects.py      reads and updates Node objects in the Kubernetes API
 retire.py            inspects a node's etcd member and stops its components gracefully
 volumes.py           recreates local volume directories on a replaced node

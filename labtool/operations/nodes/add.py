@@ -12,11 +12,16 @@ from dataclasses import replace
 from enum import Enum, auto
 from typing import Any
 
+from labtool.clients.etcd import alarms
+from labtool.clients.etcd.etcd_members import Etcd, Member
 from labtool.errors import LabtoolError
-from labtool.etcd_client import alarms
-from labtool.host import engine
-from labtool.nodes import journal, node_objects, retire, topology_change, voter_change
-from labtool.nodes.change import (
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node, peer_url
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import node_names
+from labtool.model.state import lab
+from labtool.operations.nodes import journal, node_objects, retire, topology_change, voter_change
+from labtool.operations.nodes.change import (
     ChangeContext,
     converge,
     lock_lab,
@@ -24,14 +29,9 @@ from labtool.nodes.change import (
     save_keys,
     wait_for_balancers,
 )
-from labtool.nodes.etcd_members import Etcd, Member
-from labtool.nodes.journal import NodeChange, Verb
-from labtool.plan.components import Role
-from labtool.plan.node import Node, peer_url
-from labtool.plan.topology import Topology
+from labtool.operations.nodes.journal import NodeChange, Verb
 from labtool.preflight import inspection, resource_checks
-from labtool.spec import node_names
-from labtool.state import lab
+from labtool.provision.host import engine
 
 
 class JoinState(Enum):

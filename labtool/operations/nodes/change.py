@@ -11,23 +11,24 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from typing import Any
 
-from labtool import pki
-from labtool.ansible import inventory
-from labtool.ansible.playbook import Outcome, Playbook
-from labtool.certs import install as cert_install
+from labtool.clients.etcd.etcd_members import SYNC_SECONDS
 from labtool.console import Console
-from labtool.drift import keys
 from labtool.errors import LabBusyError, UsageError
-from labtool.lab_ops import addon_change, image_load, local_registry, power
-from labtool.machines import Provider
-from labtool.nodes import labels_and_taints, node_objects, volumes
-from labtool.nodes.etcd_members import SYNC_SECONDS
-from labtool.plan.components import Role
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.restart import pods_and_units
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
+from labtool.model import pki
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations import image_load, power
+from labtool.operations.addons import addon_change, local_registry
+from labtool.operations.certs import install as cert_install
+from labtool.operations.manual_changes import keys
+from labtool.operations.nodes import labels_and_taints, node_objects, volumes
+from labtool.operations.restart import pods_and_units
+from labtool.provision.ansible import inventory
+from labtool.provision.ansible.playbook import Outcome, Playbook
+from labtool.provision.providers import Provider
 
 # How long to wait for another command's lock. Joining an etcd member can be slow.
 LOCK_WAIT_SECONDS = 900.0

@@ -10,11 +10,11 @@ from enum import StrEnum
 from typing import Any
 
 from labtool.errors import UsageError
-from labtool.plan.components import Role
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.state import operations
-from labtool.state.operations import Kind
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
 
 
 class Verb(StrEnum):
@@ -34,7 +34,7 @@ class NodeChange:
         gone: for a replacement, whether the old node has been removed. If so, any container with
             its name is the new one.
         kept: for a replacement, the user's settings from the old Node object (see
-            labtool.nodes.node_objects).
+            labtool.operations.nodes.node_objects).
     """
 
     verb: Verb

@@ -12,11 +12,11 @@ from typing import Any
 
 from lightkube.resources.core_v1 import Node as KubeNode
 
-from labtool.nodes import node_objects
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import node_settings
-from labtool.spec.node_settings import taint_object, taint_text
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import node_settings
+from labtool.model.spec.node_settings import taint_object, taint_text
+from labtool.operations.nodes import node_objects
 
 ANNOTATION = "labtool/configured"
 _NOTHING: dict[str, Any] = {"labels": {}, "taints": None}

@@ -17,11 +17,11 @@ from lightkube.resources.core_v1 import Node as KubeNode
 from lightkube.resources.core_v1 import Pod
 from lightkube.types import PatchType
 
+from labtool.clients.kube import api_client, readiness, retries
 from labtool.errors import LabtoolError
-from labtool.kube import api_client, readiness, retries
-from labtool.plan.cni import NETWORKS
-from labtool.plan.topology import Topology
-from labtool.spec import node_settings
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import node_settings
 from labtool.wait import poll
 
 # The Ansible module labtool.node.apply labels and taints a control-plane node only if it lacks this

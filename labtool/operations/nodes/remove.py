@@ -11,18 +11,18 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace as copy_with
 
-from labtool.etcd_client import alarms
-from labtool.kube import drain
-from labtool.kube.drain import DrainOptions
-from labtool.nodes import journal, node_objects, retire, topology_change, voter_change
-from labtool.nodes.add import join_nodes, prepare_etcd_for_join
-from labtool.nodes.change import ChangeContext, converge, lock_lab, save_keys
-from labtool.nodes.etcd_members import Etcd
-from labtool.nodes.journal import NodeChange, Verb
-from labtool.plan.components import CLUSTER
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.clients.etcd import alarms
+from labtool.clients.etcd.etcd_members import Etcd
+from labtool.clients.kube import drain
+from labtool.clients.kube.drain import DrainOptions
+from labtool.model.plan.components import CLUSTER
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations.nodes import journal, node_objects, retire, topology_change, voter_change
+from labtool.operations.nodes.add import join_nodes, prepare_etcd_for_join
+from labtool.operations.nodes.change import ChangeContext, converge, lock_lab, save_keys
+from labtool.operations.nodes.journal import NodeChange, Verb
 
 
 def remove(

@@ -9,11 +9,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 from labtool.errors import ProviderError
-from labtool.machines import Provider
-from labtool.plan.components import CLUSTER, RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.restart import leader, pods_and_units
+from labtool.model.plan.components import CLUSTER, RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.operations.restart import leader, pods_and_units
+from labtool.provision.providers import Provider
 
 _DATA_DIR = "/var/lib/etcd/member"
 # Prints the last five lines of the newest log file of the etcd static pod.

@@ -10,13 +10,13 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from labtool.errors import UsageError
-from labtool.nodes import voter_change
-from labtool.plan.components import Role
-from labtool.plan.node import ROLE_LAYOUT, Node, build_node, default_name_at, initial_cluster
-from labtool.plan.planning import with_spec
-from labtool.plan.topology import Topology
-from labtool.spec import lab_yaml, networks, node_names
-from labtool.spec.topology_name import NODES_MAX, parse_topology
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import ROLE_LAYOUT, Node, build_node, default_name_at, initial_cluster
+from labtool.model.plan.planning import with_spec
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml, networks, node_names
+from labtool.model.spec.topology_name import NODES_MAX, parse_topology
+from labtool.operations.nodes import voter_change
 
 
 def runs_etcd(topology: Topology, node: Node) -> bool:

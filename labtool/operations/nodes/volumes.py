@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from lightkube.resources.core_v1 import PersistentVolume
 
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.nodes import node_objects
-from labtool.plan.addons.storage import PROVISIONER, STORAGE
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.addons.storage import PROVISIONER, STORAGE
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.operations.nodes import node_objects
+from labtool.provision.providers import Provider
 
 _PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from labtool.spec.quorum import failure_tolerance, quorum_size
+from labtool.model.spec.quorum import failure_tolerance, quorum_size
 
 
 def removal_error(voters: Collection[str], alive: Collection[str], name: str) -> str:

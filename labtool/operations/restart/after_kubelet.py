@@ -11,14 +11,14 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from labtool.clients.nodes.probe_client import run_probe_jobs
+from labtool.clients.nodes.probe_job import ADMIN, command, web
 from labtool.errors import WaitTimeoutError
-from labtool.machines import Provider
-from labtool.plan import urls
-from labtool.plan.components import KUBELET_PORT, RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.verify.probing.probe_client import run_probe_jobs
-from labtool.verify.probing.probe_job import ADMIN, command, web
+from labtool.model.plan import urls
+from labtool.model.plan.components import KUBELET_PORT, RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 from labtool.wait import poll
 
 TIMEOUT_SECONDS = 180

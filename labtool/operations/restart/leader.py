@@ -14,13 +14,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any
 
+from labtool.clients.etcd.responses import Status, members_of
+from labtool.clients.nodes.probe_client import run_probe_jobs
+from labtool.clients.nodes.probe_job import command, etcdctl
 from labtool.errors import ProviderError
-from labtool.etcd_client.responses import Status, members_of
-from labtool.machines import Provider
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.verify.probing.probe_client import run_probe_jobs
-from labtool.verify.probing.probe_job import command, etcdctl
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 HOLD_SECONDS = 1.5
 # The time that in-flight requests get to complete after the load balancers pause.

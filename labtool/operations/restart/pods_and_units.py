@@ -11,15 +11,15 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from labtool.clients.nodes.probe_client import run_probe_jobs
+from labtool.clients.nodes.probe_job import command, web
 from labtool.errors import WaitTimeoutError
-from labtool.machines import Provider
-from labtool.plan.components import Component, RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.restart import leader
-from labtool.spec.networks import in_url
-from labtool.verify.probing.probe_client import run_probe_jobs
-from labtool.verify.probing.probe_job import command, web
+from labtool.model.plan.components import Component, RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import in_url
+from labtool.operations.restart import leader
+from labtool.provision.providers import Provider
 from labtool.wait import poll
 
 READY_SECONDS = 120

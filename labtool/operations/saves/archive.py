@@ -20,9 +20,9 @@ from typing import IO
 from labtool import paths
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.host.resources import require_disk_space
-from labtool.saves import catalog
-from labtool.saves.catalog import FileEntry, Save
+from labtool.operations.saves import catalog
+from labtool.operations.saves.catalog import FileEntry, Save
+from labtool.provision.host.resources import require_disk_space
 
 _GZIP_LEVEL = 1
 _CHUNK = 1 << 20

@@ -20,9 +20,9 @@ from typing import Any
 
 from labtool import parallel, paths
 from labtool.errors import LabtoolError, PreflightError, UsageError
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec.untrusted import Rule
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.untrusted import Rule
 
 SCHEMA = 1
 METADATA_FILE = "save.json"

@@ -14,15 +14,15 @@ from pathlib import Path
 from labtool import __version__, parallel, paths
 from labtool.console import Console
 from labtool.errors import UsageError, WaitTimeoutError
-from labtool.host.resources import require_disk_space
-from labtool.lab_ops import power
-from labtool.machines.docker import DockerProvider
-from labtool.machines.docker_disks import PausedNodes
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
-from labtool.saves import catalog, state_directory
-from labtool.saves.catalog import Save
-from labtool.state import lab, operations
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.operations import power
+from labtool.operations.saves import catalog, state_directory
+from labtool.operations.saves.catalog import Save
+from labtool.provision.host.resources import require_disk_space
+from labtool.provision.providers.docker import DockerProvider
+from labtool.provision.providers.docker_disks import PausedNodes
 
 # A leader exits if it cannot renew its Lease for 10 s. On a busy host, a shorter pause is enough.
 _HARMLESS_PAUSE_SECONDS = 3
@@ -132,7 +132,7 @@ def _unready_reasons(topology: Topology, states: dict[str, str]) -> list[str]:
     not_running = [f"{node} ({state})" for node, state in states.items() if state != "running"]
     if not_running:
         return [f"nodes not running: {', '.join(not_running)}"]
-    from labtool.kube import readiness  # noqa: PLC0415 - slow import, needed only here
+    from labtool.clients.kube import readiness  # noqa: PLC0415 - slow import, needed only here
 
     return readiness.pending(topology)
 

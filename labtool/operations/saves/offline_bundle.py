@@ -22,26 +22,27 @@ from typing import IO, Any
 
 from isal import igzip, igzip_threaded, isal_zlib
 
-from labtool import __version__, artifacts, paths
-from labtool.artifacts.addons import addon_images
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import cri_o_part, parts
-from labtool.artifacts.cache import store
-from labtool.artifacts.cni import cni_crds
-from labtool.artifacts.container_images import engine_images as engines
-from labtool.artifacts.container_images import imported_images, tar_streams
-from labtool.artifacts.digests import rootfs_entry
-from labtool.artifacts.releases import xterm
+from labtool import __version__, paths
 from labtool.console import Console
-from labtool.controller import image as controller_image
 from labtool.errors import LabtoolError, UsageError
-from labtool.host import engine
-from labtool.host.resources import require_disk_space
-from labtool.plan.host import in_controller
-from labtool.saves import archive, outdated_image
-from labtool.saves.catalog import FileEntry, Save
-from labtool.spec.untrusted import Rule
-from labtool.spec.versions import Versions
+from labtool.model.plan.host import in_controller
+from labtool.model.spec.untrusted import Rule
+from labtool.model.spec.versions import Versions
+from labtool.operations.saves import archive, outdated_image
+from labtool.operations.saves.catalog import FileEntry, Save
+from labtool.provision import artifacts
+from labtool.provision.artifacts.addons import addon_images
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import cri_o_part, parts
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cni import cni_crds
+from labtool.provision.artifacts.container_images import engine_images as engines
+from labtool.provision.artifacts.container_images import imported_images, tar_streams
+from labtool.provision.artifacts.digests import rootfs_entry
+from labtool.provision.artifacts.releases import xterm
+from labtool.provision.host import engine
+from labtool.provision.host.resources import require_disk_space
+from labtool.provision.in_container import image as controller_image
 
 CONTENTS = "contents.json"
 _SCHEMA = 1

@@ -16,25 +16,25 @@ from __future__ import annotations
 import tarfile
 from pathlib import Path
 
-from labtool.ansible import inventory
-from labtool.ansible.playbook import Playbook
-from labtool.artifacts import ensure_node_image, node_image_tag
-from labtool.artifacts.cni import cni_images
-from labtool.artifacts.node import vm_image
 from labtool.console import Console
 from labtool.errors import LabtoolError
-from labtool.host import engine
-from labtool.lab_ops import power
-from labtool.machines import cri_o
-from labtool.machines.docker import DockerProvider
-from labtool.plan.planning import with_versions
-from labtool.plan.topology import Topology
+from labtool.model.plan.planning import with_versions
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import RELEASES, Versions, successor
+from labtool.model.state import lab
+from labtool.operations import power
+from labtool.operations.saves.catalog import Save
 from labtool.preflight import image_access
-from labtool.saves.catalog import Save
-from labtool.spec.versions import RELEASES, Versions, successor
-from labtool.state import lab
+from labtool.provision.ansible import inventory
+from labtool.provision.ansible.playbook import Playbook
+from labtool.provision.artifacts import ensure_node_image, node_image_tag
+from labtool.provision.artifacts.cni import cni_images
+from labtool.provision.artifacts.node import vm_image
+from labtool.provision.host import engine
+from labtool.provision.providers import cri_o
+from labtool.provision.providers.docker import DockerProvider
 
-# The records of the binaries that an upgrade installed (labtool.upgrade.node_binaries).
+# The records of the binaries that an upgrade installed (labtool.operations.upgrade.node_binaries).
 _UPGRADE_RECORDS = ("var/lib/labtool/programs", "var/lib/labtool/bundle")
 _IMAGE_DEPENDENT = (
     *_UPGRADE_RECORDS,

@@ -11,24 +11,28 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from labtool import machines, parallel, pki
-from labtool.ansible import inventory
+from labtool import parallel
 from labtool.console import Console, counted
 from labtool.errors import PreflightError, UsageError
-from labtool.host import engine, host_facts
-from labtool.host.resources import require_disk_space
-from labtool.lab_ops import host_ports, local_registry, name_servers, power
-from labtool.machines.docker import DockerProvider
-from labtool.machines.docker_disks import PausedNodes
-from labtool.plan.host import HostFacts
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model import pki
+from labtool.model.plan.host import HostFacts
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations import name_servers, power
+from labtool.operations.addons import local_registry
+from labtool.operations.saves import catalog, outdated_image, state_directory
+from labtool.operations.saves.catalog import Save
 from labtool.preflight import host_access, inspection
-from labtool.saves import catalog, outdated_image, state_directory
-from labtool.saves.catalog import Save
-from labtool.spec import networks
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
+from labtool.provision import providers
+from labtool.provision.ansible import inventory
+from labtool.provision.host import engine, host_facts
+from labtool.provision.host.resources import require_disk_space
+from labtool.provision.providers import host_ports
+from labtool.provision.providers.docker import DockerProvider
+from labtool.provision.providers.docker_disks import PausedNodes
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +68,7 @@ def load(save: Save, console: Console) -> Loaded:
         with lab.planning_lock(), console.step("Remove the current lab"):
             _require_compatible_host(save, provider)
             inspection.restore_settings(save.topology, console)
-            machines.reject_other_users_lab(save.lab, provider, "labtool list")
+            providers.reject_other_users_lab(save.lab, provider, "labtool list")
             state_directory.unpack(save)
             warnings = provider.delete(save.lab)
             topology = _adapt_to_host(save.topology, console)

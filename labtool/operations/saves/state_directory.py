@@ -17,13 +17,13 @@ from cryptography import x509
 
 from labtool import paths
 from labtool.errors import LabtoolError, UsageError
-from labtool.nodes import journal
-from labtool.saves import catalog
-from labtool.saves.archive import BoundedHeader
-from labtool.saves.catalog import Save
-from labtool.spec.untrusted import Rule
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
+from labtool.model.spec.untrusted import Rule
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations.nodes import journal
+from labtool.operations.saves import catalog
+from labtool.operations.saves.archive import BoundedHeader
+from labtool.operations.saves.catalog import Save
 
 # These directories record this host's history, such as logs, which a load does not undo.
 _EXCLUDED = frozenset({"logs", "ansible", "cp"})

@@ -1,9 +1,9 @@
 """Installs another release's binaries and images on a running node.
 
-This uses the same archive as SSH labs (labtool.artifacts.node.node_archive), and runs shell
-commands through the node's provider. Images are imported first, because a static pod's image must
-exist before its manifest refers to it. Binaries are installed last, once no API server is older
-than they are.
+This uses the same archive as SSH labs (labtool.provision.artifacts.node.node_archive), and runs
+shell commands through the node's provider. Images are imported first, because a static pod's image
+must exist before its manifest refers to it. Binaries are installed last, once no API server is
+older than they are.
 """
 
 from __future__ import annotations
@@ -12,20 +12,20 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
-from labtool.artifacts.node.node_archive import IMAGES, Bundle
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.machines.archives import RECORDS, unpack
-from labtool.machines.files import put_file
-from labtool.plan.components import CLUSTER
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.components import CLUSTER
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 from labtool.process import ExecResult
+from labtool.provision.artifacts.node.node_archive import IMAGES, Bundle
+from labtool.provision.providers import Provider
+from labtool.provision.providers.archives import RECORDS, unpack
+from labtool.provision.providers.files import put_file
 
 _ARCHIVE = f"{RECORDS}/upgrade.tar.gz"
 # Stream the images out of the archive to avoid a copy on disk. pipefail requires bash.
 _IMPORT = f'set -o pipefail; tar -xzOf {_ARCHIVE} {IMAGES} | "$@" -'
-# The digest is written last to mark a complete installation, as in labtool.machines.ssh.
+# The digest is written last to mark a complete installation, as in labtool.provision.providers.ssh.
 INSTALL_SCRIPT = f"""
 set -eu
 # An earlier run finished the installation and removed the archive.

@@ -14,20 +14,20 @@ from lightkube.core.exceptions import ApiError
 from lightkube.resources.core_v1 import Node as KubeNode
 
 from labtool import verify
-from labtool.ansible.playbook import Playbook
-from labtool.artifacts.node.node_archive import Bundle
-from labtool.certs import install
+from labtool.clients.kube import api_client, drain, readiness
 from labtool.console import Console
 from labtool.errors import LabtoolError, WaitTimeoutError
-from labtool.kube import api_client, drain, readiness
-from labtool.machines import Provider
-from labtool.pki import Store
-from labtool.plan.components import Role
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.restart import after_kubelet, leader, pods_and_units
-from labtool.state import lab
-from labtool.upgrade.node_binaries import NodeBinaries
+from labtool.model.pki import Store
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations.certs import install
+from labtool.operations.restart import after_kubelet, leader, pods_and_units
+from labtool.operations.upgrade.node_binaries import NodeBinaries
+from labtool.provision.ansible.playbook import Playbook
+from labtool.provision.artifacts.node.node_archive import Bundle
+from labtool.provision.providers import Provider
 from labtool.verify import check_registry
 from labtool.wait import poll
 
@@ -121,7 +121,8 @@ def upgrade_kubelet(context: UpgradeContext, node: Node, progress: ProgressCallb
     if not single_node:
         drain.drain(context.before, node.name, context.draining, progress)
     if node in context.before.etcd_members:
-        # A kubelet restarts its static pods after a minor upgrade (labtool.restart.after_kubelet).
+        # A kubelet restarts its static pods after a minor upgrade
+        # (labtool.operations.restart.after_kubelet).
         leader.transfer_leadership(context.provider, context.before, node)
     progress("installing binaries")
     installer = context.installer(node)

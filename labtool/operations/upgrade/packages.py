@@ -7,15 +7,15 @@ go into an apt repository on the node itself, and the images into its runtime.
 from __future__ import annotations
 
 from labtool import parallel
-from labtool.artifacts.node import node_archive
-from labtool.artifacts.node.node_layer import PACKAGED
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.machines import Provider, require_running
-from labtool.machines.files import run_with_input
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec.versions import Versions
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import Versions
+from labtool.provision.artifacts.node import node_archive
+from labtool.provision.artifacts.node.node_layer import PACKAGED
+from labtool.provision.providers import Provider, require_running
+from labtool.provision.providers.files import run_with_input
 
 _TOOL = "/usr/local/sbin/labtool-packages"
 # Reads an archive of binaries and images from stdin, and packages the binaries. The arguments are

@@ -13,16 +13,16 @@ from dataclasses import dataclass
 from enum import StrEnum
 from itertools import groupby
 
-from labtool.artifacts import patch_releases
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.plan import skew
-from labtool.plan.components import Role
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import versions
-from labtool.spec.versions import RELEASES, Versions, is_later, resolve, same_minor
-from labtool.upgrade.record import Record
+from labtool.model.plan import skew
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import versions
+from labtool.model.spec.versions import RELEASES, Versions, is_later, resolve, same_minor
+from labtool.operations.upgrade.record import Record
+from labtool.provision.artifacts import patch_releases
 
 
 class Kind(StrEnum):

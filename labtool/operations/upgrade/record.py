@@ -6,10 +6,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, field, replace
 
 from labtool.errors import UsageError
-from labtool.plan.topology import Topology
-from labtool.spec.versions import Versions, pinned
-from labtool.state import operations
-from labtool.state.operations import Kind
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import Versions, pinned
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
 
 
 @dataclass(slots=True)

@@ -12,32 +12,32 @@ from dataclasses import dataclass, replace
 from itertools import groupby
 from pathlib import Path
 
-from labtool import parallel, pki, verify
-from labtool.ansible import inventory
-from labtool.artifacts.node import node_archive
+from labtool import parallel, verify
+from labtool.clients.etcd import alarms, target
+from labtool.clients.etcd.cluster_status import inspect_cluster
+from labtool.clients.kube import readiness
+from labtool.clients.kube.drain import DrainOptions
 from labtool.console import Console
-from labtool.drift import keys
 from labtool.errors import LabtoolError, WaitTimeoutError
-from labtool.etcd import target
-from labtool.etcd.backup import snapshot
-from labtool.etcd.health.observe import inspect_cluster
-from labtool.etcd_client import alarms
-from labtool.host import engine
-from labtool.host.resources import require_disk_space
-from labtool.kube import readiness
-from labtool.kube.drain import DrainOptions
-from labtool.machines import Provider, require_running
+from labtool.model import pki
+from labtool.model.plan.components import CLUSTER
+from labtool.model.plan.node import Node
+from labtool.model.plan.planning import with_versions
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import Versions, same_minor
+from labtool.model.state import lab, operations
+from labtool.operations.etcd.backup import snapshot
+from labtool.operations.manual_changes import keys
+from labtool.operations.upgrade import node_steps
+from labtool.operations.upgrade.node_steps import UpgradeContext
+from labtool.operations.upgrade.plan import Kind, UpgradeStep, batches, steps
+from labtool.operations.upgrade.record import Record
 from labtool.paths import private_dir
-from labtool.plan.components import CLUSTER
-from labtool.plan.node import Node
-from labtool.plan.planning import with_versions
-from labtool.plan.topology import Topology
-from labtool.spec.versions import Versions, same_minor
-from labtool.state import lab, operations
-from labtool.upgrade import node_steps
-from labtool.upgrade.node_steps import UpgradeContext
-from labtool.upgrade.plan import Kind, UpgradeStep, batches, steps
-from labtool.upgrade.record import Record
+from labtool.provision.ansible import inventory
+from labtool.provision.artifacts.node import node_archive
+from labtool.provision.host import engine
+from labtool.provision.host.resources import require_disk_space
+from labtool.provision.providers import Provider, require_running
 from labtool.wait import poll
 
 API_READY_SECONDS = 60

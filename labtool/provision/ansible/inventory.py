@@ -13,13 +13,13 @@ from typing import Any
 
 import yaml
 
+from labtool.model.pki.rotation import signing_pair
+from labtool.model.plan import sockets
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks, versions
+from labtool.model.state.lab import etcd_token, was_created
 from labtool.paths import asset, collections_path, control_dir, private_dir
-from labtool.pki.rotation import signing_pair
-from labtool.plan import sockets
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import networks, versions
-from labtool.state.lab import etcd_token, was_created
 
 _CONFIG = """\
 # Written by labtool for the lab {name}: nothing of the user's own configuration applies.

@@ -17,17 +17,17 @@ cache/             stores, lists and removes cache entries
 
 from __future__ import annotations
 
-from labtool.artifacts.cache.cleanup import clean, removable
-from labtool.artifacts.cache.listing import State, list_parts
-from labtool.artifacts.digests import node_image_tag, rootfs_entry
-from labtool.artifacts.missing_parts import (
+from labtool.provision.artifacts.cache.cleanup import clean, removable
+from labtool.provision.artifacts.cache.listing import State, list_parts
+from labtool.provision.artifacts.digests import node_image_tag, rootfs_entry
+from labtool.provision.artifacts.missing_parts import (
     binary_path,
     build_parts,
     ensure_node_image,
     parts_to_build,
     update_rootfs,
 )
-from labtool.artifacts.older_releases import tool_path
+from labtool.provision.artifacts.older_releases import tool_path
 
 __all__ = [
     "State",

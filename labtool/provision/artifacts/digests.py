@@ -15,14 +15,14 @@ from pathlib import Path
 from typing import Any
 
 from labtool import paths
-from labtool.artifacts.binaries.parts import Part, node_files, parts
-from labtool.artifacts.cache import store
-from labtool.artifacts.cache.store import Entry
-from labtool.artifacts.cni import cni_parts
-from labtool.artifacts.container_images import imported_images
-from labtool.artifacts.container_images.images import images
-from labtool.artifacts.node.debian import PACKAGES, SUITE
-from labtool.spec.versions import DEFAULT_CNI, Versions
+from labtool.model.spec.versions import DEFAULT_CNI, Versions
+from labtool.provision.artifacts.binaries.parts import Part, node_files, parts
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cache.store import Entry
+from labtool.provision.artifacts.cni import cni_parts
+from labtool.provision.artifacts.container_images import imported_images
+from labtool.provision.artifacts.container_images.images import images
+from labtool.provision.artifacts.node.debian import PACKAGES, SUITE
 
 # Increment when builder.py or debian.py produces different output from the same inputs. Their
 # source is not hashed, because editing a comment must not cause a rebuild that takes minutes.

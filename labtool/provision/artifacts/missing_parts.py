@@ -10,19 +10,19 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-from labtool.artifacts.binaries import builder, prefetch, toolchain
-from labtool.artifacts.binaries.build_time import BuildTime
-from labtool.artifacts.binaries.parts import Part, cri_o_part, kubernetes_part, parts
-from labtool.artifacts.cache import store
-from labtool.artifacts.cache.store import Entry, format_duration
-from labtool.artifacts.container_images import engine_images as engines
-from labtool.artifacts.digests import current_rootfs, node_image_tag, rootfs_entry
-from labtool.artifacts.node import debian
-from labtool.artifacts.releases import failures
 from labtool.console import Console
 from labtool.errors import ArtifactError
-from labtool.plan.runtimes import CONTAINERD, CRI_O, Runtime
-from labtool.spec.versions import DEFAULT_CNI, Versions
+from labtool.model.plan.runtimes import CONTAINERD, CRI_O, Runtime
+from labtool.model.spec.versions import DEFAULT_CNI, Versions
+from labtool.provision.artifacts.binaries import builder, prefetch, toolchain
+from labtool.provision.artifacts.binaries.build_time import BuildTime
+from labtool.provision.artifacts.binaries.parts import Part, cri_o_part, kubernetes_part, parts
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cache.store import Entry, format_duration
+from labtool.provision.artifacts.container_images import engine_images as engines
+from labtool.provision.artifacts.digests import current_rootfs, node_image_tag, rootfs_entry
+from labtool.provision.artifacts.node import debian
+from labtool.provision.artifacts.releases import failures
 
 
 def binary_path(versions: Versions, part: str, binary: str) -> Path:
@@ -52,7 +52,7 @@ def parts_to_build(versions: Versions) -> dict[Part, str]:
     missing = missing_parts(versions)
     if not missing:
         return {}
-    from labtool.artifacts.releases import obtain  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.releases import obtain  # noqa: PLC0415 - slow import
 
     try:
         return dict(obtain.plan(missing).built)
@@ -92,7 +92,7 @@ def obtain_parts(wanted: Collection[Part], console: Console) -> None:
     if not _missing(wanted) and rootfs_entry().present:
         return
     # The HTTP client is slow to import, so load it only if something is missing.
-    from labtool.artifacts.releases import obtain  # noqa: PLC0415
+    from labtool.provision.artifacts.releases import obtain  # noqa: PLC0415
 
     with store.build_lock(console) as announce:
         # Another process may have built them while this one waited for the lock.
@@ -203,7 +203,7 @@ def ensure_node_image(versions: Versions, console: Console, cni: str = DEFAULT_C
     build_parts(versions, console)
     tag = node_image_tag(versions, cni)
     # It imports jinja2 and the Docker SDK, which only a build needs.
-    from labtool.artifacts.node import node_image  # noqa: PLC0415
+    from labtool.provision.artifacts.node import node_image  # noqa: PLC0415
 
     with store.build_lock(console) as announce:
         if engines.image_exists(tag):

@@ -14,15 +14,15 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from labtool import paths
-from labtool.artifacts import missing_parts
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import Part, cri_o_part, parts
-from labtool.artifacts.container_images import engine_images as engines
-from labtool.artifacts.container_images.images import images
 from labtool.console import Console
 from labtool.errors import ArtifactError
-from labtool.plan.cni import NETWORKS
-from labtool.spec.versions import RELEASES, Versions, successor
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.spec.versions import RELEASES, Versions, successor
+from labtool.provision.artifacts import missing_parts
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import Part, cri_o_part, parts
+from labtool.provision.artifacts.container_images import engine_images as engines
+from labtool.provision.artifacts.container_images.images import images
 
 # The file on a node that lists extra tags for its images. labtool-earlier-images in
 # templates/node_image reads it.

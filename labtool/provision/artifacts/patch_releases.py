@@ -11,13 +11,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import kubernetes_part
-from labtool.artifacts.releases import sources
 from labtool.console import Console
 from labtool.errors import ArtifactError, UsageError
-from labtool.spec import downloads, versions
-from labtool.spec.versions import RELEASES, Versions
+from labtool.model.spec import downloads, versions
+from labtool.model.spec.versions import RELEASES, Versions
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import kubernetes_part
+from labtool.provision.artifacts.releases import sources
 
 
 def select(requested: str, console: Console) -> Versions:
@@ -76,6 +76,6 @@ def _checksums(release: Versions) -> Mapping[str, str]:
         return entry.checksums()
     if downloads.effective().source == "build":
         raise ArtifactError("the source is set to build")
-    from labtool.artifacts.releases import checksums  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.releases import checksums  # noqa: PLC0415 - slow import
 
     return {source.address: source.sha256 for source in checksums.verified_sources(part)}

@@ -6,7 +6,7 @@ the same packet as the response headers (docker-py issues 2042 and 3332).
 
 Run as a script, this module behaves like `docker exec`:
 
-    python -P -m labtool.host.container_exec [-i|-it] CONTAINER COMMAND...
+    python -P -m labtool.provision.host.container_exec [-i|-it] CONTAINER COMMAND...
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from http.client import HTTPException
 from typing import Any
 
-from labtool.host import endpoint
+from labtool.provision.host import endpoint
 
 STDOUT, STDERR = 1, 2
 _HEADER_END = b"\r\n\r\n"
@@ -195,7 +195,15 @@ def _send_input(execution: Exec, data: bytes) -> None:
 def command(container: str, argv: Sequence[str], *, terminal: bool = False) -> list[str]:
     """Return a command line that behaves like `docker exec` and inherits the caller's streams."""
     flags = "-it" if terminal else "-i"
-    return [sys.executable, "-P", "-m", "labtool.host.container_exec", flags, container, *argv]
+    return [
+        sys.executable,
+        "-P",
+        "-m",
+        "labtool.provision.host.container_exec",
+        flags,
+        container,
+        *argv,
+    ]
 
 
 def main(args: list[str]) -> int:

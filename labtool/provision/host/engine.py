@@ -16,8 +16,8 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Any
 
 from labtool.errors import PreflightError
-from labtool.host import endpoint, suitability
-from labtool.plan.host import in_controller
+from labtool.model.plan.host import in_controller
+from labtool.provision.host import endpoint, suitability
 
 if TYPE_CHECKING:
     import docker
@@ -91,7 +91,7 @@ def client(timeout: int = 120) -> docker.DockerClient:
     import docker  # noqa: PLC0415 - takes half a second, and most callers do not need it
     from docker.utils.proxy import ProxyConfig  # noqa: PLC0415 - as above
 
-    from labtool.host.credentials import OptionalHelpers  # noqa: PLC0415 - as above
+    from labtool.provision.host.credentials import OptionalHelpers  # noqa: PLC0415 - as above
 
     sdk_client = docker.DockerClient(base_url=url(), version=api_version(), timeout=timeout)
     # ~/.docker/config.json may configure proxies for containers. On a node, they would intercept

@@ -10,7 +10,7 @@ import ipaddress
 import socket
 
 from labtool import parallel
-from labtool.plan.host import in_controller
+from labtool.model.plan.host import in_controller
 
 # The VM's DNS server resolves these in Docker Desktop and Colima, Podman machine, and Lima.
 _NAMES = ("host.docker.internal", "host.containers.internal", "host.lima.internal")

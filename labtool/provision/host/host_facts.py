@@ -19,8 +19,8 @@ from pathlib import Path
 
 from labtool import process
 from labtool.errors import PreflightError
-from labtool.plan.host import DOCKER_DNS, HostFacts
-from labtool.spec import networks
+from labtool.model.plan.host import DOCKER_DNS, HostFacts
+from labtool.model.spec import networks
 
 # Ports that labtool may choose. They are below the NodePort range and all ephemeral ranges. On
 # Windows, Hyper-V reserves blocks of ephemeral ports, so Docker Desktop could not publish them even

@@ -17,8 +17,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtool import process
-from labtool.spec import ipvs
-from labtool.spec.networks import IPV4, IPV6
+from labtool.model.spec import ipvs
+from labtool.model.spec.networks import IPV4, IPV6
 
 # The kernel modules that nodes need, each with its kernel config option and its purpose.
 FEATURES = {

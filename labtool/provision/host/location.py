@@ -1,7 +1,7 @@
 """Determines whether the Docker daemon runs on this host or in a VM.
 
 Nodes in a VM are unreachable from the host, so labtool then runs its commands in a container in
-that VM, called the controller (see labtool.controller).
+that VM, called the controller (see labtool.provision.in_container).
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import Any
 
 from labtool.errors import UsageError
-from labtool.host import endpoint
-from labtool.plan.host import CLIENT_KERNEL, in_controller
+from labtool.model.plan.host import CLIENT_KERNEL, in_controller
+from labtool.provision.host import endpoint
 
 _MODE = "LABTOOL_CONTROLLER"
 # Set only in the controller container: where this package is on the user's host.
@@ -32,7 +32,7 @@ def controller_environment() -> dict[str, str]:
 
 def package() -> Path:
     """Return the directory of the labtool package on the user's host, for printed commands."""
-    return Path(os.environ.get(_CLIENT_PACKAGE) or Path(__file__).parents[1])
+    return Path(os.environ.get(_CLIENT_PACKAGE) or Path(__file__).parents[2])
 
 
 def in_dedicated_vm() -> bool:

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from labtool import paths
-from labtool.spec import names
+from labtool.model.spec import names
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

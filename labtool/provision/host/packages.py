@@ -15,8 +15,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from labtool import process
-from labtool.host import location
-from labtool.plan.host import in_controller
+from labtool.model.plan.host import in_controller
+from labtool.provision.host import location
 
 ENGINE = "docker.io"
 _CLIENT = "docker-cli"

@@ -15,8 +15,8 @@ from pathlib import Path
 
 from labtool import paths, process
 from labtool.errors import LabtoolError
-from labtool.host import host_facts
-from labtool.host.engine import EngineFacts
+from labtool.provision.host import host_facts
+from labtool.provision.host.engine import EngineFacts
 
 # Space to leave free, because filling a file system completely breaks other software.
 _SPARE_BYTES = 64 << 20

@@ -10,7 +10,7 @@ import urllib.parse
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labtool.host import endpoint, location
+from labtool.provision.host import endpoint, location
 
 _REMOTE = "the daemon runs on another host"
 _IN_VM = "the daemon runs in a VM or another network namespace, so node IPs are unreachable"

@@ -16,7 +16,7 @@ from pathlib import Path
 from labtool import paths
 from labtool.console import Console, Step
 from labtool.errors import ArtifactError
-from labtool.host import container_exec, engine
+from labtool.provision.host import container_exec, engine
 
 REPOSITORY = "labtool/controller"
 PYTHON = "/labtool/venv/bin/python"

@@ -17,9 +17,9 @@ from typing import Any
 
 from labtool import paths
 from labtool.console import Console
-from labtool.controller import agent, image, shares, tunnels
 from labtool.errors import ProviderError
-from labtool.host import container_exec, endpoint, location
+from labtool.provision.host import container_exec, endpoint, location
+from labtool.provision.in_container import agent, image, shares, tunnels
 
 LABEL = "labtool.controller"
 _PATH = "/labtool/venv/bin:/usr/local/go/bin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

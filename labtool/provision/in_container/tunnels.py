@@ -11,8 +11,8 @@ import threading
 from contextlib import closing, suppress
 
 from labtool.console import Console
-from labtool.controller import agent, image
-from labtool.host.container_exec import STDOUT, Exec
+from labtool.provision.host.container_exec import STDOUT, Exec
+from labtool.provision.in_container import agent, image
 
 
 def watch_command(container: str, console: Console, *, forward: bool) -> None:

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from labtool.controller import image
 from labtool.errors import LabtoolError
-from labtool.host import engine
+from labtool.provision.host import engine
+from labtool.provision.in_container import image
 
 
 def run_as_root(argv: Sequence[str]) -> None:

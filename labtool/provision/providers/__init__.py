@@ -20,6 +20,7 @@ files.py              transfers files between this host and a node
 copy.py               implements `labtool cp`
 archives.py           unpacks an archive of binaries on a node
 binaries.py           installs and removes command-line tools on nodes
+host_ports.py         keeps labs from taking host ports that are in use
 removed.py            describes the containers, networks and volumes that were removed by hand
 """
 
@@ -30,12 +31,12 @@ from typing import Protocol
 
 from labtool.console import Console, Step
 from labtool.errors import UsageError
-from labtool.host.owners import Owner
-from labtool.machines.removed import Removed
-from labtool.plan.node import Node
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
 from labtool.process import ExecResult
+from labtool.provision.host.owners import Owner
+from labtool.provision.providers.removed import Removed
 
 
 class Provider(Protocol):

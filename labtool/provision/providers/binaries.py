@@ -10,11 +10,11 @@ import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
-from labtool.machines import Provider
-from labtool.machines.files import run_with_input
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 from labtool.process import ExecResult
+from labtool.provision.providers import Provider
+from labtool.provision.providers.files import run_with_input
 
 # The binaries are stored here and symlinked onto the PATH, because an SSH host may have its own.
 _INSTALL_DIR = "/usr/local/lib/labtool"

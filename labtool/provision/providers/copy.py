@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from typing import IO
 
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 # The same scripts run on the host and on nodes.
 # Writes the entry $2 of directory $1 to stdout as a tar stream. Links are followed, as scp does.

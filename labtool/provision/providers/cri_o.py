@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from labtool import parallel
-from labtool.artifacts.binaries.parts import cri_o_files
-from labtool.artifacts.node import node_archive
 from labtool.console import Console
 from labtool.errors import ProviderError
-from labtool.machines import Provider
-from labtool.machines.files import run_with_input
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.artifacts.binaries.parts import cri_o_files
+from labtool.provision.artifacts.node import node_archive
+from labtool.provision.providers import Provider
+from labtool.provision.providers.files import run_with_input
 
 # The arguments are paths in the archive. The last one, crio, marks a complete installation.
 _INSTALL = """

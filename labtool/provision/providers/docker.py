@@ -15,15 +15,26 @@ from typing import Any, TypeVar
 from docker.errors import APIError, DockerException
 
 from labtool import parallel
-from labtool.artifacts import older_releases
-from labtool.artifacts.node import vm_image
 from labtool.console import Console, Step
 from labtool.errors import ProviderError
-from labtool.host import container_exec, engine, owners
-from labtool.host.owners import Owner
-from labtool.machines import cri_o, docker_containers, docker_isolation, docker_networks, guests
-from labtool.machines.docker_access import HostAccess
-from labtool.machines.docker_labels import (
+from labtool.model.plan.components import CLUSTER, Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
+from labtool.process import ExecResult
+from labtool.provision.artifacts import older_releases
+from labtool.provision.artifacts.node import vm_image
+from labtool.provision.host import container_exec, engine, owners
+from labtool.provision.host.owners import Owner
+from labtool.provision.providers import (
+    cri_o,
+    docker_containers,
+    docker_isolation,
+    docker_networks,
+    guests,
+)
+from labtool.provision.providers.docker_access import HostAccess
+from labtool.provision.providers.docker_labels import (
     LABEL_ACCESS,
     LABEL_ISOLATION,
     LABEL_LAB,
@@ -31,12 +42,7 @@ from labtool.machines.docker_labels import (
     LABEL_TOPOLOGY,
     filter_by_lab,
 )
-from labtool.machines.removed import Removed
-from labtool.plan.components import CLUSTER, Role
-from labtool.plan.node import Node
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
-from labtool.process import ExecResult
+from labtool.provision.providers.removed import Removed
 
 _STOP_SECONDS = 20
 # An etcd leader would spend seven seconds trying to transfer leadership, although all members stop

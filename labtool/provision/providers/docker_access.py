@@ -10,8 +10,8 @@ import json
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 
 
 class Port(NamedTuple):

@@ -16,15 +16,20 @@ from docker.errors import APIError, ImageNotFound, NotFound
 from docker.types import Mount
 
 from labtool.errors import ProviderError
-from labtool.host import engine, owners
-from labtool.machines import docker_isolation, docker_networks, guests, podman
-from labtool.machines.docker_access import HostAccess
-from labtool.machines.docker_labels import LABEL_ACCESS, LABEL_ISOLATION, LABEL_LAB, LABEL_NODE
-from labtool.plan.components import Role
-from labtool.plan.node import API_PORT, Node
-from labtool.plan.runtimes import RUNTIMES
-from labtool.plan.topology import Topology
-from labtool.spec import networks
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import API_PORT, Node
+from labtool.model.plan.runtimes import RUNTIMES
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
+from labtool.provision.host import engine, owners
+from labtool.provision.providers import docker_isolation, docker_networks, guests, podman
+from labtool.provision.providers.docker_access import HostAccess
+from labtool.provision.providers.docker_labels import (
+    LABEL_ACCESS,
+    LABEL_ISOLATION,
+    LABEL_LAB,
+    LABEL_NODE,
+)
 
 # The data that each component keeps across restarts. The runtime's must be on a real file system,
 # because overlayfs cannot be the upper layer of another overlayfs.

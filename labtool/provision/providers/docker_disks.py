@@ -24,14 +24,14 @@ from docker.types import Mount
 
 from labtool import parallel
 from labtool.errors import ProviderError
-from labtool.host import container_exec, engine
-from labtool.machines import docker_changes, docker_isolation, guests
-from labtool.machines.docker import DockerProvider, daemon_errors
-from labtool.machines.docker_changes import HOLD_FILE, Changes
-from labtool.machines.docker_containers import single_file_tar
-from labtool.machines.docker_labels import LABEL_LAB
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.host import container_exec, engine
+from labtool.provision.providers import docker_changes, docker_isolation, guests
+from labtool.provision.providers.docker import DockerProvider, daemon_errors
+from labtool.provision.providers.docker_changes import HOLD_FILE, Changes
+from labtool.provision.providers.docker_containers import single_file_tar
+from labtool.provision.providers.docker_labels import LABEL_LAB
 
 _PRESERVE_METADATA = ("--numeric-owner", "--xattrs", "--xattrs-include=*")
 # Longer than any copy takes. A leaked helper container exits after this time.

@@ -12,12 +12,12 @@ from contextlib import suppress
 from docker.errors import APIError
 
 from labtool.errors import ProviderError
-from labtool.host import engine, owners
-from labtool.machines import docker_containers
-from labtool.machines.docker_labels import LABEL_LAB, filter_by_lab
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import networks
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
+from labtool.provision.host import engine, owners
+from labtool.provision.providers import docker_containers
+from labtool.provision.providers.docker_labels import LABEL_LAB, filter_by_lab
 
 _LABEL_FORWARDS = "labtool.forwards"
 # The container's address ends in this number, which no node uses. An address that Docker assigns

@@ -15,10 +15,10 @@ from docker import APIClient
 from docker.errors import APIError
 
 from labtool import paths
-from labtool.artifacts.container_images.engine_images import readable_log
-from labtool.host import engine
-from labtool.plan.topology import Topology
-from labtool.spec import networks
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
+from labtool.provision.artifacts.container_images.engine_images import readable_log
+from labtool.provision.host import engine
 
 # A container's settings are immutable, so nodes with a lower revision are recreated.
 REVISION = 1

@@ -14,11 +14,16 @@ from docker.errors import APIError, NotFound
 from docker.types import IPAMConfig, IPAMPool
 
 from labtool.errors import ProviderError
-from labtool.host import engine, owners
-from labtool.machines.docker_labels import LABEL_LAB, LABEL_NODE, LABEL_TOPOLOGY, filter_by_lab
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import networks
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
+from labtool.provision.host import engine, owners
+from labtool.provision.providers.docker_labels import (
+    LABEL_LAB,
+    LABEL_NODE,
+    LABEL_TOPOLOGY,
+    filter_by_lab,
+)
 
 
 def addresses(topology: Topology, node: Node) -> dict[str, str]:

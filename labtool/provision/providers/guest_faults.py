@@ -13,11 +13,11 @@ from enum import StrEnum
 
 from labtool import parallel
 from labtool.errors import ProviderError, UsageError
-from labtool.host import container_exec
-from labtool.machines import guests
-from labtool.machines.docker import DockerProvider
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.host import container_exec
+from labtool.provision.providers import guests
+from labtool.provision.providers.docker import DockerProvider
 
 CLOCK_STEP_SECONDS = 3600
 # Each fsync needs one or two writes.

@@ -16,16 +16,16 @@ from typing import Any
 from docker import APIClient
 
 from labtool import parallel
-from labtool.artifacts.container_images.engine_images import readable_log
 from labtool.errors import ProviderError
-from labtool.host import container_exec, kvm
-from labtool.machines import docker_isolation
-from labtool.plan import vm_sizes
-from labtool.plan.capabilities import VIRTUAL_MACHINE
-from labtool.plan.components import CLUSTER
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import networks
+from labtool.model.plan import kvm, vm_sizes
+from labtool.model.plan.capabilities import VIRTUAL_MACHINE
+from labtool.model.plan.components import CLUSTER
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
+from labtool.provision.artifacts.container_images.engine_images import readable_log
+from labtool.provision.host import container_exec
+from labtool.provision.providers import docker_isolation
 from labtool.wait import poll
 
 _ENTRYPOINT = "vm_image/wrapper/usr/local/sbin/labtool-vm"

@@ -10,12 +10,12 @@ from collections.abc import Collection, Iterable, Mapping
 
 from labtool import parallel
 from labtool.errors import UsageError
-from labtool.host import host_facts
-from labtool.machines import Provider
-from labtool.plan.addons import AddOn
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.addons import AddOn
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.provision.host import host_facts
+from labtool.provision.providers import Provider
 
 
 def reserved(*unsaved: Topology) -> set[int]:

@@ -15,7 +15,7 @@ from typing import Any
 from docker import APIClient
 from docker.errors import APIError
 
-from labtool.host import endpoint
+from labtool.provision.host import endpoint
 
 
 def create_container(api: APIClient, image: str, **docker: Any) -> None:

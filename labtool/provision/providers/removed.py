@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from labtool.errors import LabtoolError
-from labtool.plan.topology import Topology
-from labtool.spec.quorum import failure_tolerance
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.quorum import failure_tolerance
 
 
 @dataclass(frozen=True, slots=True)

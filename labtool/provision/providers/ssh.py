@@ -13,23 +13,30 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 
 from labtool import parallel, paths
-from labtool.artifacts import older_releases
-from labtool.artifacts.node import node_archive
 from labtool.console import Console, Step
 from labtool.errors import PreflightError, ProviderError, UsageError
-from labtool.host.owners import Owner
-from labtool.machines.archives import RECORDS, unpack
-from labtool.machines.remote import claims, facts, host_checks, hosts, ssh_config, without_greeting
-from labtool.machines.remote.connection import START_MARKER, Connection, ssh_command
-from labtool.machines.remote.facts import InspectedHost
-from labtool.machines.remote.hosts import RemoteHost
-from labtool.machines.removed import Removed
-from labtool.plan.node import Node
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.state import lab
 from labtool.process import ExecResult
-from labtool.spec.lab_spec import LabSpec
-from labtool.state import lab
+from labtool.provision.artifacts import older_releases
+from labtool.provision.artifacts.node import node_archive
+from labtool.provision.host.owners import Owner
+from labtool.provision.providers.archives import RECORDS, unpack
+from labtool.provision.providers.remote import (
+    claims,
+    facts,
+    host_checks,
+    hosts,
+    ssh_config,
+    without_greeting,
+)
+from labtool.provision.providers.remote.connection import START_MARKER, Connection, ssh_command
+from labtool.provision.providers.remote.facts import InspectedHost
+from labtool.provision.providers.remote.hosts import RemoteHost
+from labtool.provision.providers.removed import Removed
 
 _ARCHIVE = f"{RECORDS}/bundle.tar.gz"
 # Installs the uploaded archive of binaries, and records its digest ($1) in the file `bundle`.

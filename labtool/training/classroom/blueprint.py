@@ -6,8 +6,8 @@ from typing import Any
 
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.spec import lab_yaml, networks
-from labtool.spec.lab_spec import LabSpec
+from labtool.model.spec import lab_yaml, networks
+from labtool.model.spec.lab_spec import LabSpec
 
 
 def shared_fields(spec: LabSpec, console: Console) -> dict[str, Any]:

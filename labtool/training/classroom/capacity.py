@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from labtool.console import Console, counted
-from labtool.host import engine, host_facts, resources
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.planning import plan
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.planning import plan
+from labtool.model.spec.lab_spec import LabSpec
 from labtool.preflight import inspection, resource_checks, root_step
 from labtool.preflight.findings import Finding, Level
-from labtool.spec.lab_spec import LabSpec
+from labtool.provision.host import engine, host_facts, resources
 
 # For each student: their pods, and the commands that the web UI runs for them on the host.
 _WORK_MIB = 300

@@ -19,22 +19,22 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from labtool import paths
-from labtool.classroom import record
 from labtool.console import Console
+from labtool.diagnosis.api import Api, message_of, resource_path
 from labtool.errors import ProviderError, UsageError
-from labtool.etcd.backup import restore, snapshot_keys
-from labtool.host import host_facts
-from labtool.machines import Provider, files
-from labtool.observe.api import Api, message_of, resource_path
-from labtool.pki import Store
-from labtool.plan.node import Node
-from labtool.plan.planning import plan
-from labtool.plan.topology import Topology
-from labtool.saves import catalog, outdated_image
-from labtool.saves.catalog import Save
-from labtool.spec import lab_yaml
-from labtool.spec.lab_spec import LabSpec
-from labtool.state import lab
+from labtool.model.pki import Store
+from labtool.model.plan.node import Node
+from labtool.model.plan.planning import plan
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.state import lab
+from labtool.operations.etcd.backup import restore, snapshot_keys
+from labtool.operations.saves import catalog, outdated_image
+from labtool.operations.saves.catalog import Save
+from labtool.provision.host import host_facts
+from labtool.provision.providers import Provider, files
+from labtool.training.classroom import record
 
 _DATABASE = "var/lib/etcd/member/snap/db"
 _RECORDS = PurePosixPath("var/lib/labtool")

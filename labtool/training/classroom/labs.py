@@ -11,19 +11,21 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
 
-from labtool import lifecycle, machines, paths
-from labtool.classroom import blueprint, capacity, from_save, record
-from labtool.classroom.record import Classroom, Student
+from labtool import paths
 from labtool.console import Console
-from labtool.courses import lab_config
 from labtool.errors import LabtoolError, UsageError
-from labtool.machines.docker import DockerProvider
-from labtool.saves import catalog
-from labtool.saves.catalog import Save
-from labtool.scenarios import exam, progress, score_history
-from labtool.spec import downloads
-from labtool.state import lab, operations
-from labtool.ui.security import new_token
+from labtool.model.spec import downloads
+from labtool.model.state import lab, operations
+from labtool.operations import lifecycle
+from labtool.operations.saves import catalog
+from labtool.operations.saves.catalog import Save
+from labtool.provision import providers
+from labtool.provision.providers.docker import DockerProvider
+from labtool.training.classroom import blueprint, capacity, from_save, record
+from labtool.training.classroom.record import Classroom, Student
+from labtool.training.courses import lab_config
+from labtool.training.scenarios import exam, progress, score_history
+from labtool.training.ui.security import new_token
 
 # The server cancels a student's commands when their lab stops being ready. This covers the cleanup.
 _CANCEL_SECONDS = 150
@@ -124,7 +126,7 @@ def _lock(name: str, student: Student) -> AbstractContextManager[None]:
 def _require_free_name(name: str, student: Student, provider: DockerProvider) -> None:
     """Reject a lab name that is in use outside the class, which would hand that lab out."""
     lab_name, advice = student.lab, "use another class name"
-    machines.reject_other_users_lab(lab_name, provider, advice)
+    providers.reject_other_users_lab(lab_name, provider, advice)
     if record.has_lab(name, lab_name):
         return
     if lab_name in {*provider.names(), *lab.directory_names()}:

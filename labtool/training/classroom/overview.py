@@ -10,17 +10,17 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtool.classroom import record
-from labtool.classroom.record import Classroom, Student
-from labtool.courses import attempts as course_attempts
-from labtool.courses import catalog
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
-from labtool.scenarios import attempts, exam, library, progress
-from labtool.scenarios.aliases import current_id
-from labtool.scenarios.model import read
-from labtool.state import lab
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.provision.providers import Provider
+from labtool.training.classroom import record
+from labtool.training.classroom.record import Classroom, Student
+from labtool.training.courses import attempts as course_attempts
+from labtool.training.courses import catalog
+from labtool.training.scenarios import attempts, exam, library, progress
+from labtool.training.scenarios.aliases import current_id
+from labtool.training.scenarios.model import read
 
 
 @dataclass(frozen=True, slots=True)

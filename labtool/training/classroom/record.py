@@ -16,11 +16,11 @@ from filelock import FileLock, Timeout
 from pydantic import BaseModel, ConfigDict, Field
 
 from labtool import paths
-from labtool.classroom import roster
 from labtool.errors import LabBusyError, UsageError
-from labtool.spec import names
-from labtool.spec.untrusted import Rule
-from labtool.ui.security import new_token
+from labtool.model.spec import names
+from labtool.model.spec.untrusted import Rule
+from labtool.training.classroom import roster
+from labtool.training.ui.security import new_token
 
 SCHEMA = 1
 _FILE = "class.json"

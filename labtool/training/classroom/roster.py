@@ -10,7 +10,7 @@ import unicodedata
 from pathlib import Path
 
 from labtool.errors import UsageError
-from labtool.spec.text_file import TextFile
+from labtool.model.spec.text_file import TextFile
 
 MAX_STUDENTS = 200
 _MAX_NAME = 100

@@ -21,17 +21,17 @@ from tornado.routing import Router
 from tornado.web import Application
 
 from labtool import parallel
-from labtool.classroom import overview, record
-from labtool.classroom.record import Classroom, Student
+from labtool.diagnosis.api import Json
 from labtool.errors import UsageError
-from labtool.machines import Provider
-from labtool.observe.api import Json
-from labtool.state import lab
-from labtool.ui import server
-from labtool.ui.jobs import Jobs
-from labtool.ui.security import Guarded, link, path_prefix
-from labtool.ui.session import Parameters, Session
-from labtool.ui.site import Site
+from labtool.model.state import lab
+from labtool.provision.providers import Provider
+from labtool.training.classroom import overview, record
+from labtool.training.classroom.record import Classroom, Student
+from labtool.training.ui import server
+from labtool.training.ui.jobs import Jobs
+from labtool.training.ui.security import Guarded, link, path_prefix
+from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.site import Site
 
 STATIC = Path(__file__).with_name("static")
 _DENIED = "Access denied. Open the link that your trainer gave you."

@@ -10,9 +10,9 @@ from contextlib import suppress
 from fnmatch import fnmatchcase
 from pathlib import Path, PurePosixPath
 
-from labtool.courses import files
-from labtool.courses.files import Fields
-from labtool.courses.model import INDEX, Asset, CourseError
+from labtool.training.courses import files
+from labtool.training.courses.files import Fields
+from labtool.training.courses.model import INDEX, Asset, CourseError
 
 MAX_FILES = 5000
 MAX_BYTES = 100 << 20

@@ -15,11 +15,11 @@ from filelock import FileLock
 from pydantic import TypeAdapter
 
 from labtool import paths
-from labtool.courses.model import Page, Scenario
 from labtool.errors import UsageError
-from labtool.scenarios.attempts import COURSE_FORMAT
-from labtool.state import operations
-from labtool.state.operations import Kind
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
+from labtool.training.courses.model import Page, Scenario
+from labtool.training.scenarios.attempts import COURSE_FORMAT
 
 _SCENARIO = TypeAdapter(Scenario)
 

@@ -13,10 +13,10 @@ from pathlib import Path
 
 from labtool import parallel, paths
 from labtool.console import Console
-from labtool.courses.scripts import PRELUDE
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
-from labtool.saves import catalog
+from labtool.model.plan.topology import Topology
+from labtool.operations.saves import catalog
+from labtool.provision.providers import Provider
+from labtool.training.courses.scripts import PRELUDE
 
 NAME = "before-scenario"
 # Lists what a user may have changed on a node: files outside the system's own data, and images.
@@ -40,7 +40,7 @@ get pod '{.metadata.namespace} {.metadata.name}' | { grep -v '^kube-' || true; }
 
 def ensure(topology: Topology, provider: Provider, console: Console) -> str:
     """Save the lab unless the existing save still matches it, and return the save's name."""
-    from labtool.saves.create import save_lab  # noqa: PLC0415 - the Docker SDK is slow to import
+    from labtool.operations.saves.create import save_lab  # noqa: PLC0415 - the Docker SDK is slow to import
 
     with console.step(f"Compare the lab with the save {NAME}", summary=False):
         fingerprint = _fingerprint(topology, provider)
@@ -64,7 +64,7 @@ def _keep_users_save(lab: str, console: Console) -> None:
 
 def restore(lab: str, name: str, console: Console) -> Topology:
     """Load the save, which also ends the running scenario."""
-    from labtool.saves.restore import load  # noqa: PLC0415 - the Docker SDK is slow to import
+    from labtool.operations.saves.restore import load  # noqa: PLC0415 - the Docker SDK is slow to import
 
     return load(catalog.find(lab, name), console).topology
 

@@ -9,11 +9,11 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from labtool.courses import files, loader
-from labtool.courses.files import Fields
-from labtool.courses.model import INDEX, STRUCTURE, CourseError, Scenario
 from labtool.errors import UsageError
-from labtool.scenarios import progress
+from labtool.training.courses import files, loader
+from labtool.training.courses.files import Fields
+from labtool.training.courses.model import INDEX, STRUCTURE, CourseError, Scenario
+from labtool.training.scenarios import progress
 
 MAX_DIRECTORIES = 20_000
 _MAX_DEPTH = 8

@@ -10,13 +10,13 @@ import time
 from pathlib import Path
 
 from labtool import parallel
-from labtool.courses import assets, files, scripts
-from labtool.courses.model import Asset, Scenario
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.machines.files import run_with_input
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
+from labtool.provision.providers.files import run_with_input
+from labtool.training.courses import assets, files, scripts
+from labtool.training.courses.model import Asset, Scenario
 
 # Scripts cannot use the alias `k`, so it is also a program. Login shells start in /root.
 _SETUP = f"""

@@ -8,8 +8,8 @@ import re
 from pathlib import Path
 from typing import Any
 
-from labtool.courses.model import CourseError
-from labtool.spec.text_file import TextFile
+from labtool.model.spec.text_file import TextFile
+from labtool.training.courses.model import CourseError
 
 MAX_TEXT_BYTES = 1 << 20
 # Terminal escape sequences, then the remaining control characters except tab and newline, the

@@ -6,13 +6,13 @@ import shlex
 from dataclasses import dataclass
 from typing import Literal
 
-from labtool.courses import lab_config, needs
-from labtool.courses.model import Scenario
-from labtool.courses.scripts import Runner
-from labtool.lab_ops import image_load
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
-from labtool.spec.addon_names import AddOnName
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.addon_names import AddOnName
+from labtool.operations import image_load
+from labtool.provision.providers import Provider
+from labtool.training.courses import lab_config, needs
+from labtool.training.courses.model import Scenario
+from labtool.training.courses.scripts import Runner
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,12 +10,12 @@ from typing import Any
 
 from labtool import paths
 from labtool.console import Console, counted
-from labtool.courses import files, needs
-from labtool.courses.catalog import Course
-from labtool.courses.model import NODE_NAMES
 from labtool.errors import LabtoolError, UsageError
-from labtool.lab_ops import image_load
-from labtool.spec.addon_names import AddOnName
+from labtool.model.spec.addon_names import AddOnName
+from labtool.operations import image_load
+from labtool.training.courses import files, needs
+from labtool.training.courses.catalog import Course
+from labtool.training.courses.model import NODE_NAMES
 
 # The programs that the tools add-on installs.
 TOOLS = frozenset({"helm", "yq"})

@@ -7,9 +7,9 @@ import re
 from pathlib import Path
 from typing import Literal
 
-from labtool.courses import assets, files
-from labtool.courses.files import Fields
-from labtool.courses.model import INDEX, CourseError, Page, Scenario, Script
+from labtool.training.courses import assets, files
+from labtool.training.courses.files import Fields
+from labtool.training.courses.model import INDEX, CourseError, Page, Scenario, Script
 
 MAX_STEPS = 200
 MAX_TOTAL_TEXT = 8 << 20

@@ -13,9 +13,9 @@ from dataclasses import dataclass
 
 from pydantic import TypeAdapter
 
-from labtool.courses import files
-from labtool.courses.model import NODE_NAMES, CourseError, Scenario
-from labtool.spec.image_names import ImageName
+from labtool.model.spec.image_names import ImageName
+from labtool.training.courses import files
+from labtool.training.courses.model import NODE_NAMES, CourseError, Scenario
 
 _IMAGE_NAME = TypeAdapter[str](ImageName)
 _MAX_LINE = 2000

@@ -11,9 +11,9 @@ import shlex
 
 from labtool import parallel
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 LIMITS = (
     "This stops downloads and accidental connections. It does not stop a hostile script: root on a "

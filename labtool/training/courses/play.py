@@ -10,18 +10,18 @@ import time
 from dataclasses import dataclass, replace
 
 from labtool.console import Console
-from labtool.courses import attempts, baseline, environment, loader, offline, scripts
-from labtool.courses.attempts import Attempt
-from labtool.courses.model import NODE_NAMES, Page, Scenario
-from labtool.courses.scripts import Outcome, Runner, ScriptKind
 from labtool.errors import UsageError
-from labtool.machines import Provider, require_running
-from labtool.plan.topology import Topology
-from labtool.saves import catalog as saves
-from labtool.scenarios import progress
-from labtool.scenarios.attempts import seconds_since
-from labtool.state import operations
-from labtool.state.operations import Kind
+from labtool.model.plan.topology import Topology
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
+from labtool.operations.saves import catalog as saves
+from labtool.provision.providers import Provider, require_running
+from labtool.training.courses import attempts, baseline, environment, loader, offline, scripts
+from labtool.training.courses.attempts import Attempt
+from labtool.training.courses.model import NODE_NAMES, Page, Scenario
+from labtool.training.courses.scripts import Outcome, Runner, ScriptKind
+from labtool.training.scenarios import progress
+from labtool.training.scenarios.attempts import seconds_since
 
 _CONFLICTS = frozenset({Kind.SCENARIO, Kind.ROTATION})
 

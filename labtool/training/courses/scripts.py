@@ -13,11 +13,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
-from labtool.courses import files
-from labtool.courses.model import Page, Script
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
+from labtool.training.courses import files
+from labtool.training.courses.model import Page, Script
 
 ScriptKind: TypeAlias = Literal["background", "foreground", "verify"]
 SETUP_SECONDS = 300

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 
 from rich.text import Text
 
-from labtool.courses import files
+from labtool.training.courses import files
 
 _FENCE = re.compile(r"\s*(`{3,}|~{3,})([^`]*)$")
 _ACTION = re.compile(r"(?<=`)\{\{(?:(?:exec|execute|copy|open)\b[^{}]{0,40})?\}\}")

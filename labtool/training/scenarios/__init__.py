@@ -4,7 +4,7 @@ curriculum.py     the CKA's domains and competencies
 model.py          the schema of scenario.yaml
 library.py        finds built-in and user-defined scenarios
 aliases.py        the former IDs of renamed scenarios
-stage.py          runs a scenario's scripts on nodes, and backs up their files
+script_runner.py  runs a scenario's scripts on nodes, and backs up their files
 play.py           starts, checks and resets a scenario
 attempts.py       the stored state of the running scenario
 grading.py        runs one check

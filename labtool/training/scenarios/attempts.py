@@ -11,13 +11,13 @@ from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from labtool.errors import UsageError
-from labtool.plan.topology import Topology
-from labtool.scenarios import library
-from labtool.scenarios.model import Scenario
-from labtool.state import operations
-from labtool.state.operations import Kind
+from labtool.model.plan.topology import Topology
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
+from labtool.training.scenarios import library
+from labtool.training.scenarios.model import Scenario
 
-# The `format` in the record of a course scenario, which labtool.courses.attempts reads.
+# The `format` in the record of a course scenario, which labtool.training.courses.attempts reads.
 COURSE_FORMAT = "killercoda"
 
 

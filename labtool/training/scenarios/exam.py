@@ -21,17 +21,17 @@ from filelock import FileLock, Timeout
 from labtool import paths
 from labtool.console import Console
 from labtool.errors import LabBusyError, LabtoolError, UsageError
-from labtool.machines import Provider, require_running
-from labtool.plan.topology import Topology
-from labtool.scenarios import attempts, library, play
-from labtool.scenarios.aliases import current_id
-from labtool.scenarios.attempts import Attempt
-from labtool.scenarios.curriculum import WEIGHTS
-from labtool.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, State
-from labtool.scenarios.model import Scenario
-from labtool.scenarios.stage import Stage
-from labtool.state import operations
-from labtool.state.operations import Kind
+from labtool.model.plan.topology import Topology
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
+from labtool.provision.providers import Provider, require_running
+from labtool.training.scenarios import attempts, library, play
+from labtool.training.scenarios.aliases import current_id
+from labtool.training.scenarios.attempts import Attempt
+from labtool.training.scenarios.curriculum import WEIGHTS
+from labtool.training.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, State
+from labtool.training.scenarios.model import Scenario
+from labtool.training.scenarios.script_runner import Stage
 
 # Two hours for sixteen tasks.
 MINUTES_PER_TASK = 7.5

@@ -13,8 +13,8 @@ from enum import StrEnum
 from labtool import verify
 from labtool.console import Console
 from labtool.errors import LabBusyError, PreflightError, ProviderError
-from labtool.scenarios.model import Check
-from labtool.scenarios.stage import TIMED_OUT, Stage
+from labtool.training.scenarios.model import Check
+from labtool.training.scenarios.script_runner import TIMED_OUT, Stage
 from labtool.verify.model import VerifyError
 
 CHECK_SECONDS = 30

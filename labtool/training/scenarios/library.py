@@ -13,8 +13,8 @@ from pathlib import Path
 
 from labtool import paths
 from labtool.errors import UsageError
-from labtool.scenarios.aliases import current_id
-from labtool.scenarios.model import FILE, NAMESPACE, Scenario, read
+from labtool.training.scenarios.aliases import current_id
+from labtool.training.scenarios.model import FILE, NAMESPACE, Scenario, read
 
 # Lists additional scenario directories, separated by colons like PATH.
 PATH_VARIABLE = "LABTOOL_SCENARIOS"

@@ -22,18 +22,18 @@ from pydantic import (
 )
 
 from labtool.errors import SpecError
-from labtool.plan.addons import ADD_ONS
-from labtool.scenarios.curriculum import COMPETENCIES, Domain
-from labtool.spec import yaml_file
-from labtool.spec.fields import Strict
-from labtool.spec.topology_name import parse_topology
-from labtool.spec.validation_errors import Positions, format_error, record_positions
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.spec import yaml_file
+from labtool.model.spec.fields import Strict
+from labtool.model.spec.topology_name import parse_topology
+from labtool.model.spec.validation_errors import Positions, format_error, record_positions
+from labtool.training.scenarios.curriculum import COMPETENCIES, Domain
 
 FILE = "scenario.yaml"
 PAGE = "docs/scenarios.md"
 # The namespace of a scenario. A number is appended if the learner already uses this name.
 NAMESPACE = "shop"
-# Lab requirements other than size. labtool.scenarios.stage tests them.
+# Lab requirements other than size. labtool.training.scenarios.script_runner tests them.
 Trait = Literal[
     "3 masters", "etcd on masters", "flannel", "network policies", "containerd", "cri-o",
     "not stock",

@@ -9,8 +9,8 @@ from pathlib import Path
 import jinja2
 from markupsafe import Markup, escape
 
-from labtool.scenarios import solution_text
-from labtool.scenarios.model import NAMESPACE
+from labtool.training.scenarios import solution_text
+from labtool.training.scenarios.model import NAMESPACE
 
 
 def _with_code(text: str) -> Markup:

@@ -16,17 +16,17 @@ from dataclasses import replace
 from labtool import parallel
 from labtool.console import Console, Step
 from labtool.errors import LabtoolError, UsageError
-from labtool.machines import Provider, require_running
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.scenarios import attempts, grading, library, progress
-from labtool.scenarios.attempts import Attempt
-from labtool.scenarios.grading import CHECK_SECONDS, CheckResult, State
-from labtool.scenarios.model import FILE, NAMESPACE, Check, Cleanup, Scenario, Symptom
-from labtool.scenarios.stage import Stage
-from labtool.state import operations
-from labtool.state.operations import Kind
-from labtool.upgrade import packages
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
+from labtool.operations.upgrade import packages
+from labtool.provision.providers import Provider, require_running
+from labtool.training.scenarios import attempts, grading, library, progress
+from labtool.training.scenarios.attempts import Attempt
+from labtool.training.scenarios.grading import CHECK_SECONDS, CheckResult, State
+from labtool.training.scenarios.model import FILE, NAMESPACE, Check, Cleanup, Scenario, Symptom
+from labtool.training.scenarios.script_runner import Stage
 from labtool.wait import poll
 
 # The symptom must be seen this many times in a row; a transient one would not match the title.

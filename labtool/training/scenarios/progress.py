@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from labtool import paths
-from labtool.scenarios.aliases import current_id
+from labtool.training.scenarios.aliases import current_id
 
 _FILE = "scenarios.json"
 

@@ -11,9 +11,9 @@ from typing import get_args
 from pydantic import TypeAdapter
 
 from labtool.errors import UsageError
-from labtool.scenarios.aliases import current_id
-from labtool.scenarios.curriculum import Domain
-from labtool.spec.text_file import TextFile
+from labtool.model.spec.text_file import TextFile
+from labtool.training.scenarios.aliases import current_id
+from labtool.training.scenarios.curriculum import Domain
 
 DOMAINS: tuple[str, ...] = get_args(Domain)
 

@@ -8,8 +8,8 @@ from typing import Any
 
 from rich.text import Text
 
-from labtool.scenarios import pages
-from labtool.scenarios.exam import PASSING_PERCENT, Exam, Result
+from labtool.training.scenarios import pages
+from labtool.training.scenarios.exam import PASSING_PERCENT, Exam, Result
 
 
 def by_domain(exam: Exam) -> dict[str, list[Result]]:

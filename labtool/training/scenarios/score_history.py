@@ -13,9 +13,9 @@ from typing import Any
 from labtool import paths
 from labtool.console import Console
 from labtool.errors import LabtoolError
-from labtool.scenarios import exam as exams
-from labtool.scenarios import phrases, results, score
-from labtool.scenarios.exam import Exam
+from labtool.training.scenarios import exam as exams
+from labtool.training.scenarios import phrases, results, score
+from labtool.training.scenarios.exam import Exam
 
 _TIME_FORMAT = "%Y%m%dT%H%M%SZ"
 

@@ -16,15 +16,15 @@ from pathlib import Path
 
 from labtool import parallel, paths
 from labtool.errors import LabtoolError, UsageError
-from labtool.machines import Provider, files
-from labtool.plan.components import Role
-from labtool.plan.node import ROLE_LAYOUT, Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import ROLE_LAYOUT, Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import IPV4
+from labtool.model.spec.topology_name import parse_topology
+from labtool.model.spec.versions import RELEASES, Versions, minor
 from labtool.process import ExecResult
-from labtool.scenarios.model import Scenario, Step, Trait
-from labtool.spec.networks import IPV4
-from labtool.spec.topology_name import parse_topology
-from labtool.spec.versions import RELEASES, Versions, minor
+from labtool.provision.providers import Provider, files
+from labtool.training.scenarios.model import Scenario, Step, Trait
 from labtool.verify.resources.objects import agnhost
 
 STEP_SECONDS = 600  # long enough for `kubeadm upgrade apply`

@@ -12,13 +12,13 @@ from dataclasses import dataclass, replace
 
 from labtool.console import Console
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
-from labtool.scenarios import play
-from labtool.scenarios.attempts import Attempt
-from labtool.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, State
-from labtool.scenarios.model import Mistake, Scenario, Solution
-from labtool.scenarios.stage import Stage
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
+from labtool.training.scenarios import play
+from labtool.training.scenarios.attempts import Attempt
+from labtool.training.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, State
+from labtool.training.scenarios.model import Mistake, Scenario, Solution
+from labtool.training.scenarios.script_runner import Stage
 from labtool.wait import poll
 
 # How long a solution may take to have an effect after its last step.

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from labtool.etcd.drill import faults, vm_faults
-from labtool.observe.api import Json
-from labtool.scenarios import aliases, library
-from labtool.ui import courses
-from labtool.ui.session import Parameters, Session
+from labtool.diagnosis.api import Json
+from labtool.etcd.drill import faults
+from labtool.etcd.drill.faults import vm_faults
+from labtool.training.scenarios import aliases, library
+from labtool.training.ui import courses
+from labtool.training.ui.session import Parameters, Session
 from labtool.verify import check_registry
 
 _TASK_NUMBERS = tuple(map(str, range(1, 100)))

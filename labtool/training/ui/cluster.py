@@ -11,17 +11,18 @@ from dataclasses import asdict
 from functools import partial
 
 from labtool import parallel
+from labtool.diagnosis import logs
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.diagram import explain
+from labtool.diagnosis.diagram.diagram_svg import as_svg
 from labtool.errors import ProviderError, UsageError
-from labtool.machines import guest_faults
-from labtool.machines.docker import DockerProvider
-from labtool.machines.guest_faults import GuestFault
-from labtool.observe import explain, logs
-from labtool.observe.api import Json
-from labtool.observe.diagram_svg import as_svg
-from labtool.plan.components import RunsAs
-from labtool.state import operations
-from labtool.ui import dashboard
-from labtool.ui.session import Parameters, Session
+from labtool.model.plan.components import RunsAs
+from labtool.model.state import operations
+from labtool.provision.providers import guest_faults
+from labtool.provision.providers.docker import DockerProvider
+from labtool.provision.providers.guest_faults import GuestFault
+from labtool.training.ui import dashboard
+from labtool.training.ui.session import Parameters, Session
 
 
 def snapshot(session: Session, parameters: Parameters) -> Json:

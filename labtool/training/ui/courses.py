@@ -16,13 +16,22 @@ from pathlib import Path, PurePosixPath
 
 from tornado.web import HTTPError
 
-from labtool.courses import attempts, catalog, environment, files, gaps, offline, play, scripts
-from labtool.courses.model import CourseError, Page, Scenario
+from labtool.diagnosis.api import Json
 from labtool.errors import UsageError
-from labtool.observe.api import Json
-from labtool.ui import document
-from labtool.ui.security import Guarded
-from labtool.ui.session import Parameters, Session
+from labtool.training.courses import (
+    attempts,
+    catalog,
+    environment,
+    files,
+    gaps,
+    offline,
+    play,
+    scripts,
+)
+from labtool.training.courses.model import CourseError, Page, Scenario
+from labtool.training.ui import document
+from labtool.training.ui.security import Guarded
+from labtool.training.ui.session import Parameters, Session
 
 _MAX_IMAGE_BYTES = 16 << 20
 _IMAGE_TYPES = {

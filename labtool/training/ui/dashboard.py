@@ -9,10 +9,10 @@ from contextlib import closing
 
 import yaml
 
+from labtool.clients.kube import blank
+from labtool.diagnosis.api import Api, Json, message_of, resource_path
 from labtool.errors import UsageError
-from labtool.lab_ops import blank
-from labtool.observe.api import Api, Json, message_of, resource_path
-from labtool.ui.session import Parameters, Session
+from labtool.training.ui.session import Parameters, Session
 
 LOG_LINES = 300
 HIDDEN = "(hidden)"

@@ -14,12 +14,12 @@ from concurrent.futures import Future
 from dataclasses import asdict
 
 from labtool import parallel
-from labtool.diagnosis import examine
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.diagram.snapshot import LinkState, Snapshot
+from labtool.diagnosis.root_cause import examine
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.observe.api import Json
-from labtool.observe.snapshot import LinkState, Snapshot
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 # A change is diagnosed when the lab has settled, or after the longer time if it keeps changing.
 _SETTLE_SECONDS, _UNSETTLED_SECONDS = 3, 20

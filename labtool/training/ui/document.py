@@ -21,10 +21,10 @@ from urllib.parse import unquote, urlsplit
 
 import nh3
 
+from labtool.diagnosis.api import Json
 from labtool.errors import UsageError
-from labtool.observe.api import Json
-from labtool.plan.node import Node
-from labtool.ui import markdown
+from labtool.model.plan.node import Node
+from labtool.training.ui import markdown
 
 MAX_CHARACTERS = 100_000
 # An HTML parser's time grows with the square of the nesting depth.

@@ -8,11 +8,11 @@ from __future__ import annotations
 import threading
 import time
 
+from labtool.diagnosis.diagram.monitor import Monitor
+from labtool.diagnosis.diagram.snapshot import Snapshot
 from labtool.errors import LabtoolError
-from labtool.machines import Provider
-from labtool.observe.monitor import Monitor
-from labtool.observe.snapshot import Snapshot
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 _WAIT_SECONDS, _UNUSED_SECONDS = 10, 30
 

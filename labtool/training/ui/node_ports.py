@@ -22,9 +22,9 @@ from socket import socket
 from subprocess import PIPE
 
 from labtool.errors import LabtoolError
-from labtool.plan.node import Node
-from labtool.ui.connections import Connection
-from labtool.ui.site import Site
+from labtool.model.plan.node import Node
+from labtool.training.ui.connections import Connection
+from labtool.training.ui.site import Site
 
 # The oldest listener closes when a lab needs more.
 MAX_LISTENERS = 16

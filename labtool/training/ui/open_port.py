@@ -8,9 +8,9 @@ from http import HTTPStatus
 from typing import Any
 
 from labtool.errors import LabtoolError, UsageError
-from labtool.plan.host import in_controller
-from labtool.ui.security import Guarded
-from labtool.ui.session import Parameters, Session
+from labtool.model.plan.host import in_controller
+from labtool.training.ui.security import Guarded
+from labtool.training.ui.session import Parameters, Session
 
 _MAX_PORT = 65535
 # The controller container notices a new listener within half a second, and then forwards it.

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from labtool.diagnosis.api import Json
 from labtool.errors import LabtoolError
-from labtool.observe.api import Json
-from labtool.scenarios import attempts, exam, library, phrases, progress, score_history
-from labtool.scenarios.aliases import current_id
-from labtool.scenarios.attempts import Attempt
-from labtool.scenarios.stage import Stage
-from labtool.ui import courses
-from labtool.ui.session import Parameters, Session
+from labtool.training.scenarios import attempts, exam, library, phrases, progress, score_history
+from labtool.training.scenarios.aliases import current_id
+from labtool.training.scenarios.attempts import Attempt
+from labtool.training.scenarios.script_runner import Stage
+from labtool.training.ui import courses
+from labtool.training.ui.session import Parameters, Session
 
 _DIAGNOSING_VIEWS = ("cluster", "trace", "reports")
 

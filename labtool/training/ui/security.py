@@ -15,7 +15,7 @@ from typing import Any
 from tornado.httputil import HTTPServerRequest
 from tornado.web import HTTPError, RequestHandler
 
-from labtool.ui.site import Site
+from labtool.training.ui.site import Site
 
 _HEADERS = {
     # xterm.js, the diagram and the reports have inline styles.

@@ -26,16 +26,16 @@ from tornado.routing import Router
 from tornado.web import Application, HTTPError, StaticFileHandler, stream_request_body
 
 from labtool.console import Console
+from labtool.diagnosis.api import Json
+from labtool.diagnosis.translations import RUSSIAN
 from labtool.errors import LabtoolError, UsageError
-from labtool.observe.api import Json
-from labtool.observe.translations import RUSSIAN
-from labtool.ui import actions, cluster, courses, dashboard, practice
-from labtool.ui.connections import Connection
-from labtool.ui.open_port import OpenPort
-from labtool.ui.security import Guarded, has_token, link, new_token, path_prefix
-from labtool.ui.session import Parameters, Session
-from labtool.ui.site import Site
-from labtool.ui.terminal import Terminal
+from labtool.training.ui import actions, cluster, courses, dashboard, practice
+from labtool.training.ui.connections import Connection
+from labtool.training.ui.open_port import OpenPort
+from labtool.training.ui.security import Guarded, has_token, link, new_token, path_prefix
+from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.site import Site
+from labtool.training.ui.terminal import Terminal
 
 STATIC = Path(__file__).with_name("static")
 _MAX_REQUEST_BYTES = 2 << 20

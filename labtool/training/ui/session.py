@@ -7,14 +7,14 @@ from collections.abc import Collection
 from pathlib import Path
 
 from labtool.errors import UsageError
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
-from labtool.scenarios.phrases import LANGUAGES
-from labtool.state import lab
-from labtool.ui.diagnoser import Diagnoser, diagnose
-from labtool.ui.jobs import Jobs
-from labtool.ui.live import Live
-from labtool.ui.node_ports import NodePorts
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.provision.providers import Provider
+from labtool.training.scenarios.phrases import LANGUAGES
+from labtool.training.ui.diagnoser import Diagnoser, diagnose
+from labtool.training.ui.jobs import Jobs
+from labtool.training.ui.live import Live
+from labtool.training.ui.node_ports import NodePorts
 
 
 class Parameters(dict[str, str]):

@@ -18,8 +18,8 @@ from cryptography import x509
 from tornado.netutil import bind_sockets
 
 from labtool.errors import LabtoolError, UsageError
-from labtool.spec import names
-from labtool.ui.connections import Connections
+from labtool.model.spec import names
+from labtool.training.ui.connections import Connections
 
 LOOPBACK = "127.0.0.1"
 _LOCAL_HOSTS = frozenset({LOOPBACK, "localhost", "[::1]"})

@@ -21,8 +21,8 @@ from tornado.websocket import WebSocketClosedError, WebSocketHandler
 
 from labtool import process
 from labtool.errors import ProviderError
-from labtool.ui.security import Guarded
-from labtool.ui.session import Session
+from labtool.training.ui.security import Guarded
+from labtool.training.ui.session import Session
 
 # Docker leaves a shell running when its client disconnects. So _SHELL writes its PID to the file
 # named by $0, and _HANG_UP later sends SIGHUP to that PID.

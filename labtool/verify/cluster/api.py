@@ -17,12 +17,12 @@ from typing import Any, cast
 
 import httpx2
 
-from labtool.diagnosis.model import API, KUBELET, Kind, Part
-from labtool.diagnosis.upstream_errors import error_kind, status_kind
+from labtool.clients.kube import api_client, retries
+from labtool.diagnosis.root_cause.model import API, KUBELET, Kind, Part
+from labtool.diagnosis.root_cause.upstream_errors import error_kind, status_kind
 from labtool.errors import LabtoolError
-from labtool.kube import api_client, retries
-from labtool.plan.topology import Topology
-from labtool.spec import node_settings
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import node_settings
 from labtool.verify.cluster import pod_streams
 from labtool.verify.cluster.pod_streams import EXEC_PROTOCOL, FORWARD_PROTOCOL
 from labtool.verify.model import CheckFailed

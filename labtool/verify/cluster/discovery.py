@@ -13,8 +13,8 @@ from typing import Any
 
 import yaml
 
-from labtool.plan.topology import Topology
-from labtool.spec import networks
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
 from labtool.verify.cluster.api import Api, Json
 from labtool.verify.model import CheckFailed
 

@@ -15,11 +15,16 @@ import urllib.parse
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
-from labtool.diagnosis.model import Kind, Part
-from labtool.diagnosis.upstream_errors import CNI_ERROR, NO_NETWORK, NOT_STARTED, error_kind
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import networks
+from labtool.diagnosis.root_cause.model import Kind, Part
+from labtool.diagnosis.root_cause.upstream_errors import (
+    CNI_ERROR,
+    NO_NETWORK,
+    NOT_STARTED,
+    error_kind,
+)
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
 from labtool.verify.cluster import pod_state, reachability_jobs
 from labtool.verify.cluster.api import Api, ApiRejected, Json
 from labtool.verify.cluster.object_manager import START_SECONDS, ObjectManager

@@ -13,9 +13,9 @@ from concurrent import futures
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 
-from labtool.diagnosis.model import Kind
-from labtool.diagnosis.upstream_errors import rejected_by
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause.model import Kind
+from labtool.diagnosis.root_cause.upstream_errors import rejected_by
+from labtool.model.plan.topology import Topology
 from labtool.verify.cluster import admission, cpu_requests, leftovers
 from labtool.verify.cluster.api import Api, ApiRejected, Json
 from labtool.verify.model import CheckFailed

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import Kind
-from labtool.spec import networks
+from labtool.diagnosis.root_cause.model import Kind
+from labtool.model.spec import networks
 from labtool.verify.model import expect
 from labtool.verify.node.node_view import NodeView
 

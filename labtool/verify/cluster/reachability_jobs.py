@@ -5,9 +5,9 @@ Each request is a job: a dict that the probe script of `labtool verify` runs on 
 
 from __future__ import annotations
 
-from labtool.plan.topology import Topology
-from labtool.spec.networks import host_port
-from labtool.verify.probing.probe_job import Jobs, web
+from labtool.clients.nodes.probe_job import Jobs, web
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import host_port
 from labtool.verify.resources.objects import NAMESPACE, pod_on
 from labtool.verify.waits import LISTEN_SECONDS
 

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from labtool.diagnosis.parts import TEST_NAMESPACE
-from labtool.spec.networks import family, host_port
+from labtool.diagnosis.root_cause.parts import TEST_NAMESPACE
+from labtool.model.spec.networks import family, host_port
 
 Json = Mapping[str, Any]
 # The test Services that no other check changes.

@@ -6,10 +6,10 @@ the node. Checks read the results by key.
 
 from __future__ import annotations
 
-from labtool.plan.components import STATS_PORT
-from labtool.plan.topology import Topology
-from labtool.spec.networks import in_url
-from labtool.verify.probing.probe_job import Jobs, command, web
+from labtool.clients.nodes.probe_job import Jobs, command, web
+from labtool.model.plan.components import STATS_PORT
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import in_url
 
 HAPROXY = "/etc/haproxy/haproxy.cfg"
 KEEPALIVED = "/etc/keepalived/keepalived.conf"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cryptography import x509
 
-from labtool.pki.x509_info import (
+from labtool.model.pki.x509_info import (
     common_name,
     days_left,
     is_ca,

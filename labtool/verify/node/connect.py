@@ -11,11 +11,11 @@ from testinfra.backend.base import BaseBackend, CommandResult
 from testinfra.host import Host
 
 from labtool.errors import ProviderError
-from labtool.host import container_exec
-from labtool.machines.ssh import SshProvider
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 from labtool.process import ExecResult
+from labtool.provision.host import container_exec
+from labtool.provision.providers.ssh import SshProvider
 
 Value = TypeVar("Value")
 _SSH = SshProvider()

@@ -10,10 +10,10 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from labtool.diagnosis.model import API, KUBELET, SCHEDULER
-from labtool.plan.listeners import WILDCARDS, section_of
-from labtool.plan.topology import Topology
-from labtool.spec.component_config import KUBELET_FLAGS, effective_flags
+from labtool.diagnosis.root_cause.model import API, KUBELET, SCHEDULER
+from labtool.model.plan.listeners import WILDCARDS, section_of
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.component_config import KUBELET_FLAGS, effective_flags
 from labtool.verify.configuration import ANONYMOUS_PATHS
 from labtool.verify.node import inspection
 from labtool.verify.node.inspection import Inspected

@@ -8,11 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from labtool.plan.components import ETCD_READY
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.plan.urls import node_url, url
-from labtool.verify.probing.probe_job import (
+from labtool.clients.nodes.probe_job import (
     ADMIN,
     ETCD_CLIENT,
     ETCD_PKI,
@@ -22,6 +18,10 @@ from labtool.verify.probing.probe_job import (
     etcdctl,
     web,
 )
+from labtool.model.plan.components import ETCD_READY
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.plan.urls import node_url, url
 
 
 def members_tested_from(topology: Topology, node: Node) -> tuple[Node, ...]:

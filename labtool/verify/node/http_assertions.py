@@ -1,6 +1,6 @@
 """Assertions on HTTP responses, shared by the checks of `labtool verify`.
 
-The requests are sent from a node by the probe script (probing/probe.py). A response is a dict with
+The requests are sent from a node by the probe script (probe.py). A response is a dict with
 `status` and `body`, or with `error` if the connection failed.
 """
 
@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from labtool.diagnosis.model import Kind, Part
-from labtool.diagnosis.upstream_errors import response_kind
+from labtool.clients.nodes.probe_job import REACHED
+from labtool.diagnosis.root_cause.model import Kind, Part
+from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.verify.model import expect
-from labtool.verify.probing.probe_job import REACHED
 
 Response = dict[str, Any]
 OK, FIRST_ERROR_STATUS = 200, 400

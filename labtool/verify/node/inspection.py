@@ -8,10 +8,10 @@ import yaml
 from testinfra.host import Host
 from testinfra.modules.file import File
 
-from labtool.diagnosis.model import Kind
-from labtool.plan.components import RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause.model import Kind
+from labtool.model.plan.components import RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 from labtool.verify.model import CheckFailed, expect
 
 KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"

@@ -1,6 +1,6 @@
 """Lists the commands and HTTP requests that `labtool verify` runs on each node, by node role.
 
-Each is a job: a dict for the probe script (probing/probe.py), which runs a node's jobs in one
+Each is a job: a dict for the probe script (probe.py), which runs a node's jobs in one
 batch. A check reads a job's result by its key, as in `node["readyz"]`, and can declare further
 jobs.
 
@@ -13,17 +13,7 @@ from __future__ import annotations
 import json
 import uuid
 
-from labtool.plan.components import KUBELET_PORT, Role
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.plan.urls import url, url_host
-from labtool.spec.networks import in_url
-from labtool.verify import check_registry
-from labtool.verify.configuration import audit_log
-from labtool.verify.model import is_master
-from labtool.verify.probing.balancer_jobs import balancer_jobs
-from labtool.verify.probing.etcd_jobs import etcd_jobs, foreign_ca_jobs, members_tested_from
-from labtool.verify.probing.probe_job import (
+from labtool.clients.nodes.probe_job import (
     ADMIN,
     BUILD_INFO,
     KUBELET_CA,
@@ -34,7 +24,17 @@ from labtool.verify.probing.probe_job import (
     command,
     web,
 )
-from labtool.verify.probing.tools_jobs import tools_jobs
+from labtool.model.plan.components import KUBELET_PORT, Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.plan.urls import url, url_host
+from labtool.model.spec.networks import in_url
+from labtool.verify import check_registry
+from labtool.verify.configuration import audit_log
+from labtool.verify.model import is_master
+from labtool.verify.node.balancer_jobs import balancer_jobs
+from labtool.verify.node.etcd_jobs import etcd_jobs, foreign_ca_jobs, members_tested_from
+from labtool.verify.node.tools_jobs import tools_jobs
 
 KUBELET_CERT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 KUBECONFIG_FILES = [

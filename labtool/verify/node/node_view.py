@@ -24,20 +24,19 @@ from testinfra.backend.base import CommandResult
 from testinfra.host import Host
 from testinfra.modules.file import File
 
-from labtool.diagnosis.model import Kind, Part
-from labtool.diagnosis.upstream_errors import command_kind
-from labtool.node_scripts import loader
-from labtool.plan import urls
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec.networks import in_url
+from labtool.clients.nodes.probe_job import Jobs
+from labtool.diagnosis.root_cause.model import Kind, Part
+from labtool.diagnosis.root_cause.upstream_errors import command_kind
+from labtool.model.plan import urls
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import in_url
+from labtool.node_scripts import loader, probe
 from labtool.verify.model import CheckFailed
 from labtool.verify.node.connect import PYTEST_HOSTS, background, host_of, run
 from labtool.verify.node.effective import running_topology
 from labtool.verify.node.node_jobs import jobs
 from labtool.verify.node.shell import CachingBackend, Shell, node_pipe, unreachable
-from labtool.verify.probing import probe
-from labtool.verify.probing.probe_job import Jobs
 
 RESPONSE_SECONDS = 40.0
 # Twenty concurrent probes would starve the control plane that they inspect.

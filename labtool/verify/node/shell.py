@@ -16,15 +16,15 @@ from typing import Any
 
 from testinfra.backend.base import BaseBackend, CommandResult
 
-from labtool.diagnosis.model import NODE, Kind, Part
+from labtool.diagnosis.root_cause.model import NODE, Kind, Part
 from labtool.errors import ProviderError
-from labtool.host import container_exec
-from labtool.machines.remote.connection import Connection
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
 from labtool.node_scripts.loader import LOW_PRIORITY
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
 from labtool.process import clean_environment
-from labtool.state import lab
+from labtool.provision.host import container_exec
+from labtool.provision.providers.remote.connection import Connection
 from labtool.verify.model import CheckFailed
 from labtool.verify.node.connect import CONNECTION_FAILED, background, run
 

@@ -5,9 +5,9 @@ Each is a job that the probe script (probe.py) runs on a node. They leave no fil
 
 from __future__ import annotations
 
-from labtool.plan.addons.tools import TOOLS
-from labtool.plan.topology import Topology
-from labtool.verify.probing.probe_job import Jobs, command
+from labtool.clients.nodes.probe_job import Jobs, command
+from labtool.model.plan.addons.tools import TOOLS
+from labtool.model.plan.topology import Topology
 
 # Renders a minimal Helm chart in a temporary directory.
 _CHART = """

@@ -5,7 +5,7 @@ One Deployment has a busy pod and must scale up. The other has two idle pods and
 
 from __future__ import annotations
 
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify.resources.objects import (
     APPS,
     NAMESPACE,

@@ -8,7 +8,7 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterable
 
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify.resources.objects import Json, Manifests, service
 
 # The names of the two Services.

@@ -16,8 +16,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from labtool.plan.topology import Topology
-from labtool.spec import networks
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
 from labtool.verify.resources import (
     autoscaling,
     load_balancer_services,

@@ -10,9 +10,9 @@ import uuid
 from collections.abc import Collection
 from typing import Any
 
-from labtool.diagnosis.parts import TEST_NAMESPACE
-from labtool.plan.topology import Topology
-from labtool.spec.versions import images
+from labtool.diagnosis.root_cause.parts import TEST_NAMESPACE
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import images
 
 Json = dict[str, Any]
 Manifests = list[tuple[str, Json]]

@@ -13,8 +13,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from labtool.plan.topology import Topology
-from labtool.spec import networks
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
 from labtool.verify.resources.objects import (
     HTTP,
     NAMESPACE,

@@ -10,7 +10,7 @@ import socket
 import ssl
 from typing import NamedTuple
 
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify.resources.objects import CORE, NAMESPACE, Json, Manifests, meta
 from labtool.verify.resources.webhook import self_signed
 

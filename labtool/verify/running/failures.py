@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from labtool.diagnosis.model import NODE, Kind, Part
-from labtool.diagnosis.upstream_errors import has_tls_error
-from labtool.machines import start_hint
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause.model import NODE, Kind, Part
+from labtool.diagnosis.root_cause.upstream_errors import has_tls_error
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import start_hint
 from labtool.verify.model import CheckFailed, Row
 from labtool.verify.results import Failure
 from labtool.verify.running import logs

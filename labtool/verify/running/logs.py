@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import shlex
 
-from labtool.machines import start_hint
-from labtool.plan import components
-from labtool.plan.components import RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan import components
+from labtool.model.plan.components import RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import start_hint
 from labtool.verify.model import POD_NETWORK, POLICY_ENFORCER, Row, node_of
 from labtool.verify.node.connect import NO_COMMAND, tail
 

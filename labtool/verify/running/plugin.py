@@ -18,7 +18,7 @@ from typing import Any
 
 import pytest
 
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.model import Row
 from labtool.verify.running.child import ORDER_VARIABLE

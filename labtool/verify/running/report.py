@@ -18,9 +18,9 @@ import jinja2
 from rich.text import Text
 
 from labtool.console import Console
-from labtool.diagnosis import display
-from labtool.diagnosis.model import Cause
-from labtool.machines import join_names
+from labtool.diagnosis.root_cause import display
+from labtool.diagnosis.root_cause.model import Cause
+from labtool.provision.providers import join_names
 from labtool.verify.results import Failure, Report, Result
 
 _TEMPLATE = Path(__file__).with_name("report.html.j2")

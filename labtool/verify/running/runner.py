@@ -24,15 +24,15 @@ from rich.text import Text
 
 from labtool import parallel, paths
 from labtool.console import Console, Step
-from labtool.diagnosis import collect, diagnose, examine, messages
-from labtool.diagnosis.model import Facts, UnavailableNode
-from labtool.diagnosis.observation import Observation
+from labtool.diagnosis.root_cause import collect, diagnose, examine, messages
+from labtool.diagnosis.root_cause.model import Facts, UnavailableNode
+from labtool.diagnosis.root_cause.observation import Observation
 from labtool.errors import LabBusyError, LabtoolError
-from labtool.machines import Provider
-from labtool.machines.docker import DockerProvider
-from labtool.machines.ssh import SshProvider
-from labtool.plan import vm_sizes
-from labtool.plan.topology import Topology
+from labtool.model.plan import vm_sizes
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
+from labtool.provision.providers.docker import DockerProvider
+from labtool.provision.providers.ssh import SshProvider
 from labtool.verify import causes, check_registry
 from labtool.verify.cluster import discovery
 from labtool.verify.model import Row, VerifyError

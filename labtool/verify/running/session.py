@@ -21,10 +21,10 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from labtool.diagnosis.model import Kind
-from labtool.plan.cni.pod_network import Tunnel
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause.model import Kind
+from labtool.model.plan.cni.pod_network import Tunnel
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 from labtool.verify import configuration
 from labtool.verify.cluster import admission
 from labtool.verify.cluster.api import Api

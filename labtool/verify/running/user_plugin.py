@@ -23,8 +23,8 @@ from testinfra.host import Host
 # Reuse pytest-testinfra's fixture and options, but not its host selection.
 from testinfra.plugin import host, pytest_addoption
 
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 from labtool.verify.node.connect import host_of
 from labtool.verify.running.child import ORDER_VARIABLE
 from labtool.verify.running.outcome import Reporter, describe

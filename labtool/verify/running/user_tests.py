@@ -15,7 +15,7 @@ from pathlib import Path
 
 from labtool import paths
 from labtool.errors import UsageError
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
 from labtool.verify.results import Failure, Result
 from labtool.verify.running import child
 

@@ -13,9 +13,9 @@ import testinfra
 from testinfra.host import Host
 
 from labtool.errors import LabtoolError
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
 from labtool.verify.node import connect
 from labtool.verify.running import plugin, runner
 from labtool.verify.running.session import Order, Session

@@ -13,11 +13,12 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any
 
-from labtool.diagnosis.model import ETCD, KUBELET, Kind, Part
-from labtool.diagnosis.upstream_errors import response_kind
-from labtool.plan.skew import is_patch
-from labtool.plan.urls import port_number
-from labtool.spec.networks import in_url
+from labtool.clients.nodes.probe_job import KUBELET_CA
+from labtool.diagnosis.root_cause.model import ETCD, KUBELET, Kind, Part
+from labtool.diagnosis.root_cause.upstream_errors import response_kind
+from labtool.model.plan.skew import is_patch
+from labtool.model.plan.urls import port_number
+from labtool.model.spec.networks import in_url
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import cluster as cluster_nodes
@@ -36,14 +37,13 @@ from labtool.verify.node.inspection import (
 )
 from labtool.verify.node.node_jobs import etcd_filter
 from labtool.verify.node.node_view import NodeView
-from labtool.verify.probing.probe_job import KUBELET_CA
 from labtool.verify.resources.objects import HTTP, pod_on
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from labtool.plan.node import Node
-    from labtool.plan.topology import Topology
+    from labtool.model.plan.node import Node
+    from labtool.model.plan.topology import Topology
     from labtool.verify.cluster.fixtures import Cluster
 
 _DECRYPTION_ERRORS = (

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import json
 
-from labtool.diagnosis.model import API, Kind
-from labtool.diagnosis.upstream_errors import response_kind
+from labtool.diagnosis.root_cause.model import API, Kind
+from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import expect, masters

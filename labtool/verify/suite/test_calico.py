@@ -12,10 +12,10 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import Kind, Part
-from labtool.plan.cni.calico import BGP_DAEMONS, CALICO
-from labtool.plan.topology import Topology
-from labtool.spec import networks
+from labtool.diagnosis.root_cause.model import Kind, Part
+from labtool.model.plan.cni.calico import BGP_DAEMONS, CALICO
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import networks
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
     RowSelector,

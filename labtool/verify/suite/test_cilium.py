@@ -12,8 +12,8 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
-from labtool.plan.cni.cilium import CILIUM
-from labtool.spec import networks
+from labtool.model.plan.cni.cilium import CILIUM
+from labtool.model.spec import networks
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.pod_cidrs import pod_cidr_of
 from labtool.verify.model import (

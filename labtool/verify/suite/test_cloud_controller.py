@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from labtool.plan.addons.cloud_controller import CLOUD_CONTROLLER, MANAGER, UNINITIALIZED
+from labtool.model.plan.addons.cloud_controller import CLOUD_CONTROLLER, MANAGER, UNINITIALIZED
 from labtool.verify.check_registry import check
 from labtool.verify.model import cluster, expect, once, with_add_on
 from labtool.verify.waits import wait

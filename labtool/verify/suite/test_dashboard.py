@@ -8,8 +8,8 @@ from __future__ import annotations
 from http import HTTPStatus
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.upstream_errors import status_kind
-from labtool.plan.addons.dashboard import DASHBOARD
+from labtool.diagnosis.root_cause.upstream_errors import status_kind
+from labtool.model.plan.addons.dashboard import DASHBOARD
 from labtool.verify.check_registry import check
 from labtool.verify.model import expect, once, with_add_on
 

@@ -14,10 +14,10 @@ import shlex
 import time
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import NODE, Kind, Part
-from labtool.diagnosis.upstream_errors import response_kind
-from labtool.spec import networks
-from labtool.spec.networks import IPV4, IPV6
+from labtool.diagnosis.root_cause.model import NODE, Kind, Part
+from labtool.diagnosis.root_cause.upstream_errors import response_kind
+from labtool.model.spec import networks
+from labtool.model.spec.networks import IPV4, IPV6
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.pod_state import is_ready, should_run

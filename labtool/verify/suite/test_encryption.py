@@ -11,8 +11,9 @@ import json
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import API, ETCD, Kind, Part
-from labtool.diagnosis.upstream_errors import command_kind
+from labtool.clients.nodes.probe_job import etcdctl
+from labtool.diagnosis.root_cause.model import API, ETCD, Kind, Part
+from labtool.diagnosis.root_cause.upstream_errors import command_kind
 from labtool.verify.check_registry import check
 from labtool.verify.model import etcd_members, expect
 from labtool.verify.node.inspection import (
@@ -22,7 +23,6 @@ from labtool.verify.node.inspection import (
     locate,
 )
 from labtool.verify.node.node_view import Lab, NodeView
-from labtool.verify.probing.probe_job import etcdctl
 from labtool.verify.resources.objects import NAMESPACE, SECRET_TEXT
 
 if TYPE_CHECKING:

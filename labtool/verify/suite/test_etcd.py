@@ -12,21 +12,21 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any
 
-from labtool.diagnosis.model import NODE, Kind, Part
-from labtool.diagnosis.upstream_errors import command_kind, response_kind
-from labtool.etcd_client import responses
-from labtool.plan.components import ETCD_READY
-from labtool.plan.skew import is_patch
-from labtool.plan.urls import node_url
+from labtool.clients.etcd import responses
+from labtool.clients.nodes.probe_job import etcdctl
+from labtool.diagnosis.root_cause.model import NODE, Kind, Part
+from labtool.diagnosis.root_cause.upstream_errors import command_kind, response_kind
+from labtool.model.plan.components import ETCD_READY
+from labtool.model.plan.skew import is_patch
+from labtool.model.plan.urls import node_url
 from labtool.verify.check_registry import check
 from labtool.verify.model import etcd_members, expect, once
 from labtool.verify.node.http_assertions import is_ok, summarise_response
 from labtool.verify.node.node_view import Lab, NodeView
-from labtool.verify.probing.probe_job import etcdctl
 
 if TYPE_CHECKING:
-    from labtool.plan.node import Node
-    from labtool.plan.topology import Topology
+    from labtool.model.plan.node import Node
+    from labtool.model.plan.topology import Topology
     from labtool.verify.cluster.fixtures import Cluster
 
 

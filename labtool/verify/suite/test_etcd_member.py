@@ -6,12 +6,14 @@ key on `node` return the results of commands and requests run there (see node/no
 
 from __future__ import annotations
 
-from labtool.diagnosis.upstream_errors import response_kind
-from labtool.plan import urls
+from labtool.clients.nodes.probe_job import ETCD_PKI
+from labtool.diagnosis.root_cause.upstream_errors import response_kind
+from labtool.model.plan import urls
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import etcd_members, etcd_nodes, expect
 from labtool.verify.node import cert_checks
+from labtool.verify.node.etcd_jobs import members_tested_from
 from labtool.verify.node.http_assertions import (
     expect_ok,
     expect_rejected,
@@ -23,8 +25,6 @@ from labtool.verify.node.inspection import (
     locate,
 )
 from labtool.verify.node.node_view import Lab, NodeView
-from labtool.verify.probing.etcd_jobs import members_tested_from
-from labtool.verify.probing.probe_job import ETCD_PKI
 
 DATA = "/var/lib/etcd"
 FOREIGN_CLIENTS = {

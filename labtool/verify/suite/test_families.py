@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from labtool.spec import networks
+from labtool.model.spec import networks
 from labtool.verify.check_registry import check
 from labtool.verify.model import dual_stack, expect, once
 from labtool.verify.resources.objects import FAMILIES

@@ -14,9 +14,9 @@ import json
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labtool.plan.cni.flannel import CONFIG, FLANNEL
-from labtool.spec import networks
-from labtool.spec.networks import IPV4, IPV6
+from labtool.model.plan.cni.flannel import CONFIG, FLANNEL
+from labtool.model.spec import networks
+from labtool.model.spec.networks import IPV4, IPV6
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.pod_cidrs import pod_cidr_of
 from labtool.verify.model import RowSelector, cluster, expect, family_of, per_family, with_network

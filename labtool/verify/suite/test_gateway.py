@@ -11,8 +11,8 @@ import http.client
 from functools import partial
 from typing import TYPE_CHECKING
 
-from labtool.plan.addons.gateway import GATEWAY
-from labtool.plan.topology import Topology
+from labtool.model.plan.addons.gateway import GATEWAY
+from labtool.model.plan.topology import Topology
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.default_class import INGRESS_GROUP, default_class
 from labtool.verify.model import (

@@ -10,8 +10,8 @@ import ipaddress
 
 from testinfra.host import Host
 
-from labtool.diagnosis.model import KERNEL, NODE, Kind, Part
-from labtool.spec.networks import IPV4, IPV6
+from labtool.diagnosis.root_cause.model import KERNEL, NODE, Kind, Part
+from labtool.model.spec.networks import IPV4, IPV6
 from labtool.verify.check_registry import check
 from labtool.verify.model import CheckFailed, all_nodes, cluster, expect
 from labtool.verify.node.inspection import (

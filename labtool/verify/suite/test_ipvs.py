@@ -8,14 +8,14 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import Kind
-from labtool.plan.topology import Topology
+from labtool.clients.nodes.probe_job import command
+from labtool.diagnosis.root_cause.model import Kind
+from labtool.model.plan.topology import Topology
 from labtool.verify.check_registry import check
 from labtool.verify.cluster import virtual_servers
 from labtool.verify.model import cluster, expect, with_pods
 from labtool.verify.node.connect import host_of
 from labtool.verify.node.node_view import NodeView
-from labtool.verify.probing.probe_job import command
 from labtool.verify.waits import CheckTimeout, wait
 
 if TYPE_CHECKING:

@@ -18,10 +18,11 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from labtool.diagnosis.model import CERTIFICATES, KUBEADM, Kind
-from labtool.diagnosis.upstream_errors import response_kind
-from labtool.plan.node import API_PORT
-from labtool.spec.networks import host_port
+from labtool.clients.nodes.probe_job import KUBELET_CA, PKI, REACHED, RETRY_UNTIL_REACHED, web
+from labtool.diagnosis.root_cause.model import CERTIFICATES, KUBEADM, Kind
+from labtool.diagnosis.root_cause.upstream_errors import response_kind
+from labtool.model.plan.node import API_PORT
+from labtool.model.spec.networks import host_port
 from labtool.verify.check_registry import check
 from labtool.verify.configuration import allows_anonymous
 from labtool.verify.model import expect, masters, once
@@ -32,12 +33,11 @@ from labtool.verify.node.inspection import (
     read_yaml,
 )
 from labtool.verify.node.node_view import Lab, NodeView, run_probe
-from labtool.verify.probing.probe_job import KUBELET_CA, PKI, REACHED, RETRY_UNTIL_REACHED, web
 from labtool.verify.resources.objects import meta
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.plan.topology import Topology
+    from labtool.model.plan.topology import Topology
     from labtool.verify.cluster.api import Api
     from labtool.verify.cluster.fixtures import Cluster
 

@@ -15,10 +15,11 @@ from typing import TYPE_CHECKING, Any
 
 from testinfra.host import Host
 
-from labtool.diagnosis.model import Kind, Part
-from labtool.diagnosis.upstream_errors import NO_NETWORK, response_kind
-from labtool.plan.components import KUBELET_PORT, RunsAs
-from labtool.plan.skew import is_patch
+from labtool.clients.nodes.probe_job import KUBELET_CA
+from labtool.diagnosis.root_cause.model import Kind, Part
+from labtool.diagnosis.root_cause.upstream_errors import NO_NETWORK, response_kind
+from labtool.model.plan.components import KUBELET_PORT, RunsAs
+from labtool.model.plan.skew import is_patch
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.pod_state import is_ready
@@ -32,7 +33,6 @@ from labtool.verify.node.inspection import (
 )
 from labtool.verify.node.node_jobs import KUBELET_CERT
 from labtool.verify.node.node_view import NodeView
-from labtool.verify.probing.probe_job import KUBELET_CA
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:

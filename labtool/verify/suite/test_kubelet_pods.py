@@ -13,8 +13,8 @@ import time
 import urllib.parse
 from typing import TYPE_CHECKING, Any
 
-from labtool.diagnosis.model import Kind
-from labtool.diagnosis.upstream_errors import error_kind
+from labtool.diagnosis.root_cause.model import Kind
+from labtool.diagnosis.root_cause.upstream_errors import error_kind
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import cluster, expect, once, with_pods

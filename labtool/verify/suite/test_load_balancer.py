@@ -11,18 +11,18 @@ import io
 import re
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import API, Kind, Part
-from labtool.diagnosis.upstream_errors import response_kind
-from labtool.plan.components import STATS_PORT
+from labtool.diagnosis.root_cause.model import API, Kind, Part
+from labtool.diagnosis.root_cause.upstream_errors import response_kind
+from labtool.model.plan.components import STATS_PORT
 from labtool.verify.check_registry import check
 from labtool.verify.configuration import allows_anonymous
 from labtool.verify.model import balancers, expect
+from labtool.verify.node.balancer_jobs import HAPROXY, frontend_port
 from labtool.verify.node.http_assertions import is_ok, summarise_response
 from labtool.verify.node.inspection import (
     expect_service,
 )
 from labtool.verify.node.node_view import Lab, NodeView
-from labtool.verify.probing.balancer_jobs import HAPROXY, frontend_port
 
 if TYPE_CHECKING:
     from labtool.verify.cluster.api import Api

@@ -10,9 +10,10 @@ import json
 import re
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import Kind
-from labtool.plan.addons.load_balancer import LOAD_BALANCER
-from labtool.spec import networks
+from labtool.clients.nodes.probe_job import command
+from labtool.diagnosis.root_cause.model import Kind
+from labtool.model.plan.addons.load_balancer import LOAD_BALANCER
+from labtool.model.spec import networks
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
     RowSelector,
@@ -23,7 +24,6 @@ from labtool.verify.model import (
     with_add_on,
     with_pods,
 )
-from labtool.verify.probing.probe_job import command
 from labtool.verify.resources.load_balancer_services import (
     ANY_ADDRESS,
     FIXED_ADDRESS,
@@ -35,7 +35,7 @@ from labtool.verify.suite.test_outside import get_with_retry
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.plan.topology import Topology
+    from labtool.model.plan.topology import Topology
     from labtool.verify.cluster.fixtures import Cluster
 
 SECONDS = 20

@@ -12,8 +12,8 @@ import datetime as dt
 import re
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import KUBELET, Kind, Part
-from labtool.plan.addons.metrics import METRICS
+from labtool.diagnosis.root_cause.model import KUBELET, Kind, Part
+from labtool.model.plan.addons.metrics import METRICS
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import ApiRejected
 from labtool.verify.model import cluster, expect, once, with_add_on

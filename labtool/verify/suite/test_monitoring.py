@@ -12,9 +12,9 @@ import json
 import urllib.parse
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import Kind, Part
-from labtool.plan.addons.monitoring import MONITORING, NAMESPACE, PORT
-from labtool.spec.networks import in_url
+from labtool.diagnosis.root_cause.model import Kind, Part
+from labtool.model.plan.addons.monitoring import MONITORING, NAMESPACE, PORT
+from labtool.model.spec.networks import in_url
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import etcd_members, expect, masters, once, with_add_on

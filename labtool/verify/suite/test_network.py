@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import Kind, Part
-from labtool.spec import networks
-from labtool.spec.networks import IPV4, IPV6, host_port
+from labtool.diagnosis.root_cause.model import Kind, Part
+from labtool.model.spec import networks
+from labtool.model.spec.networks import IPV4, IPV6, host_port
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
     POD_NETWORK,

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import Kind, Part
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause.model import Kind, Part
+from labtool.model.plan.topology import Topology
 from labtool.verify.check_registry import check
 from labtool.verify.model import expect
 

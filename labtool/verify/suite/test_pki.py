@@ -14,7 +14,8 @@ from collections.abc import Iterable
 
 from testinfra.modules.file import File
 
-from labtool.diagnosis.model import CERTIFICATES, Kind
+from labtool.clients.nodes.probe_job import PKI
+from labtool.diagnosis.root_cause.model import CERTIFICATES, Kind
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
@@ -31,7 +32,6 @@ from labtool.verify.node import cert_checks
 from labtool.verify.node.inspection import is_private
 from labtool.verify.node.node_jobs import KUBECONFIG_FILES
 from labtool.verify.node.node_view import Lab, NodeView
-from labtool.verify.probing.probe_job import PKI
 
 # A certificate must be renewed in the last twelfth of its lifetime, within these bounds in days.
 MIN_VALID_DAYS, MAX_VALID_DAYS = 7, 30

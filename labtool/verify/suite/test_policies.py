@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
-from labtool.diagnosis.model import Kind, Part
+from labtool.diagnosis.root_cause.model import Kind, Part
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
     POLICY_ENFORCER,

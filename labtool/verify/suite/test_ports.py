@@ -3,7 +3,7 @@
 `labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `where`
 names the target, such as `m1:6443`.
 
-The component table (`labtool.plan.components`) lists each node's components and their ports.
+The component table (`labtool.model.plan.components`) lists each node's components and their ports.
 Users may move those ports, bind them to other addresses, and run their own servers.
 """
 
@@ -17,12 +17,12 @@ from typing import Any
 
 from testinfra.host import Host
 
-from labtool.diagnosis.model import ETCD, NODE, Kind, Part
-from labtool.diagnosis.upstream_errors import response_kind
-from labtool.plan.components import KUBELET_PORT, Component, Port
-from labtool.plan.listeners import WILDCARDS
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause.model import ETCD, NODE, Kind, Part
+from labtool.diagnosis.root_cause.upstream_errors import response_kind
+from labtool.model.plan.components import KUBELET_PORT, Component, Port
+from labtool.model.plan.listeners import WILDCARDS
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 from labtool.verify.check_registry import check
 from labtool.verify.model import CheckFailed, all_nodes, expect, node_of
 from labtool.verify.node.http_assertions import FIRST_ERROR_STATUS

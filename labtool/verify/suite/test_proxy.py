@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from labtool.diagnosis.model import Part
-from labtool.spec.networks import host_port
+from labtool.diagnosis.root_cause.model import Part
+from labtool.model.spec.networks import host_port
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.fixtures import Cluster, NoResponse
 from labtool.verify.model import cluster, expect, family_of, once, per_family, with_pods

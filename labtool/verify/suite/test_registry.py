@@ -16,17 +16,17 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from labtool.diagnosis.model import Kind
-from labtool.diagnosis.upstream_errors import error_kind, response_kind
-from labtool.plan.addons.registry import NODE_PORT, REGISTRY
-from labtool.plan.host import in_controller
-from labtool.spec.networks import host_port
+from labtool.diagnosis.root_cause.model import Kind
+from labtool.diagnosis.root_cause.upstream_errors import error_kind, response_kind
+from labtool.model.plan.addons.registry import NODE_PORT, REGISTRY
+from labtool.model.plan.host import in_controller
+from labtool.model.spec.networks import host_port
+from labtool.node_scripts.probe import connection_error
 from labtool.verify.check_registry import check
 from labtool.verify.model import CheckFailed, cluster, expect, once, with_add_on
-from labtool.verify.probing.probe import connection_error
 
 if TYPE_CHECKING:
-    from labtool.plan.topology import Topology
+    from labtool.model.plan.topology import Topology
     from labtool.verify.cluster.api import Api
     from labtool.verify.node.node_view import Lab, NodeView
 

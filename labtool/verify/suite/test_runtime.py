@@ -12,16 +12,16 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import Kind, Part
-from labtool.plan.runtimes import CRI_O
-from labtool.plan.skew import is_at_least, is_patch
+from labtool.clients.nodes.probe_job import command
+from labtool.diagnosis.root_cause.model import Kind, Part
+from labtool.model.plan.runtimes import CRI_O
+from labtool.model.plan.skew import is_at_least, is_patch
 from labtool.verify.check_registry import check
 from labtool.verify.model import POD_NETWORK, RUNTIME, cluster, expect, has_pod_network, with_pods
 from labtool.verify.node.inspection import (
     kubelet_config,
 )
 from labtool.verify.node.node_view import NodeView
-from labtool.verify.probing.probe_job import command
 from labtool.verify.resources.objects import CORE, pause, pod_on
 
 if TYPE_CHECKING:

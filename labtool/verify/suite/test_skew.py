@@ -1,7 +1,7 @@
 """Checks the versions that running components report against the version skew policy.
 
-The rules are in `labtool.plan.skew`. Components on a control-plane node use the local API server.
-Requests from workers and from kube-proxy can reach any API server.
+The rules are in `labtool.model.plan.skew`. Components on a control-plane node use the local API
+server. Requests from workers and from kube-proxy can reach any API server.
 
 `labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. Lookups by
 key on `node` return the results of commands and requests run there (see node/node_jobs.py).
@@ -12,10 +12,10 @@ from __future__ import annotations
 import re
 from collections import Counter
 
-from labtool.diagnosis.model import API, Part
-from labtool.diagnosis.upstream_errors import response_kind
-from labtool.plan import skew
-from labtool.spec.versions import minor
+from labtool.diagnosis.root_cause.model import API, Part
+from labtool.diagnosis.root_cause.upstream_errors import response_kind
+from labtool.model.plan import skew
+from labtool.model.spec.versions import minor
 from labtool.verify.check_registry import check
 from labtool.verify.model import CheckFailed, cluster, expect, is_master, masters
 from labtool.verify.node.node_view import Lab, NodeView

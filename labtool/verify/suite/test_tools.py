@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.upstream_errors import command_kind
-from labtool.plan.addons.tools import TOOLS
+from labtool.diagnosis.root_cause.upstream_errors import command_kind
+from labtool.model.plan.addons.tools import TOOLS
 from labtool.verify.check_registry import check
 from labtool.verify.model import cluster, expect, with_add_on
-from labtool.verify.probing.tools_jobs import COMPLETED
+from labtool.verify.node.tools_jobs import COMPLETED
 
 if TYPE_CHECKING:
-    from labtool.plan.topology import Topology
+    from labtool.model.plan.topology import Topology
     from labtool.verify.node.node_view import NodeView
 
 

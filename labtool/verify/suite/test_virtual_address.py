@@ -11,15 +11,15 @@ import json
 import re
 from collections.abc import Sequence
 
-from labtool.diagnosis.model import Kind
+from labtool.diagnosis.root_cause.model import Kind
 from labtool.verify.check_registry import check
 from labtool.verify.model import balancers, cluster, expect, once, with_virtual_ip
+from labtool.verify.node.balancer_jobs import KEEPALIVED, TRACK_SCRIPT, TRACK_SCRIPT_USER
 from labtool.verify.node.http_assertions import expect_reached
 from labtool.verify.node.inspection import (
     expect_service,
 )
 from labtool.verify.node.node_view import Lab, NodeView
-from labtool.verify.probing.balancer_jobs import KEEPALIVED, TRACK_SCRIPT, TRACK_SCRIPT_USER
 
 # `IP 172.30.0.6 > 172.30.0.7: VRRPv3, Advertisement, vrid 51, prio 101, ...`
 _ADVERTISEMENT = re.compile(r"^\S+ IP (\S+) > (\S+): VRRPv3, Advertisement", re.MULTILINE)

@@ -12,7 +12,7 @@ import datetime as dt
 import time
 from typing import TYPE_CHECKING
 
-from labtool.diagnosis.model import Kind
+from labtool.diagnosis.root_cause.model import Kind
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.pod_state import is_ready, is_terminating
 from labtool.verify.model import CheckFailed, expect, once, with_pods

@@ -8,11 +8,11 @@ from typing import Self
 import etcd_fakes
 import pytest
 
+from labtool.clients.etcd import alarms
+from labtool.clients.etcd.etcd_errors import EtcdError
+from labtool.clients.etcd.responses import Status
 from labtool.errors import LabtoolError
-from labtool.etcd_client import alarms
-from labtool.etcd_client.etcd_errors import EtcdError
-from labtool.etcd_client.responses import Status
-from labtool.state import lab
+from labtool.model.state import lab
 
 
 class FakeClient:

@@ -12,22 +12,22 @@ import pytest
 from etcd_fakes import MEMBERS, cluster_status, member_status, unreachable
 from httpx2 import ConnectError, HTTPError, ReadError
 
-from labtool.ansible import inventory
+from labtool.clients.etcd import client, etcd_errors, quorum, target
+from labtool.clients.etcd import cluster_status as inspection
+from labtool.clients.etcd.client import Client
+from labtool.clients.etcd.cluster_status import MemberStatus, ReadProbe
+from labtool.clients.etcd.credentials import ClientTLS
+from labtool.clients.etcd.etcd_errors import EtcdError, TlsError, UnreachableError
+from labtool.clients.etcd.responses import Alarm, Hash, Member, Status
+from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd import target
-from labtool.etcd.backup import recover, restore, restore_proof, restore_state, snapshot
-from labtool.etcd.health import observe, overview, quorum
-from labtool.etcd.health.observe import MemberStatus, ReadProbe
-from labtool.etcd.quantities import format_duration, format_size
+from labtool.etcd.health import overview
 from labtool.etcd.settings import from_arguments
-from labtool.etcd.target import Target
-from labtool.etcd_client import client, etcd_errors
-from labtool.etcd_client.client import Client
-from labtool.etcd_client.credentials import ClientTLS
-from labtool.etcd_client.etcd_errors import EtcdError, TlsError, UnreachableError
-from labtool.etcd_client.responses import Alarm, Hash, Member, Status
-from labtool.state import lab
+from labtool.model.state import lab
+from labtool.operations.etcd.backup import recover, restore, restore_proof, restore_state, snapshot
+from labtool.operations.etcd.quantities import format_duration, format_size
+from labtool.provision.ansible import inventory
 
 TIMED_OUT_READ = ReadProbe(3.0, "timed out")
 
@@ -161,7 +161,7 @@ def test_etcd_endpoint_that_closes_without_responding_leaves_quorum_unknown() ->
     with HTTPServer(("127.0.0.1", 0), Silent) as server:
         Thread(target=server.serve_forever, daemon=True).start()
         url = f"http://127.0.0.1:{server.server_port}"
-        cluster = observe.inspect_cluster(target.of_endpoints([url], ClientTLS()))
+        cluster = inspection.inspect_cluster(target.of_endpoints([url], ClientTLS()))
         server.shutdown()
     assert quorum.describe(cluster)[0].startswith("quorum is unknown")
 
@@ -319,7 +319,7 @@ def test_etcd_members_with_duplicate_names_get_unique_names(
         member_status(2, name="default"),
         member_status(3),
     ]
-    unique = observe._deduplicate(etcd_fakes.target(None), statuses)
+    unique = inspection._deduplicate(etcd_fakes.target(None), statuses)
     assert [s.name for s in unique] == [f"default at {url}" for url in etcd_fakes.URLS[:2]] + ["m3"]
 
 
@@ -460,8 +460,8 @@ def test_separately_restored_etcd_members_do_not_form_a_quorum(
             at, member=member, cluster=cluster, revision=100 - at, members=own, name=""
         )
 
-    monkeypatch.setattr(observe, "inspect_member", ask)
-    split = observe.inspect_cluster(etcd_fakes.target())
+    monkeypatch.setattr(inspection, "inspect_member", ask)
+    split = inspection.inspect_cluster(etcd_fakes.target())
     assert [s.name for s in split.in_cluster] == ["m1"]
     assert [s.name for s in split.foreign] == ["m2", "m3"]
     assert not overview.healthy(split)

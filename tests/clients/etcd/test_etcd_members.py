@@ -9,13 +9,13 @@ from typing import Any, cast
 
 import pytest
 
+from labtool.clients.etcd import etcd_members
+from labtool.clients.etcd.etcd_members import Etcd, Member
 from labtool.errors import LabtoolError, ProviderError, WaitTimeoutError
-from labtool.machines import Provider
-from labtool.nodes import etcd_members
-from labtool.nodes.etcd_members import Etcd, Member
-from labtool.plan.components import ETCD_READY
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.components import ETCD_READY
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
 
 NO_PROVIDER = cast("Provider", None)
 BEHIND = "etcdserver: can only promote a learner member which is in sync with leader"

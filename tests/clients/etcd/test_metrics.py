@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from labtool.etcd_client.metrics import Metrics
+from labtool.clients.etcd.metrics import Metrics
 
 TEXT = """\
 # HELP requests_total How many.

@@ -10,8 +10,8 @@ from lightkube import Client
 from lightkube.core.exceptions import ApiError
 from lightkube.resources.core_v1 import Namespace, Node, Pod
 
+from labtool.clients.kube import drain
 from labtool.errors import UsageError, WaitTimeoutError
-from labtool.kube import drain
 
 OPTIONS = drain.DrainOptions("labtool node remove lab w1", seconds=0.05)
 

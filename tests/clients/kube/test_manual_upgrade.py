@@ -6,10 +6,10 @@ import pytest
 from plans import plan
 
 from labtool import paths
+from labtool.clients.kube import manual_upgrade
 from labtool.errors import LabtoolError, ProviderError
-from labtool.lab_ops import manual_upgrade
+from labtool.model.state import operations
 from labtool.process import ExecResult
-from labtool.state import operations
 
 
 def next_step(lab, tag):

@@ -14,9 +14,9 @@ from lightkube.resources.coordination_v1 import Lease
 from lightkube.resources.core_v1 import Pod
 from lightkube.resources.discovery_v1 import EndpointSlice
 
-from labtool.kube import readiness, stale_state
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
+from labtool.clients.kube import readiness, stale_state
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
 
 SINCE = dt.datetime(2026, 11, 30, 12, tzinfo=dt.UTC)
 BEFORE, AFTER = SINCE - dt.timedelta(seconds=1), SINCE + dt.timedelta(seconds=1)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import httpx2
 import pytest
 
-from labtool.kube import retries
-from labtool.kube.retries import RetryTransport
+from labtool.clients.kube import retries
+from labtool.clients.kube.retries import RetryTransport
 
 
 class Server(httpx2.BaseTransport):

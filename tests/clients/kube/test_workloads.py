@@ -13,9 +13,9 @@ from lightkube.resources.apps_v1 import DaemonSet, Deployment
 from lightkube.resources.core_v1 import Node
 from plans import plan
 
-from labtool.kube import workloads
-from labtool.plan import planning
-from labtool.plan.topology import Topology
+from labtool.clients.kube import workloads
+from labtool.model.plan import planning
+from labtool.model.plan.topology import Topology
 
 POD = {"selector": {}, "template": {}}
 

@@ -5,8 +5,9 @@ import base64
 import pytest
 from plans import plan
 
-from labtool.drift import node_probe, scan
-from labtool.state import lab
+from labtool.diagnosis.drift import scan
+from labtool.model.state import lab
+from labtool.node_scripts import drift_probe
 
 
 def encoded(text):
@@ -15,9 +16,9 @@ def encoded(text):
 
 def test_drift_probe_detects_changed_sysctl_with_hyphens_in_name(monkeypatch):
     name = "net.bridge.bridge-nf-call-iptables"
-    monkeypatch.setattr(node_probe, "read_bytes", lambda _: b"0\n")
+    monkeypatch.setattr(drift_probe, "read_bytes", lambda _: b"0\n")
     row = {"path": "/etc/sysctl.d/60-kubernetes.conf", "content": encoded(f"-{name} = 1\n")}
-    assert node_probe.sysctl_changes([row]) == {name: ["1", "0"]}
+    assert drift_probe.sysctl_changes([row]) == {name: ["1", "0"]}
 
 
 @pytest.mark.parametrize(

@@ -8,9 +8,9 @@ import pytest
 import yaml
 from recordings import DIRECTORY, SUFFIX, Recording
 
-from labtool.diagnosis.model import HOST
-from labtool.diagnosis.observation import Observation
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause.model import HOST
+from labtool.diagnosis.root_cause.observation import Observation
+from labtool.model.plan.topology import Topology
 from labtool.verify.causes import still_working
 
 ACCIDENTS = yaml.safe_load(Path(__file__).with_name("accidents.yaml").read_bytes())

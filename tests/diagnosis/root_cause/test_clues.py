@@ -9,12 +9,12 @@ import recordings
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 
-from labtool.diagnosis import examine
-from labtool.diagnosis.clues.parsing import edits, parse
-from labtool.diagnosis.diagnose import diagnose
-from labtool.diagnosis.model import Confidence, Diagnosis
-from labtool.diagnosis.observation import ApiFacts, NodeFacts, Observation
-from labtool.diagnosis.parts import HOME_CERTIFICATE, HOME_KUBECONFIG
+from labtool.diagnosis.root_cause import examine
+from labtool.diagnosis.root_cause.clues.parsing import edits, parse
+from labtool.diagnosis.root_cause.diagnose import diagnose
+from labtool.diagnosis.root_cause.model import Confidence, Diagnosis
+from labtool.diagnosis.root_cause.observation import ApiFacts, NodeFacts, Observation
+from labtool.diagnosis.root_cause.parts import HOME_CERTIFICATE, HOME_KUBECONFIG
 
 TOPOLOGY, HEALTHY = recordings.load("healthy")
 MANIFESTS = "/etc/kubernetes/manifests"

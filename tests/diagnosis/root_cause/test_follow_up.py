@@ -10,9 +10,9 @@ import pytest
 import recordings
 from recordings import DIRECTORY, SUFFIX
 
-from labtool.diagnosis import api_facts, collect, examine, follow_up
-from labtool.diagnosis.diagnose import diagnose
-from labtool.diagnosis.observation import Observation
+from labtool.diagnosis.root_cause import api_facts, collect, examine, follow_up
+from labtool.diagnosis.root_cause.diagnose import diagnose
+from labtool.diagnosis.root_cause.observation import Observation
 from labtool.errors import ProviderError
 from labtool.process import ExecResult
 

@@ -13,13 +13,13 @@ import recordings
 from plans import plan
 
 from labtool import cli
-from labtool.commands import _labs, status
-from labtool.diagnosis import api_facts, collect, summary
-from labtool.diagnosis.diagnose import diagnose
-from labtool.diagnosis.observation import ApiFacts, NodeFacts, Observation
+from labtool.cli.commands import _labs, status
+from labtool.diagnosis.root_cause import api_facts, collect, summary
+from labtool.diagnosis.root_cause.diagnose import diagnose
+from labtool.diagnosis.root_cause.observation import ApiFacts, NodeFacts, Observation
 from labtool.errors import UsageError
-from labtool.plan.topology import Topology
-from labtool.state import lab, operations
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
 
 STATS = """\
 # pxname,svname,status,weight

@@ -5,11 +5,11 @@ import ssl
 
 import pytest
 
-from labtool.diagnosis import upstream_errors
-from labtool.diagnosis.model import Kind, Part
+from labtool.diagnosis.root_cause import upstream_errors
+from labtool.diagnosis.root_cause.model import Kind, Part
+from labtool.node_scripts import probe
 from labtool.verify.cluster.fixtures import pod_problem
 from labtool.verify.model import POD_NETWORK, RUNTIME
-from labtool.verify.probing import probe
 
 
 def test_probe_distinguishes_a_closed_port_from_a_silent_server():

@@ -11,9 +11,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labtool.errors import UsageError
-from labtool.etcd.drill import deployment, faults, settings_file, sites
-from labtool.etcd.drill.shaper import Shape
+from labtool.etcd.drill import faults
+from labtool.etcd.drill.settings import deployment, settings_file, sites
 from labtool.etcd.drill.timing import Timing
+from labtool.node_scripts.shaper import Shape
 
 FLAGS = {"election-timeout": "5000", "heartbeat-interval": "250", "pre-vote": "true"}
 FORMATS = {

@@ -12,19 +12,20 @@ import click
 import pytest
 from plans import plan
 
-from labtool.commands.etcd.drill import duration
-from labtool.etcd.drill import history, report
+from labtool.cli.commands.etcd.drill import duration
 from labtool.etcd.drill import runner as drills
-from labtool.etcd.drill.drill_result import ClientStats, DrillResult, FaultResult, summary
+from labtool.etcd.drill.checkers import history
+from labtool.etcd.drill.checkers.history import Operation
+from labtool.etcd.drill.checkers.judge import judge
+from labtool.etcd.drill.checkers.linearizability import Verdict
+from labtool.etcd.drill.checkers.violations import Guarantee, Violation, condense
+from labtool.etcd.drill.comparison import Rehearsal, assess, recommend
 from labtool.etcd.drill.faults import FAULTS, select
-from labtool.etcd.drill.history import Operation
-from labtool.etcd.drill.judge import judge
-from labtool.etcd.drill.leadership import LeaderSample, LeaderTerm, elections
-from labtool.etcd.drill.linearizability import Verdict
-from labtool.etcd.drill.rehearsal import Rehearsal, assess, recommend
-from labtool.etcd.drill.sites import Network, Sites
+from labtool.etcd.drill.reports import report
+from labtool.etcd.drill.reports.drill_result import ClientStats, DrillResult, FaultResult, summary
+from labtool.etcd.drill.settings.sites import Network, Sites
 from labtool.etcd.drill.timing import Timing
-from labtool.etcd.drill.violations import Guarantee, Violation, condense
+from labtool.etcd.drill.workloads.leadership import LeaderSample, LeaderTerm, elections
 from labtool.etcd.known_bugs import NO_FSYNC
 
 OPERATIONS = (

@@ -19,13 +19,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labtool import paths
-from labtool.commands.etcd.judge import command
+from labtool.cli.commands.etcd.judge import command
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.etcd.drill import history
-from labtool.etcd.drill.history import Operation
-from labtool.etcd.drill.judge import judge
-from labtool.etcd.drill.linearizability import Verdict, linearize
+from labtool.etcd.drill.checkers import history
+from labtool.etcd.drill.checkers.history import Operation
+from labtool.etcd.drill.checkers.judge import judge
+from labtool.etcd.drill.checkers.linearizability import Verdict, linearize
 
 
 def op(kind: str, value: Any, start: float, end: float | None, **extra: Any) -> Operation:

@@ -11,14 +11,14 @@ import sys
 import pytest
 import yaml
 
-from labtool.etcd.drill import lab_injector, lab_network
-from labtool.etcd.drill.shaper import Shape
+from labtool.etcd.drill.injectors import lab_injector, lab_network
+from labtool.node_scripts.shaper import Shape
 
 FLAGS = ["--election-timeout=5000", "--feature-gates=A=true,B=false"]
 # The peer 127.0.0.2 sends and receives one byte after the handshakes have been timed.
 PEER = """
 import json, select, socket
-from labtool.etcd.drill.shaper import round_trips
+from labtool.node_scripts.shaper import round_trips
 server = socket.create_server(("127.0.0.2", 2380))
 own = socket.create_connection(("127.0.0.2", 2380), 3)
 peer = server.accept()[0]

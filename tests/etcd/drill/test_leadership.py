@@ -4,7 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from labtool.etcd.drill.leadership import LeaderSample, LeaderTerm, leader_terms, leaderless_seconds
+from labtool.etcd.drill.workloads.leadership import (
+    LeaderSample,
+    LeaderTerm,
+    leader_terms,
+    leaderless_seconds,
+)
 
 
 def leader_samples(leader: str, *moments: float, members: str = "abc") -> list[LeaderSample]:

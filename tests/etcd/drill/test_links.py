@@ -11,9 +11,9 @@ from contextlib import suppress
 
 import pytest
 
-from labtool.etcd.drill.links import Links
-from labtool.etcd.drill.shaper import Shape
-from labtool.host.host_facts import free_port
+from labtool.etcd.drill.injectors.links import Links
+from labtool.node_scripts.shaper import Shape
+from labtool.provision.host.host_facts import free_port
 
 A_TO_B, B_TO_A = ("a", "b"), ("b", "a")
 

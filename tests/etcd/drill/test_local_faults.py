@@ -7,11 +7,12 @@ import sys
 
 import pytest
 
-from labtool.commands.etcd.drill import _runnable_defaults
+from labtool.cli.commands.etcd.drill import _runnable_defaults
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.etcd.drill import disk_stall, faults, runner
-from labtool.etcd.drill.lab_injector import LabInjector
+from labtool.etcd.drill import faults, runner
+from labtool.etcd.drill.injectors import disk_stall
+from labtool.etcd.drill.injectors.lab_injector import LabInjector
 
 LOCAL_ONLY = ["X18", "X19", "X20", "X21", "X22"]
 

@@ -12,9 +12,9 @@ from lightkube.core.exceptions import ApiError
 from lightkube.models.meta_v1 import ObjectMeta
 from lightkube.resources.core_v1 import ConfigMap
 
-from labtool.etcd.drill.registers import ApiRegisters, ReadResult, WriteResult
-from labtool.etcd_client.error_messages import NO_SPACE
-from labtool.etcd_client.etcd_errors import EtcdError, NotAppliedError, UnreachableError
+from labtool.clients.etcd.error_messages import NO_SPACE
+from labtool.clients.etcd.etcd_errors import EtcdError, NotAppliedError, UnreachableError
+from labtool.etcd.drill.workloads.registers import ApiRegisters, ReadResult, WriteResult
 
 
 class FakeApi:

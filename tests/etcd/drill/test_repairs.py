@@ -7,12 +7,13 @@ from typing import Any, Self, cast
 import etcd_fakes
 import pytest
 
+from labtool.clients.etcd import quorum
+from labtool.clients.etcd.cluster_status import ReadProbe
+from labtool.clients.etcd.etcd_errors import EtcdError
+from labtool.clients.etcd.responses import Json, Member
 from labtool.errors import WaitTimeoutError
-from labtool.etcd.drill import injector, repairs
-from labtool.etcd.health import quorum
-from labtool.etcd.health.observe import ReadProbe
-from labtool.etcd_client.etcd_errors import EtcdError
-from labtool.etcd_client.responses import Json, Member
+from labtool.etcd.drill.faults import repairs
+from labtool.etcd.drill.injectors import injector
 
 
 class FakeLeader:

@@ -4,10 +4,16 @@ from __future__ import annotations
 
 import pytest
 
-from labtool.etcd.drill import store_checks
-from labtool.etcd.drill.history import Operation
-from labtool.etcd.drill.observations import Incident, Lease, Observations, Rejection, Renewal
-from labtool.etcd.drill.violations import Guarantee
+from labtool.etcd.drill.checkers import store_checks
+from labtool.etcd.drill.checkers.history import Operation
+from labtool.etcd.drill.checkers.observations import (
+    Incident,
+    Lease,
+    Observations,
+    Rejection,
+    Renewal,
+)
+from labtool.etcd.drill.checkers.violations import Guarantee
 
 
 def check(**records):

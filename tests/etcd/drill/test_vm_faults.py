@@ -14,15 +14,18 @@ from test_drill_report import WINDOW, drill_result
 
 from labtool.console import Console
 from labtool.errors import UsageError, WaitTimeoutError
-from labtool.etcd.drill import faults, report, runner, timed_faults, vm_faults
-from labtool.etcd.drill.history import Operation
-from labtool.etcd.drill.ledger import DataLossError
-from labtool.etcd.drill.linearizability import Verdict
-from labtool.etcd.drill.rehearsal import Rehearsal
-from labtool.etcd.drill.sites import Sites
-from labtool.machines import guest_faults
+from labtool.etcd.drill import faults, runner
+from labtool.etcd.drill.checkers.history import Operation
+from labtool.etcd.drill.checkers.linearizability import Verdict
+from labtool.etcd.drill.comparison import Rehearsal
+from labtool.etcd.drill.faults import vm_faults
+from labtool.etcd.drill.reports import report
+from labtool.etcd.drill.settings.sites import Sites
+from labtool.etcd.drill.workloads.ledger import DataLossError
+from labtool.model.state import lab, operations
+from labtool.operations import timed_faults
 from labtool.process import ExecResult
-from labtool.state import lab, operations
+from labtool.provision.providers import guest_faults
 
 VM_FAULTS = ["X23", "X24", "X25", "X26", "X27"]
 LAB = plan("1-master-3-etcd", name="lab", vm="etcd")

@@ -6,11 +6,11 @@ import random
 
 import pytest
 
-from labtool.etcd.drill import watch_checks
-from labtool.etcd.drill.history import Operation
-from labtool.etcd.drill.observations import Incident, Lease, Observations, Watch
-from labtool.etcd.drill.violations import Guarantee
-from labtool.etcd_client.responses import Event, WatchResponse
+from labtool.clients.etcd.responses import Event, WatchResponse
+from labtool.etcd.drill.checkers import watch_checks
+from labtool.etcd.drill.checkers.history import Operation
+from labtool.etcd.drill.checkers.observations import Incident, Lease, Observations, Watch
+from labtool.etcd.drill.checkers.violations import Guarantee
 
 
 def write(key, value, revision):

@@ -9,15 +9,15 @@ from typing import Any, Self
 import etcd_fakes
 import pytest
 
-from labtool.etcd import target
-from labtool.etcd.drill import workload
-from labtool.etcd.drill.judge import judge
-from labtool.etcd.drill.leadership import longest_gap
-from labtool.etcd.drill.linearizability import Verdict
-from labtool.etcd.drill.registers import etcd_connectors
-from labtool.etcd.drill.workload import Workload
-from labtool.etcd_client.client import decode
-from labtool.etcd_client.etcd_errors import EtcdError, NoSpaceError, UnreachableError
+from labtool.clients.etcd import target
+from labtool.clients.etcd.client import decode
+from labtool.clients.etcd.etcd_errors import EtcdError, NoSpaceError, UnreachableError
+from labtool.etcd.drill.checkers.judge import judge
+from labtool.etcd.drill.checkers.linearizability import Verdict
+from labtool.etcd.drill.workloads import workload
+from labtool.etcd.drill.workloads.leadership import longest_gap
+from labtool.etcd.drill.workloads.registers import etcd_connectors
+from labtool.etcd.drill.workloads.workload import Workload
 
 
 class FakeEtcd:

@@ -15,10 +15,11 @@ from etcd_fakes import CA, NODES, URLS, cluster_status, evidence, fake_node
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labtool.etcd.health import node_facts, node_probe
+from labtool.etcd.health import node_facts
 from labtool.etcd.health.checks import audit
 from labtool.etcd.health.node_facts import NodeFacts
-from labtool.pki.certificates import certificate_pem, key_pem
+from labtool.model.pki.certificates import certificate_pem, key_pem
+from labtool.node_scripts import etcd_probe
 from labtool.process import ExecResult
 
 ADDRESSES = [node.address for node in NODES]
@@ -57,7 +58,7 @@ def redacted(directory, keys, dump=yaml.dump):
     listed = [{"name": name, "secret": secret} for name, secret in keys]
     rule = {"resources": ["secrets"], "providers": [{"aescbc": {"keys": listed}}]}
     (directory / "config").write_text(dump({"resources": [rule]}))
-    return node_probe.encryption(directory / "config")
+    return etcd_probe.encryption(directory / "config")
 
 
 @pytest.mark.parametrize(
@@ -90,15 +91,15 @@ def test_etcd_audit_never_reads_encryption_key_material_off_a_node(tmp_path_fact
 def test_etcd_audit_omits_private_key_when_reading_combined_pem_file(tmp_path):
     file = tmp_path / "both.pem"
     file.write_bytes(key_pem(CA.key) + certificate_pem(CA.certificate))
-    assert node_probe.certificates(file) == certificate_pem(CA.certificate).decode().strip()
-    key_digest, certificate_digest = node_probe.public_keys(file)
+    assert etcd_probe.certificates(file) == certificate_pem(CA.certificate).decode().strip()
+    key_digest, certificate_digest = etcd_probe.public_keys(file)
     assert key_digest == certificate_digest
 
 
 @pytest.mark.parametrize("path", ["kv/put", "maintenance/snapshot"])
 def test_etcd_audit_node_script_rejects_etcd_requests_that_write(path):
     with pytest.raises(ValueError, match="not a read-only request"):
-        node_probe.request(f"/v3/{path}", "{}", [], 1)
+        etcd_probe.request(f"/v3/{path}", "{}", [], 1)
 
 
 @pytest.mark.parametrize(

@@ -20,13 +20,13 @@ from etcd_fakes import (
     member_status,
 )
 
-from labtool.etcd.backup.snapshot_check import TrialRestore
+from labtool.clients.etcd.cluster_status import ReadProbe
+from labtool.clients.etcd.responses import Hash, Member
+from labtool.clients.etcd.tls import PortProbe
 from labtool.etcd.health import checks
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level
-from labtool.etcd.health.observe import ReadProbe
-from labtool.etcd_client.responses import Hash, Member
-from labtool.etcd_client.tls import PortProbe
+from labtool.operations.etcd.backup.snapshot_check import TrialRestore
 
 GIB = 1024**3
 FAILED, WARNING, SKIPPED = Level.FAILED, Level.WARNING, Level.SKIPPED

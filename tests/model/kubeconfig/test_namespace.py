@@ -7,12 +7,12 @@ import os
 import pytest
 from plans import plan
 
-from labtool import pki
-from labtool.commands.kubectl import _is_config_command
-from labtool.kube import api_client
-from labtool.kubeconfig import namespace, user_config
-from labtool.kubeconfig.namespace import default_namespace
-from labtool.state import lab
+from labtool.cli.commands.kubectl import _is_config_command
+from labtool.clients.kube import api_client
+from labtool.model import pki
+from labtool.model.kubeconfig import namespace, user_config
+from labtool.model.kubeconfig.namespace import default_namespace
+from labtool.model.state import lab
 
 CONTEXT = "labtool-blue"
 

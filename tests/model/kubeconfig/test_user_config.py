@@ -16,10 +16,10 @@ import yaml
 
 from labtool import paths
 from labtool.errors import LabBusyError, LabtoolError
-from labtool.kubeconfig import lock as kubeconfig_lock
-from labtool.kubeconfig import user_config
-from labtool.kubeconfig.user_config import MergeResult
-from labtool.pki.kubeconfigs import Names, compose_kubeconfig
+from labtool.model.kubeconfig import lock as kubeconfig_lock
+from labtool.model.kubeconfig import user_config
+from labtool.model.kubeconfig.user_config import MergeResult
+from labtool.model.pki.kubeconfigs import Names, compose_kubeconfig
 
 EXISTING = """\
 # What I work with. Ask Kim before you change it.
@@ -405,10 +405,10 @@ def test_kubeconfig_merge_skips_a_default_kubeconfig_that_links_to_another_lab(
 
 def test_concurrent_kubeconfig_merges_lose_no_entries(user_kubeconfig: Path) -> None:
     script = (
-        "import sys; from pathlib import Path; from labtool.kubeconfig import user_config; "
+        "import sys; from pathlib import Path; from labtool.model.kubeconfig import user_config; "
         "user_config.merge(Path(sys.argv[1]), sys.argv[2])"
     )
-    root = Path(user_config.__file__).resolve().parents[2]
+    root = Path(user_config.__file__).resolve().parents[3]
     writers = [
         subprocess.Popen(
             [sys.executable, "-c", script, lab_kubeconfig(str(i)), f"labtool-{i}"], cwd=root
@@ -471,7 +471,11 @@ def test_a_bind_mounted_kubeconfig_is_written_in_place(
     )
 
     def run(call):
-        python = [sys.executable, "-c", f"from labtool.kubeconfig.user_config import *; {call}"]
+        python = [
+            sys.executable,
+            "-c",
+            f"from labtool.model.kubeconfig.user_config import *; {call}",
+        ]
         subprocess.run(["unshare", "-rm", "sh", "-ec", mounts, "sh", *python], check=True)
 
     run(f"merge(Path('{lab_kubeconfig('a')}'), 'labtool-a')")

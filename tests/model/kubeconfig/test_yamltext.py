@@ -11,7 +11,7 @@ import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labtool.kubeconfig.yamltext import Document
+from labtool.model.kubeconfig.yamltext import Document
 
 LAB_VALUES = {"server": "https://127.0.0.1:40000", "certificate-authority-data": "QUJD+/=="}
 SECTIONS = ("clusters", "users", "contexts")

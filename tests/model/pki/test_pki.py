@@ -21,13 +21,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from plans import plan
 
-from labtool import pki
-from labtool.ansible import inventory
 from labtool.errors import UsageError
-from labtool.pki import CertSpec, Store, certificates, store
-from labtool.pki.rotation import Rotation, Stage
-from labtool.plan.topology import Topology
-from labtool.render import NodeFile
+from labtool.model import pki
+from labtool.model.pki import CertSpec, Store, certificates, store
+from labtool.model.pki.rotation import Rotation, Stage
+from labtool.model.plan.topology import Topology
+from labtool.model.render import NodeFile
+from labtool.provision.ansible import inventory
 
 PKI = "/etc/kubernetes/pki"
 needs_openssl = pytest.mark.skipif(shutil.which("openssl") is None, reason="no openssl here")

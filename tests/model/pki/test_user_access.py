@@ -2,8 +2,8 @@
 
 from plans import plan
 
-from labtool import pki
-from labtool.ansible import inventory
+from labtool.model import pki
+from labtool.provision.ansible import inventory
 
 KEY, KUBECONFIG = "/etc/ssh/labtool/id_ed25519", "/root/.kube/config"
 

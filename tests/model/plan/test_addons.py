@@ -10,21 +10,22 @@ import pytest
 import yaml
 from plans import plan
 
-from labtool import paths, render
-from labtool.ansible import inventory
-from labtool.artifacts.addons import addon_parts
-from labtool.kube import workloads
-from labtool.lab_ops import addon_change
-from labtool.plan import planning
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.cni import NETWORKS
-from labtool.plan.components import RunsAs
-from labtool.plan.planning import with_spec
-from labtool.plan.topology import Topology
-from labtool.spec import lab_yaml
+from labtool import paths
+from labtool.clients.kube import workloads
+from labtool.model import render
+from labtool.model.plan import planning
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.plan.components import RunsAs
+from labtool.model.plan.planning import with_spec
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml
+from labtool.operations.addons import addon_change
+from labtool.provision.ansible import inventory
+from labtool.provision.artifacts.addons import addon_parts
 
 ADDONS_DIR = "/etc/kubernetes/addons"
-SUITE = Path(addon_change.__file__).parents[1] / "verify" / "suite"
+SUITE = Path(addon_change.__file__).parents[2] / "verify" / "suite"
 
 
 def files(lab: Topology, tmp_path: Path, overrides: str = "") -> dict[str, str]:

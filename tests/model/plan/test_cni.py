@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from labtool import paths
-from labtool.plan.cni import NETWORKS
-from labtool.spec.versions import RELEASES
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.spec.versions import RELEASES
 
-PACKAGE = Path(__file__).resolve().parents[2] / "labtool"
+PACKAGE = Path(__file__).resolve().parents[3] / "labtool"
 # The modules that may name a CNI plugin, with the reason. Directories end in a slash.
 ALLOWED = {
     "plan/cni/": "the plugin definitions",

@@ -6,10 +6,10 @@ import itertools
 
 import pytest
 
-from labtool.plan import components
-from labtool.plan.cni import NETWORKS
-from labtool.plan.components import COMPONENTS, Role, RunsAs
-from labtool.plan.runtimes import RUNTIMES
+from labtool.model.plan import components
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.plan.components import COMPONENTS, Role, RunsAs
+from labtool.model.plan.runtimes import RUNTIMES
 
 
 def test_component_names_are_unique_per_role_and_call_targets_exist() -> None:

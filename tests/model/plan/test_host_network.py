@@ -11,13 +11,14 @@ import pytest
 import yaml
 from plans import HOST, plan
 
-from labtool import paths, render
-from labtool.ansible import inventory
+from labtool import paths
 from labtool.errors import UsageError
-from labtool.host import host_address
-from labtool.plan import planning
-from labtool.plan.topology import Topology
-from labtool.spec import lab_yaml, settings
+from labtool.model import render
+from labtool.model.plan import planning
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml, settings
+from labtool.provision.ansible import inventory
+from labtool.provision.host import host_address
 
 NEW_FIELDS = ("host_address", "all_node_addresses", "registry_port")
 

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 from plans import plan
 
 from labtool.errors import SpecError
-from labtool.plan import components, listeners
+from labtool.model.plan import components, listeners
 
 ETCD_READY = components.ETCD_READY
 

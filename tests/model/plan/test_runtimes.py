@@ -3,15 +3,15 @@
 import pytest
 from plans import plan
 
-from labtool.artifacts.node import node_archive
 from labtool.console import Console
-from labtool.diagnosis.model import Part
-from labtool.diagnosis.parts import Dependencies
+from labtool.diagnosis.root_cause.model import Part
+from labtool.diagnosis.root_cause.parts import Dependencies
 from labtool.errors import UsageError
-from labtool.lifecycle import target
-from labtool.plan.components import Role
-from labtool.plan.runtimes import CRI_O
-from labtool.spec import lab_yaml, versions
+from labtool.model.plan.components import Role
+from labtool.model.plan.runtimes import CRI_O
+from labtool.model.spec import lab_yaml, versions
+from labtool.operations.lifecycle import target
+from labtool.provision.artifacts.node import node_archive
 
 MIXED = plan("1-master-1-worker", runtime="CRIO", nodes={"w1": {"runtime": "containerd"}})
 

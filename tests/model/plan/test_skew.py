@@ -7,8 +7,8 @@ import re
 
 import pytest
 
-from labtool.plan import skew
-from labtool.spec import versions
+from labtool.model.plan import skew
+from labtool.model.spec import versions
 
 SERVERS = {"m1": "v1.37.2", "m2": "v1.36.3", "m3": "v1.37.0"}
 ALL_37 = {"m1": "v1.37.2", "m2": "v1.37.2"}

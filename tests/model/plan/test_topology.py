@@ -12,10 +12,10 @@ from hypothesis import strategies as st
 from plans import HOST, plan
 
 from labtool.errors import PreflightError
-from labtool.plan import planning
-from labtool.plan.components import Role
-from labtool.plan.topology import Topology
-from labtool.spec import lab_yaml
+from labtool.model.plan import planning
+from labtool.model.plan.components import Role
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml
 
 TOPOLOGIES = st.one_of(
     st.just("1-node"),

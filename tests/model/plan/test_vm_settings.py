@@ -10,13 +10,12 @@ from hypothesis import strategies as st
 
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.host import kvm
-from labtool.lifecycle import dry_run, target
-from labtool.plan import planning, vm_sizes
-from labtool.plan.topology import Topology
+from labtool.model.plan import kvm, planning, vm_sizes
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml
+from labtool.operations.lifecycle import dry_run, target
 from labtool.preflight import resource_checks, vm_checks
 from labtool.preflight.findings import Level
-from labtool.spec import lab_yaml
 
 HOST = replace(dry_run._UNKNOWN_HOST, cpus=2, nameservers=("192.0.2.53",))
 GIB = 1 << 30

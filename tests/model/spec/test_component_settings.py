@@ -8,16 +8,21 @@ from lightkube.resources.core_v1 import Node as KubeNode
 from plans import plan
 from test_render import SECRETS
 
-from labtool import render
-from labtool.ansible import inventory
-from labtool.drift import scan
+from labtool.diagnosis.drift import scan
 from labtool.errors import SpecError
-from labtool.nodes import labels_and_taints
+from labtool.model import render
+from labtool.model.plan import urls
+from labtool.model.spec import lab_yaml
+from labtool.model.spec.fields import merged
+from labtool.model.spec.node_settings import (
+    CONTROL_PLANE,
+    CONTROL_PLANE_TAINT,
+    taint_object,
+    taint_text,
+)
+from labtool.operations.nodes import labels_and_taints
 from labtool.paths import asset
-from labtool.plan import urls
-from labtool.spec import lab_yaml
-from labtool.spec.fields import merged
-from labtool.spec.node_settings import CONTROL_PLANE, CONTROL_PLANE_TAINT, taint_object, taint_text
+from labtool.provision.ansible import inventory
 from labtool.verify import configuration
 
 VOLUME = {"name": "data", "host_path": "/data", "mount_path": "/data"}

@@ -5,10 +5,10 @@ from __future__ import annotations
 import httpx2
 import pytest
 
-from labtool.artifacts.releases.http_client import proxy_for
 from labtool.errors import SpecError
-from labtool.spec import downloads, lab_yaml
-from labtool.spec.downloads import Downloads
+from labtool.model.spec import downloads, lab_yaml
+from labtool.model.spec.downloads import Downloads
+from labtool.provision.artifacts.releases.http_client import proxy_for
 
 
 @pytest.fixture(autouse=True)

@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labtool.errors import SpecError
+from labtool.model.spec import lab_yaml
 from labtool.preflight import host_access
-from labtool.spec import lab_yaml
 
 
 def test_ports_and_mounts_accept_short_and_long_forms(tmp_path):

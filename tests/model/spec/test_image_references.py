@@ -5,7 +5,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labtool.errors import SpecError
-from labtool.spec import lab_yaml
+from labtool.model.spec import lab_yaml
 
 
 @pytest.mark.parametrize(

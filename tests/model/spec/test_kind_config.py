@@ -11,9 +11,9 @@ from plans import plan
 
 from labtool.console import Console
 from labtool.errors import SpecError
-from labtool.lifecycle import free_ports
-from labtool.spec import host_access, kind_config, lab_yaml, versions
-from labtool.state import lab
+from labtool.model.spec import host_access, kind_config, lab_yaml, versions
+from labtool.model.state import lab
+from labtool.operations.lifecycle import free_ports
 
 HEAD = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
 FULL = """\

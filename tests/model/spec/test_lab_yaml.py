@@ -9,8 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labtool.errors import SpecError
-from labtool.spec import lab_yaml, versions
-from labtool.spec.topology_name import parse_topology
+from labtool.model.spec import lab_yaml, versions
+from labtool.model.spec.topology_name import parse_topology
 
 
 @given(masters=st.sampled_from([1, 3, 5, 7]), workers=st.integers(1, 9))

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from labtool.spec import names
+from labtool.model.spec import names
 
 
 def test_uppercase_lab_name_is_rejected_with_the_rule_and_a_suggestion() -> None:

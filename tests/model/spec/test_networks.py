@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labtool.errors import SpecError
-from labtool.plan.node import ROLE_LAYOUT
-from labtool.spec import lab_spec, lab_yaml, networks, topology_name
+from labtool.model.plan.node import ROLE_LAYOUT
+from labtool.model.spec import lab_spec, lab_yaml, networks, topology_name
 
 PODS6, SERVICES6 = "fd00:10:244::/56", "fd00:10:96::/112"
 

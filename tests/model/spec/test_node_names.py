@@ -9,20 +9,20 @@ from typing import Any
 import pytest
 from plans import plan
 
-from labtool import pki
-from labtool.ansible import inventory
-from labtool.commands import _scenario_text
+from labtool.cli.commands import _scenario_text
 from labtool.console import Console
 from labtool.errors import PreflightError, SpecError, UsageError
-from labtool.lifecycle import target
-from labtool.nodes import topology_change
-from labtool.pki import user_access
-from labtool.plan.components import Role
-from labtool.plan.topology import Topology
-from labtool.scenarios import library
-from labtool.scenarios.stage import Stage
-from labtool.spec import lab_yaml
-from labtool.state import lab
+from labtool.model import pki
+from labtool.model.pki import user_access
+from labtool.model.plan.components import Role
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml
+from labtool.model.state import lab
+from labtool.operations.lifecycle import target
+from labtool.operations.nodes import topology_change
+from labtool.provision.ansible import inventory
+from labtool.training.scenarios import library
+from labtool.training.scenarios.script_runner import Stage
 
 PAIR = "1-master-1-worker"
 NAMES = {"m1": "controlplane", "w1": "node01"}

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from labtool.errors import LabtoolError, SpecError
-from labtool.spec import lab_yaml, settings
-from labtool.spec.lab_spec import LabSpec
+from labtool.model.spec import lab_yaml, settings
+from labtool.model.spec.lab_spec import LabSpec
 
 
 def test_every_changeable_field_exists_in_the_lab_spec() -> None:

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from labtool.spec import versions
+from labtool.model.spec import versions
 
 DEFAULT = versions.RELEASES[versions.DEFAULT]
 

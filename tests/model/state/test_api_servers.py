@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
-from labtool import pki
-from labtool.pki.cert_specs import kubelet_serving_leaf
-from labtool.state import api_servers
+from labtool.model import pki
+from labtool.model.pki.cert_specs import kubelet_serving_leaf
+from labtool.model.state import api_servers
 
 
 class _Readyz(BaseHTTPRequestHandler):

@@ -11,7 +11,7 @@ from plans import plan
 
 from labtool import paths
 from labtool.errors import LabtoolError, SpecError, UsageError
-from labtool.state import lab
+from labtool.model.state import lab
 
 
 def test_saved_lab_is_found_in_private_state_directory(tmp_path: Path) -> None:

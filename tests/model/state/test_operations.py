@@ -19,26 +19,25 @@ from filelock import FileLock
 from plans import plan
 
 from labtool import cli, paths, verify
-from labtool.certs import renew, show
-from labtool.commands import load
-from labtool.diagnosis import collect
+from labtool.cli.commands import load
+from labtool.clients.etcd import target
+from labtool.diagnosis.root_cause import collect
 from labtool.errors import LabBusyError, LabtoolError, UsageError
-from labtool.etcd import target
-from labtool.etcd.backup import restore_state
-from labtool.etcd.drill import timed_faults
-from labtool.lab_ops import lookup
-from labtool.machines.removed import Removed
-from labtool.nodes import journal
+from labtool.model.pki.kubeconfigs import Names, compose_kubeconfig
+from labtool.model.pki.rotation import Rotation, Stage
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations import lookup, timed_faults
+from labtool.operations.certs import renew, show
+from labtool.operations.etcd.backup import restore_state
+from labtool.operations.nodes import journal
+from labtool.operations.upgrade.record import Record
 from labtool.paths import asset
-from labtool.pki.kubeconfigs import Names, compose_kubeconfig
-from labtool.pki.rotation import Rotation, Stage
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
 from labtool.process import ExecResult
-from labtool.scenarios import exam
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
-from labtool.upgrade.record import Record
+from labtool.provision.providers.removed import Removed
+from labtool.training.scenarios import exam
 
 LOAD, RESTORE, REBUILD = Kind.LOAD, Kind.RESTORE, Kind.REBUILD
 NODES, MEMBER, UPGRADE = Kind.NODES, Kind.MEMBER, Kind.UPGRADE

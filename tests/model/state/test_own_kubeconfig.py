@@ -11,13 +11,15 @@ import pytest
 import yaml
 from plans import plan
 
-from labtool import cli, lifecycle, pki
+from labtool import cli
+from labtool.clients.kube import api_client
 from labtool.console import Console
 from labtool.errors import LabtoolError
-from labtool.kube import api_client
-from labtool.kubeconfig import user_config
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model import pki
+from labtool.model.kubeconfig import user_config
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations import lifecycle
 from labtool.verify.cluster.api import Api
 
 KIND = """\

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labtool.state.redaction import Redactor
+from labtool.model.state.redaction import Redactor
 
 KEY = "5f3a" * 16
 JOURNAL = "2026-01-02T03:04:05.678901+00:00 m1 setup.sh[412]: "

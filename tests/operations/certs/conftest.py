@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 from plans import plan
 
-from labtool.certs import renew
-from labtool.pki import CertSpec, Store
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.pki import CertSpec, Store
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations.certs import renew
 
 
 @pytest.fixture

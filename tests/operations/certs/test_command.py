@@ -10,13 +10,13 @@ import pytest
 from plans import OneLab
 
 from labtool import cli
-from labtool.certs import renew, rotate, show
-from labtool.certs.renew import RenewalRequest, Renewed
-from labtool.certs.rows import CertRow
-from labtool.commands import certs
-from labtool.lab_ops import lookup
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.cli.commands import certs
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations import lookup
+from labtool.operations.certs import renew, rotate, show
+from labtool.operations.certs.renew import RenewalRequest, Renewed
+from labtool.operations.certs.rows import CertRow
 
 ROW = CertRow(
     node="m1", name="etcd-peer", path="/etc/kubernetes/pki/etcd/peer.crt", subject="CN=m1",

@@ -6,14 +6,14 @@ from typing import Any, cast
 
 import pytest
 
-from labtool.certs import install
-from labtool.certs.install import InstallStep
-from labtool.certs.observe import NodeCerts
 from labtool.errors import WaitTimeoutError
-from labtool.machines import Provider
-from labtool.pki import Store
-from labtool.plan.topology import Topology
-from labtool.restart.pods_and_units import Restart
+from labtool.model.pki import Store
+from labtool.model.plan.topology import Topology
+from labtool.operations.certs import install
+from labtool.operations.certs.inspection import NodeCerts
+from labtool.operations.certs.install import InstallStep
+from labtool.operations.restart.pods_and_units import Restart
+from labtool.provision.providers import Provider
 
 PROVIDER = cast("Provider", None)
 

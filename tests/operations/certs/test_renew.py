@@ -11,23 +11,23 @@ from unittest import mock
 import pytest
 from cryptography import x509
 
-from labtool.certs import renew, rotate
-from labtool.certs.install import InstallStep
-from labtool.certs.renew import RenewalRequest
+from labtool.clients.kube import readiness, restart_workloads
 from labtool.console import Console
-from labtool.drift import keys
 from labtool.errors import LabtoolError, UsageError
-from labtool.kube import readiness, restart_workloads
-from labtool.kubeconfig import user_config
-from labtool.machines import Provider
-from labtool.pki import CertSpec, Store
-from labtool.pki.cert_specs import identity_leaves
-from labtool.pki.rotation import Rotation, Stage
-from labtool.plan.node import Node
-from labtool.plan.planning import with_addons
-from labtool.plan.topology import Topology
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
+from labtool.model.kubeconfig import user_config
+from labtool.model.pki import CertSpec, Store
+from labtool.model.pki.cert_specs import identity_leaves
+from labtool.model.pki.rotation import Rotation, Stage
+from labtool.model.plan.node import Node
+from labtool.model.plan.planning import with_addons
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations.certs import renew, rotate
+from labtool.operations.certs.install import InstallStep
+from labtool.operations.certs.renew import RenewalRequest
+from labtool.operations.manual_changes import keys
+from labtool.provision.providers import Provider
 
 CONSOLE = Console(quiet=True)
 

@@ -9,12 +9,12 @@ import pytest
 from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from labtool.certs import observe
-from labtool.certs.install import mismatched_ports
-from labtool.certs.observe import NodeCerts, parse_results
-from labtool.certs.rows import CA_FILES, CertRow, leaf_path, rows, trusted_cas
-from labtool.pki import CertSpec, Store
-from labtool.plan.topology import Topology
+from labtool.model.pki import CertSpec, Store
+from labtool.model.plan.topology import Topology
+from labtool.operations.certs import inspection
+from labtool.operations.certs.inspection import NodeCerts, parse_results
+from labtool.operations.certs.install import mismatched_ports
+from labtool.operations.certs.rows import CA_FILES, CertRow, leaf_path, rows, trusted_cas
 
 PEER = "/etc/kubernetes/pki/etcd/peer.crt"
 Leaves = dict[str, dict[str, CertSpec]]
@@ -32,7 +32,7 @@ def observed(store: Store, leaves: Leaves) -> NodeCerts:
         for n, leaf in leaves["m2"].items()
     }
     files |= {p: [load(store.authority(n).certificate)] for n, p in CA_FILES.items()}
-    served = {port: files[path][0] for port, path in observe.SERVING_CERTS.items()}
+    served = {port: files[path][0] for port, path in inspection.SERVING_CERTS.items()}
     trusted = {"/etc/kubernetes/scheduler.conf": files[CA_FILES["ca"]]}
     return NodeCerts("m2", "", files, trusted, served)
 
@@ -156,8 +156,8 @@ def test_kubelet_is_not_restarted_for_its_own_certificate_rotation(
     """Only files written by labtool count, and a freshly bootstrapped worker has none."""
     worker = planned.node("w1")
     kubelet = next(c for c in planned.components(worker) if c.name == "kubelet")
-    assert observe._startup_files(store, worker, kubelet) == ()
+    assert inspection._startup_files(store, worker, kubelet) == ()
     store.issue("w1", leaves["w1"]["kubelet-client"])
-    conf, pem = observe._startup_files(store, worker, kubelet)
+    conf, pem = inspection._startup_files(store, worker, kubelet)
     assert conf == "/etc/kubernetes/kubelet.conf"
     assert pem.startswith("/var/lib/kubelet/pki/kubelet-client-20")

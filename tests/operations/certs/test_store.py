@@ -9,20 +9,20 @@ from typing import Any
 import pytest
 from cryptography import x509
 
-from labtool import pki
-from labtool.ansible import inventory
-from labtool.certs.observe import SERVING_CERTS
-from labtool.certs.rows import leaf_path
-from labtool.pki import CertSpec, Store
-from labtool.pki.cert_specs import node_leaves
-from labtool.pki.certificates import issued_at
-from labtool.pki.consumers import USES, read_at_start
-from labtool.pki.rotation import AUTHORITIES, Rotation, Stage, signing_pair
-from labtool.pki.user_access import SHELL_ADMIN
-from labtool.pki.x509_info import days_left, signed_by
-from labtool.plan.components import COMPONENTS
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model import pki
+from labtool.model.pki import CertSpec, Store
+from labtool.model.pki.cert_specs import node_leaves
+from labtool.model.pki.certificates import issued_at
+from labtool.model.pki.consumers import USES, read_at_start
+from labtool.model.pki.rotation import AUTHORITIES, Rotation, Stage, signing_pair
+from labtool.model.pki.user_access import SHELL_ADMIN
+from labtool.model.pki.x509_info import days_left, signed_by
+from labtool.model.plan.components import COMPONENTS
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations.certs.inspection import SERVING_CERTS
+from labtool.operations.certs.rows import leaf_path
+from labtool.provision.ansible import inventory
 
 Leaves = dict[str, dict[str, CertSpec]]
 

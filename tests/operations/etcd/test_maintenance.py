@@ -9,12 +9,12 @@ import etcd_fakes
 import pytest
 from etcd_fakes import member_status
 
+from labtool.clients.etcd.cluster_status import MemberStatus
+from labtool.clients.etcd.responses import Alarm, Status
+from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.etcd import maintenance
-from labtool.etcd.health.observe import MemberStatus
-from labtool.etcd.target import Target
-from labtool.etcd_client.responses import Alarm, Status
+from labtool.operations.etcd import maintenance
 
 
 @dataclass

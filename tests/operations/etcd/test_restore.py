@@ -13,10 +13,17 @@ import etcd_fakes
 import pytest
 from etcd_fakes import cluster_status, member_status, unreachable
 
+from labtool.clients.etcd import target
+from labtool.clients.etcd.cluster_status import ClusterStatus, ReadProbe
+from labtool.clients.etcd.responses import Alarm, Hash
+from labtool.clients.kube import readiness, restart_workloads
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd import target
-from labtool.etcd.backup import (
+from labtool.model.plan.node import Node
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations.etcd.backup import (
     recover,
     restore,
     restore_proof,
@@ -25,17 +32,10 @@ from labtool.etcd.backup import (
     snapshot_check,
     snapshot_keys,
 )
-from labtool.etcd.backup.restore_state import RestoreState
-from labtool.etcd.health.observe import ClusterStatus, ReadProbe
-from labtool.etcd_client.responses import Alarm, Hash
-from labtool.kube import readiness, restart_workloads
-from labtool.machines import Provider
-from labtool.nodes import node_objects
-from labtool.plan.node import Node
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
+from labtool.operations.etcd.backup.restore_state import RestoreState
+from labtool.operations.nodes import node_objects
 from labtool.process import ExecResult
-from labtool.state import lab
+from labtool.provision.providers import Provider
 
 EXPECTED = Hash(7, 1_000_000_100, 1_000_000_100)
 NEW = tuple(member_status(i, cluster="c2", member=f"9{i}") for i in (1, 2, 3))

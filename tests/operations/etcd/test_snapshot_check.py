@@ -8,8 +8,8 @@ import pytest
 from etcd_fakes import member_status
 
 from labtool.errors import LabtoolError
-from labtool.etcd.backup import snapshot_check
-from labtool.etcd.executables import Binaries
+from labtool.operations.etcd.backup import snapshot_check
+from labtool.operations.etcd.executables import Binaries
 
 
 def _fake_binary(path: Path, script: str) -> Path:

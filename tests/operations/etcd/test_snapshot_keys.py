@@ -12,12 +12,12 @@ import etcd_fakes
 import pytest
 from nacl.secret import SecretBox
 
+from labtool.clients.etcd.client import Client
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd.backup import snapshot_keys
-from labtool.etcd_client.client import Client
-from labtool.pki import Store, encryption
-from labtool.pki.encryption import Config, Key, OnNodes
-from labtool.state import lab
+from labtool.model.pki import Store, encryption
+from labtool.model.pki.encryption import Config, Key, OnNodes
+from labtool.model.state import lab
+from labtool.operations.etcd.backup import snapshot_keys
 
 OTHER_KEY = base64.b64encode(b"k" * 32).decode()
 

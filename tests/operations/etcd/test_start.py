@@ -8,13 +8,13 @@ from typing import Any, cast
 
 import pytest
 
-from labtool.etcd import start
-from labtool.kube import readiness
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
+from labtool.clients.kube import readiness
+from labtool.model.plan.topology import Topology
+from labtool.operations.etcd import start
 from labtool.process import ExecResult
+from labtool.provision.providers import Provider
 
-GOLDEN = Path(__file__).parents[1] / "golden/3-master/m1/usr/local/sbin/etcd-begin"
+GOLDEN = Path(__file__).parents[2] / "golden/3-master/m1/usr/local/sbin/etcd-begin"
 
 
 def test_etcd_startup_firewall_is_applied_on_each_node_before_its_member_starts(

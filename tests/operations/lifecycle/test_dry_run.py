@@ -9,11 +9,12 @@ import socket
 import plans
 import pytest
 
-from labtool import paths, pki
+from labtool import paths
 from labtool.cli import launcher
-from labtool.lifecycle import sequences
+from labtool.model import pki
+from labtool.model.state import lab
+from labtool.operations.lifecycle import sequences
 from labtool.preflight import host_setup
-from labtool.state import lab
 
 INVENTORY = """[masters]
 one ansible_host=192.0.2.1 node_name=cp

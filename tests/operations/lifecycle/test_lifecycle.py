@@ -14,13 +14,9 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import rsa
 from plans import HOST, plan
 
-from labtool import lifecycle, paths, pki
-from labtool.ansible import playbook
-from labtool.ansible.playbook import Outcome
-from labtool.certs import install
+from labtool import paths
+from labtool.clients.kube import readiness
 from labtool.console import Console, Step
-from labtool.drift import keys
-from labtool.drift.repair import Repair
 from labtool.errors import (
     AnsibleError,
     LabBusyError,
@@ -29,29 +25,35 @@ from labtool.errors import (
     ProviderError,
     UsageError,
 )
-from labtool.host import engine, host_facts, kernel, owners
-from labtool.host.engine import PingResult
-from labtool.host.owners import Owner
-from labtool.kube import readiness
-from labtool.kubeconfig import user_config
-from labtool.lab_ops import addon_change, name_servers, power
-from labtool.lifecycle import steps, target
-from labtool.machines import Provider, docker_forwarder, require_running
-from labtool.machines.removed import Removed
-from labtool.machines.ssh import SshProvider
-from labtool.nodes import journal, topology_change
-from labtool.nodes import remove as nodes_remove
-from labtool.nodes.journal import Verb
-from labtool.plan.components import Role
-from labtool.plan.node import Node
-from labtool.plan.planning import with_addons, with_versions
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
+from labtool.model import pki
+from labtool.model.kubeconfig import user_config
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.planning import with_addons, with_versions
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml
+from labtool.model.spec.versions import RELEASES
+from labtool.model.state import lab, operations
+from labtool.operations import lifecycle, name_servers, power
+from labtool.operations.addons import addon_change
+from labtool.operations.certs import install
+from labtool.operations.lifecycle import steps, target
+from labtool.operations.manual_changes import keys
+from labtool.operations.manual_changes.repair import Repair
+from labtool.operations.nodes import journal, topology_change
+from labtool.operations.nodes import remove as nodes_remove
+from labtool.operations.nodes.journal import Verb
+from labtool.operations.upgrade.record import Record
 from labtool.preflight import inspection
-from labtool.spec import lab_yaml
-from labtool.spec.versions import RELEASES
-from labtool.state import lab, operations
-from labtool.upgrade.record import Record
+from labtool.provision.ansible import playbook
+from labtool.provision.ansible.playbook import Outcome
+from labtool.provision.host import engine, host_facts, kernel, owners
+from labtool.provision.host.engine import PingResult
+from labtool.provision.host.owners import Owner
+from labtool.provision.providers import Provider, docker_forwarder, require_running
+from labtool.provision.providers.removed import Removed
+from labtool.provision.providers.ssh import SshProvider
 
 
 @dataclass

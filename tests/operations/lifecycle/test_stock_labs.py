@@ -7,13 +7,13 @@ import yaml
 from plans import plan
 from test_render import SECRETS
 
-from labtool import pki, render
-from labtool.ansible import inventory
 from labtool.console import Console
 from labtool.errors import SpecError
+from labtool.model import pki, render
+from labtool.model.spec import lab_yaml
+from labtool.model.state import lab
 from labtool.preflight import proxy_mode
-from labtool.spec import lab_yaml
-from labtool.state import lab
+from labtool.provision.ansible import inventory
 
 CONFIG = "/var/lib/labtool/kubeadm.yaml"
 

@@ -10,11 +10,17 @@ import pytest
 from plans import plan
 
 from labtool.console import Console
-from labtool.drift import keys
 from labtool.errors import LabtoolError, ProviderError
-from labtool.pki import Pair, Store, encryption
-from labtool.pki.cert_specs import PKI, identity_leaves
-from labtool.pki.certificates import certificate_pem, key_pem, new_key, public_pem, self_signed
+from labtool.model.pki import Pair, Store, encryption
+from labtool.model.pki.cert_specs import PKI, identity_leaves
+from labtool.model.pki.certificates import (
+    certificate_pem,
+    key_pem,
+    new_key,
+    public_pem,
+    self_signed,
+)
+from labtool.operations.manual_changes import keys
 
 LAB, QUIET = plan(), Console(quiet=True)
 LEAF = identity_leaves("m1")["admin.conf"]

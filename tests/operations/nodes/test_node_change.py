@@ -10,15 +10,20 @@ from typing import cast
 import pytest
 from plans import plan
 
-from labtool.ansible.playbook import Outcome
+from labtool.clients.etcd.etcd_members import Member
+from labtool.clients.kube import drain
+from labtool.clients.kube.drain import DrainOptions
 from labtool.console import Console, Step
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd import replace as member_replace
-from labtool.kube import drain
-from labtool.kube.drain import DrainOptions
-from labtool.lab_ops import addon_change, power
-from labtool.machines import Provider
-from labtool.nodes import (
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node, peer_url
+from labtool.model.plan.planning import with_addons
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.operations import power
+from labtool.operations.addons import addon_change
+from labtool.operations.etcd import replace as member_replace
+from labtool.operations.nodes import (
     add,
     change,
     journal,
@@ -28,18 +33,14 @@ from labtool.nodes import (
     topology_change,
     volumes,
 )
-from labtool.nodes.add import JoinState, join_state
-from labtool.nodes.change import ChangeContext
-from labtool.nodes.etcd_members import Member
-from labtool.nodes.journal import NodeChange, Verb
-from labtool.plan.components import Role
-from labtool.plan.node import Node, peer_url
-from labtool.plan.planning import with_addons
-from labtool.plan.topology import Topology
+from labtool.operations.nodes.add import JoinState, join_state
+from labtool.operations.nodes.change import ChangeContext
+from labtool.operations.nodes.journal import NodeChange, Verb
+from labtool.operations.restart import pods_and_units
 from labtool.preflight import inspection
 from labtool.process import ExecResult
-from labtool.restart import pods_and_units
-from labtool.state import lab, operations
+from labtool.provision.ansible.playbook import Outcome
+from labtool.provision.providers import Provider
 
 DRAINING = DrainOptions("labtool node ...")
 
@@ -128,7 +129,7 @@ class FakeProvider:
 
 
 class FakeEtcd:
-    """A stand-in for labtool.nodes.etcd_members.Etcd."""
+    """A stand-in for labtool.clients.etcd.etcd_members.Etcd."""
 
     world: World
 

@@ -9,15 +9,16 @@ import pytest
 from plans import OneLab, plan
 
 from labtool import cli
-from labtool.commands import node as commands
-from labtool.etcd import replace as member
-from labtool.kube.drain import DrainOptions
-from labtool.lab_ops import lookup
-from labtool.nodes import add, etcd_members, remove
-from labtool.plan.components import Role
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.cli.commands import node as commands
+from labtool.clients.etcd import etcd_members
+from labtool.clients.kube.drain import DrainOptions
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations import lookup
+from labtool.operations.etcd import replace as member
+from labtool.operations.nodes import add, remove
 
 
 @pytest.fixture

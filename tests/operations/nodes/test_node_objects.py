@@ -11,12 +11,12 @@ from httpx2 import ReadTimeout
 from lightkube.core.exceptions import ApiError
 from lightkube.resources.core_v1 import Node
 
+from labtool.clients.kube import api_client
 from labtool.errors import LabtoolError
-from labtool.kube import api_client
-from labtool.machines.docker import DockerProvider
-from labtool.nodes import node_objects, volumes
-from labtool.plan.planning import with_addons
-from labtool.plan.topology import Topology
+from labtool.model.plan.planning import with_addons
+from labtool.model.plan.topology import Topology
+from labtool.operations.nodes import node_objects, volumes
+from labtool.provision.providers.docker import DockerProvider
 
 CONTROL_PLANE_TAINT = {"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}
 USER_TAINT = {"key": "mine", "value": "yes", "effect": "NoExecute"}

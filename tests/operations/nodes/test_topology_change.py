@@ -6,10 +6,10 @@ import pytest
 from plans import plan
 
 from labtool.errors import UsageError
-from labtool.nodes import topology_change
-from labtool.plan.components import Role
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.components import Role
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations.nodes import topology_change
 
 
 def planned(shape: str, **more: object) -> Topology:

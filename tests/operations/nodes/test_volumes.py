@@ -9,12 +9,12 @@ from unittest import mock
 import pytest
 from lightkube.resources.core_v1 import PersistentVolume
 
-from labtool.kube import api_client
-from labtool.machines import Provider
-from labtool.nodes import volumes
-from labtool.plan.planning import with_addons
-from labtool.plan.topology import Topology
+from labtool.clients.kube import api_client
+from labtool.model.plan.planning import with_addons
+from labtool.model.plan.topology import Topology
+from labtool.operations.nodes import volumes
 from labtool.process import ExecResult
+from labtool.provision.providers import Provider
 
 
 def volume(name: str, node: str, provisioner: str = "rancher.io/local-path") -> PersistentVolume:

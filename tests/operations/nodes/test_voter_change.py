@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from labtool.nodes import voter_change
+from labtool.operations.nodes import voter_change
 
 
 @pytest.mark.parametrize(

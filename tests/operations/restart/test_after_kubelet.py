@@ -8,9 +8,9 @@ from typing import Any, cast
 import pytest
 
 from labtool.errors import WaitTimeoutError
-from labtool.machines import Provider
-from labtool.plan.topology import Topology
-from labtool.restart import after_kubelet
+from labtool.model.plan.topology import Topology
+from labtool.operations.restart import after_kubelet
+from labtool.provision.providers import Provider
 
 NAMES = ("kube-apiserver", "etcd", "kube-controller-manager", "kube-scheduler")
 

@@ -13,12 +13,12 @@ import pytest
 from plans import plan
 
 from labtool.errors import WaitTimeoutError
-from labtool.machines import Provider
-from labtool.nodes import retire
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.restart import leader, pods_and_units
-from labtool.restart.pods_and_units import Restart
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.operations.nodes import retire
+from labtool.operations.restart import leader, pods_and_units
+from labtool.operations.restart.pods_and_units import Restart
+from labtool.provision.providers import Provider
 
 Answers = dict[str, Any]
 

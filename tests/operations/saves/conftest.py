@@ -9,11 +9,11 @@ from collections.abc import Callable
 import pytest
 from plans import plan
 
-from labtool import pki
-from labtool.plan.topology import Topology
-from labtool.saves import catalog, state_directory
-from labtool.saves.catalog import Save
-from labtool.state import lab
+from labtool.model import pki
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations.saves import catalog, state_directory
+from labtool.operations.saves.catalog import Save
 
 
 @pytest.fixture

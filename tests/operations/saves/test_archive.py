@@ -12,8 +12,8 @@ import pytest
 
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.saves import archive, catalog
-from labtool.saves.catalog import Save
+from labtool.operations.saves import archive, catalog
+from labtool.operations.saves.catalog import Save
 
 QUIET = Console(quiet=True)
 

@@ -10,11 +10,11 @@ import pytest
 
 from labtool import paths
 from labtool.errors import LabtoolError, UsageError
-from labtool.plan.topology import Topology
-from labtool.saves import catalog, state_directory
-from labtool.saves.catalog import Save
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations.saves import catalog, state_directory
+from labtool.operations.saves.catalog import Save
 
 
 def test_stored_save_round_trips_and_is_private(make_save: Callable[..., Save]) -> None:

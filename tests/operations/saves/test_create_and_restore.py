@@ -16,24 +16,25 @@ from typing import Any, ClassVar, Self
 import pytest
 from plans import HOST
 
-from labtool.ansible.playbook import Outcome
+from labtool.clients.kube import readiness
 from labtool.console import Console
 from labtool.errors import LabtoolError, PreflightError, UsageError
-from labtool.host import engine, host_facts
-from labtool.host.owners import Owner
-from labtool.kube import readiness
-from labtool.lab_ops import host_ports, name_servers, power
-from labtool.machines.docker_changes import Changes
-from labtool.nodes import journal
-from labtool.plan.node import Node
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import DEFAULT
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations import name_servers, power
+from labtool.operations.nodes import journal
+from labtool.operations.saves import catalog, create, outdated_image, restore
+from labtool.operations.saves.catalog import Save
 from labtool.preflight import inspection
-from labtool.saves import catalog, create, outdated_image, restore
-from labtool.saves.catalog import Save
-from labtool.spec.versions import DEFAULT
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
+from labtool.provision.ansible.playbook import Outcome
+from labtool.provision.host import engine, host_facts
+from labtool.provision.host.owners import Owner
+from labtool.provision.providers import host_ports
+from labtool.provision.providers.docker_changes import Changes
 
 QUIET = Console(quiet=True)
 

@@ -14,21 +14,22 @@ from pathlib import Path
 
 import pytest
 
-from labtool import artifacts, paths
-from labtool.artifacts import digests, missing_parts
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import Part, cri_o_part, parts
-from labtool.artifacts.cache import store
-from labtool.artifacts.container_images import engine_images as engines
-from labtool.artifacts.digests import rootfs_entry
-from labtool.artifacts.node import base_image
-from labtool.artifacts.releases import xterm
+from labtool import paths
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.host import engine
-from labtool.saves import catalog, offline_bundle
-from labtool.saves.catalog import Save
-from labtool.spec.versions import DEFAULT, RELEASES
+from labtool.model.spec.versions import DEFAULT, RELEASES
+from labtool.operations.saves import catalog, offline_bundle
+from labtool.operations.saves.catalog import Save
+from labtool.provision import artifacts
+from labtool.provision.artifacts import digests, missing_parts
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import Part, cri_o_part, parts
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.container_images import engine_images as engines
+from labtool.provision.artifacts.digests import rootfs_entry
+from labtool.provision.artifacts.node import base_image
+from labtool.provision.artifacts.releases import xterm
+from labtool.provision.host import engine
 
 VERSIONS = RELEASES[DEFAULT]
 TAG = "labtool/node:bundle-test"

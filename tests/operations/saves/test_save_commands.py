@@ -9,15 +9,15 @@ from typing import Any
 
 import pytest
 
-from labtool import cli, lifecycle, paths
-from labtool.kubeconfig import user_config
-from labtool.lab_ops import lookup
-from labtool.plan.topology import Topology
-from labtool.saves import catalog, create, restore
-from labtool.saves.catalog import Save
-from labtool.saves.restore import Loaded
-from labtool.scenarios import exam, score_history
-from labtool.state import lab, operations
+from labtool import cli, paths
+from labtool.model.kubeconfig import user_config
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.operations import lifecycle, lookup
+from labtool.operations.saves import catalog, create, restore
+from labtool.operations.saves.catalog import Save
+from labtool.operations.saves.restore import Loaded
+from labtool.training.scenarios import exam, score_history
 
 
 class FakeProvider:

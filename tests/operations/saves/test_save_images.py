@@ -6,13 +6,13 @@ from collections.abc import Callable
 
 import pytest
 
-from labtool.artifacts.cni import cni_images
 from labtool.console import Console
-from labtool.host import engine
+from labtool.model.spec.versions import Versions
+from labtool.operations.saves import outdated_image
+from labtool.operations.saves.catalog import Save
 from labtool.preflight import image_access
-from labtool.saves import outdated_image
-from labtool.saves.catalog import Save
-from labtool.spec.versions import Versions
+from labtool.provision.artifacts.cni import cni_images
+from labtool.provision.host import engine
 
 
 def test_cni_images_are_built_before_the_saves_node_image(

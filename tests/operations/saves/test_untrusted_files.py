@@ -19,13 +19,13 @@ from mutations import mutate
 from plans import plan
 
 from labtool import cli, paths
-from labtool.artifacts.cache import store
-from labtool.artifacts.container_images import engine_images
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.host import engine
-from labtool.saves import archive, catalog, offline_bundle, state_directory
-from labtool.state import lab
+from labtool.model.state import lab
+from labtool.operations.saves import archive, catalog, offline_bundle, state_directory
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.container_images import engine_images
+from labtool.provision.host import engine
 
 QUIET = Console(quiet=True)
 

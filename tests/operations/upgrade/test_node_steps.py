@@ -10,19 +10,19 @@ import pytest
 from plans import plan
 
 from labtool import verify
-from labtool.artifacts.node.node_archive import Bundle
+from labtool.clients.kube import api_client, drain
+from labtool.clients.kube.drain import DrainOptions
 from labtool.errors import LabtoolError, WaitTimeoutError
-from labtool.kube import api_client, drain
-from labtool.kube.drain import DrainOptions
-from labtool.machines import Provider
-from labtool.pki import Store
-from labtool.plan.planning import with_versions
-from labtool.plan.topology import Topology
-from labtool.restart import after_kubelet, leader, pods_and_units
-from labtool.spec.versions import DEFAULT, RELEASES
-from labtool.state import lab
-from labtool.upgrade import node_binaries, node_steps
-from labtool.upgrade.node_steps import UpgradeContext
+from labtool.model.pki import Store
+from labtool.model.plan.planning import with_versions
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import DEFAULT, RELEASES
+from labtool.model.state import lab
+from labtool.operations.restart import after_kubelet, leader, pods_and_units
+from labtool.operations.upgrade import node_binaries, node_steps
+from labtool.operations.upgrade.node_steps import UpgradeContext
+from labtool.provision.artifacts.node.node_archive import Bundle
+from labtool.provision.providers import Provider
 
 OLD = "v1.36.8"
 

@@ -12,12 +12,12 @@ import pytest
 from plans import OneLab, plan
 
 from labtool import cli
-from labtool.lab_ops import lookup
-from labtool.plan.topology import Topology
-from labtool.spec.versions import DEFAULT
-from labtool.state import lab
-from labtool.upgrade import run as running
-from labtool.upgrade.record import Record
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import DEFAULT
+from labtool.model.state import lab
+from labtool.operations import lookup
+from labtool.operations.upgrade import run as running
+from labtool.operations.upgrade.record import Record
 
 
 @pytest.fixture

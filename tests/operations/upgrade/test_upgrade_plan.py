@@ -7,13 +7,13 @@ import pytest
 
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.plan.planning import with_versions
-from labtool.plan.topology import Topology
-from labtool.spec.versions import DEFAULT, RELEASES
-from labtool.state import lab
-from labtool.upgrade import plan
-from labtool.upgrade.plan import Kind, steps
-from labtool.upgrade.record import Record
+from labtool.model.plan.planning import with_versions
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import DEFAULT, RELEASES
+from labtool.model.state import lab
+from labtool.operations.upgrade import plan
+from labtool.operations.upgrade.plan import Kind, steps
+from labtool.operations.upgrade.record import Record
 
 NEW = RELEASES[DEFAULT]
 

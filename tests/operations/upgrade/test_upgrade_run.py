@@ -13,24 +13,24 @@ import pytest
 from plans import plan
 
 from labtool import verify
-from labtool.artifacts.node import node_archive
-from labtool.artifacts.node.node_archive import Bundle
+from labtool.clients.etcd.credentials import ClientTLS
+from labtool.clients.etcd.target import Target
+from labtool.clients.kube import readiness
+from labtool.clients.kube.drain import DrainOptions
 from labtool.console import Console
-from labtool.drift import keys
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
-from labtool.etcd.target import Target
-from labtool.etcd_client.credentials import ClientTLS
-from labtool.kube import readiness
-from labtool.kube.drain import DrainOptions
-from labtool.machines import Provider
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec.versions import DEFAULT, RELEASES
-from labtool.state import lab, operations
-from labtool.upgrade import node_steps, run
-from labtool.upgrade.node_steps import UpgradeContext
-from labtool.upgrade.plan import Kind, steps
-from labtool.upgrade.record import Record
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import DEFAULT, RELEASES
+from labtool.model.state import lab, operations
+from labtool.operations.manual_changes import keys
+from labtool.operations.upgrade import node_steps, run
+from labtool.operations.upgrade.node_steps import UpgradeContext
+from labtool.operations.upgrade.plan import Kind, steps
+from labtool.operations.upgrade.record import Record
+from labtool.provision.artifacts.node import node_archive
+from labtool.provision.artifacts.node.node_archive import Bundle
+from labtool.provision.providers import Provider
 
 CONSOLE = Console(quiet=True)
 REQUEST = run.UpgradeRequest(RELEASES[DEFAULT], DrainOptions("labtool upgrade"))

@@ -14,11 +14,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from plans import plan
 
-from labtool.ansible import inventory
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.provision.ansible import inventory
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 EXAMPLE = ROOT / "inventory" / "docker-3-master"
 NOWHERE = Path("/nonexistent")
 PLANNED = plan("3-master-2-worker")

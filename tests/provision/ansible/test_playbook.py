@@ -13,11 +13,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from labtool.ansible import inventory
-from labtool.ansible.playbook import Outcome, Playbook
 from labtool.errors import AnsibleError
+from labtool.model.plan.topology import Topology
 from labtool.paths import asset
-from labtool.plan.topology import Topology
+from labtool.provision.ansible import inventory
+from labtool.provision.ansible.playbook import Outcome, Playbook
 
 LOCAL = """\
 all:

@@ -16,9 +16,9 @@ from unittest import mock
 
 import pytest
 
-from labtool.machines import archives, ssh
+from labtool.operations.upgrade import node_binaries
 from labtool.paths import collections_path
-from labtool.upgrade import node_binaries
+from labtool.provision.providers import archives, ssh
 
 # Modules import the collection's module_utils from this path.
 sys.path.append(str(collections_path()))

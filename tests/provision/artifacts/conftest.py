@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from labtool.artifacts.node.debian import Rootfs
-from labtool.spec.versions import DEFAULT, RELEASES, Versions
+from labtool.model.spec.versions import DEFAULT, RELEASES, Versions
+from labtool.provision.artifacts.node.debian import Rootfs
 
 STATUS = """\
 Package: libc6

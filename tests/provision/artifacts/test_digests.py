@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from labtool import paths
-from labtool.artifacts import digests, node_image_tag
-from labtool.artifacts.binaries.parts import parts
-from labtool.spec.versions import Versions
+from labtool.model.spec.versions import Versions
+from labtool.provision.artifacts import digests, node_image_tag
+from labtool.provision.artifacts.binaries.parts import parts
 
 
 @pytest.fixture

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 import pytest
 
-from labtool.artifacts import missing_parts, older_releases
-from labtool.artifacts.cache import cleanup, store
 from labtool.console import Console
 from labtool.errors import ArtifactError
-from labtool.spec.versions import DEFAULT, RELEASES, Versions, images
+from labtool.model.spec.versions import DEFAULT, RELEASES, Versions, images
+from labtool.provision.artifacts import missing_parts, older_releases
+from labtool.provision.artifacts.cache import cleanup, store
 
 CURRENT = RELEASES[DEFAULT]
 OLDER = replace(CURRENT, kubernetes="v1.37.2", etcd="v3.7.3")

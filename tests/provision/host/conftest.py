@@ -9,8 +9,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from labtool.host import engine
-from labtool.host.engine import PingResult
+from labtool.provision.host import engine
+from labtool.provision.host.engine import PingResult
 
 # The top-level symlinks of a system with merged /usr.
 _LINKS = ("bin", "lib", "lib64", "sbin")

@@ -11,8 +11,8 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from labtool.host import container_exec, engine
-from labtool.host.endpoint import EngineError
+from labtool.provision.host import container_exec, engine
+from labtool.provision.host.endpoint import EngineError
 
 
 def test_container_exec_captures_all_output_of_fast_command(container: str) -> None:

@@ -10,16 +10,16 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 from plans import plan
 
-from labtool.ansible import inventory
-from labtool.artifacts.node import base_image
 from labtool.cli import dispatch
 from labtool.console import Console
-from labtool.controller import session
 from labtool.errors import PreflightError
-from labtool.host import engine, host_facts
-from labtool.lab_ops import image_load
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations import image_load
+from labtool.provision.ansible import inventory
+from labtool.provision.artifacts.node import base_image
+from labtool.provision.host import engine, host_facts
+from labtool.provision.in_container import session
 
 HELPER = """#!/bin/sh
 echo '{"Username": "me", "Secret": "from the helper"}'

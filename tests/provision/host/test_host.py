@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from labtool import process
-from labtool.host import host_facts
-from labtool.plan.host import pod_nameservers
+from labtool.model.plan.host import pod_nameservers
+from labtool.provision.host import host_facts
 
 
 def test_host_facts_are_plausible_for_this_host() -> None:

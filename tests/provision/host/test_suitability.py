@@ -11,9 +11,9 @@ import pytest
 
 from labtool.console import Console
 from labtool.errors import PreflightError
-from labtool.host import endpoint, engine, suitability
-from labtool.host.engine import EngineFacts, PingResult
 from labtool.preflight import host_setup, software_checks
+from labtool.provision.host import endpoint, engine, suitability
+from labtool.provision.host.engine import EngineFacts, PingResult
 
 
 @pytest.fixture

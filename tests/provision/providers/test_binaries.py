@@ -12,11 +12,11 @@ from unittest import mock
 
 import pytest
 
-from labtool.machines import Provider, binaries
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 from labtool.paths import collections_path
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
 from labtool.process import ExecResult
+from labtool.provision.providers import Provider, binaries
 
 # Make the collection importable, as Ansible does for its modules.
 sys.path.append(str(collections_path()))

@@ -11,10 +11,10 @@ import uuid
 import bare_lab
 import pytest
 
-from labtool import artifacts
 from labtool.console import Console
-from labtool.machines.docker import DockerProvider
-from labtool.spec.versions import DEFAULT, RELEASES
+from labtool.model.spec.versions import DEFAULT, RELEASES
+from labtool.provision import artifacts
+from labtool.provision.providers.docker import DockerProvider
 
 pytestmark = [pytest.mark.e2e, pytest.mark.cni]
 

@@ -6,7 +6,7 @@ import pytest
 from plans import plan
 
 from labtool.errors import LabtoolError
-from labtool.machines.copy import Location, copy
+from labtool.provision.providers.copy import Location, copy
 
 
 @pytest.fixture(autouse=True)

@@ -14,14 +14,14 @@ from plans import plan
 from labtool import paths
 from labtool.console import Console, Step
 from labtool.errors import ProviderError
-from labtool.host import container_exec, engine, owners
-from labtool.host.endpoint import EngineError
-from labtool.machines.docker import DockerProvider
-from labtool.machines.docker_access import Bind, HostAccess, Port
-from labtool.machines.docker_isolation import capabilities
-from labtool.machines.docker_labels import LABEL_ACCESS
-from labtool.machines.removed import Removed
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.provision.host import container_exec, engine, owners
+from labtool.provision.host.endpoint import EngineError
+from labtool.provision.providers.docker import DockerProvider
+from labtool.provision.providers.docker_access import Bind, HostAccess, Port
+from labtool.provision.providers.docker_isolation import capabilities
+from labtool.provision.providers.docker_labels import LABEL_ACCESS
+from labtool.provision.providers.removed import Removed
 
 ALL_CAPABILITIES = "CapBnd:\t000001ffffffffff\n"
 

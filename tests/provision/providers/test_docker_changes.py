@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from labtool.machines import docker_changes
-from labtool.machines.docker_changes import changes
 from labtool.paths import asset
+from labtool.provision.providers import docker_changes
+from labtool.provision.providers.docker_changes import changes
 
 VOLUMES = ("/var/lib/etcd", "/var/lib/kubelet")
 

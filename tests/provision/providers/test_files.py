@@ -6,8 +6,8 @@ import os
 from pathlib import Path
 from typing import cast
 
-from labtool.machines import Provider, files
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider, files
 
 
 class LocalProvider:

@@ -11,11 +11,11 @@ from plans import plan
 from labtool.api.lab import Lab
 from labtool.console import Console
 from labtool.errors import ProviderError, UsageError
-from labtool.host import container_exec
-from labtool.machines import guest_faults, guests
-from labtool.machines.guest_faults import GuestFault
-from labtool.ui import cluster
-from labtool.ui.session import Parameters
+from labtool.provision.host import container_exec
+from labtool.provision.providers import guest_faults, guests
+from labtool.provision.providers.guest_faults import GuestFault
+from labtool.training.ui import cluster
+from labtool.training.ui.session import Parameters
 
 LAB = plan("1-master-1-worker-1-etcd", name="lab", vm=["etcd", "worker"])
 E1, W1 = map(LAB.node, ("e1", "w1"))

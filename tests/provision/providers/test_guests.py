@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from plans import plan
 
-from labtool.machines import guests
+from labtool.provision.providers import guests
 
 pytestmark = pytest.mark.skipif(
     os.geteuid() != 0 or not shutil.which("ip") or not Path("/dev/net/tun").exists(),

@@ -11,15 +11,15 @@ from plans import plan
 
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.host import host_facts
-from labtool.lab_ops import addon_change, host_ports
-from labtool.lifecycle import free_ports
-from labtool.machines import Provider
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml
+from labtool.model.state import lab
+from labtool.operations.addons import addon_change
+from labtool.operations.lifecycle import free_ports
 from labtool.process import ExecResult
-from labtool.spec import lab_yaml
-from labtool.state import lab
+from labtool.provision.host import host_facts
+from labtool.provision.providers import Provider, host_ports
 
 WEB_SERVER = """\
 LISTEN 0      511          0.0.0.0:80        0.0.0.0:*

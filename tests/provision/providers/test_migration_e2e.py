@@ -9,16 +9,16 @@ from unittest import mock
 import bare_lab
 import pytest
 
-from labtool import artifacts
 from labtool.console import Console
 from labtool.errors import PreflightError, ProviderError
-from labtool.lifecycle.migrate_nodes import migrate
-from labtool.machines import docker_isolation
-from labtool.machines.docker import DockerProvider
-from labtool.machines.docker_disks import PausedNodes
-from labtool.spec import lab_yaml
-from labtool.spec.versions import DEFAULT, RELEASES
-from labtool.state.lab import save
+from labtool.model.spec import lab_yaml
+from labtool.model.spec.versions import DEFAULT, RELEASES
+from labtool.model.state.lab import save
+from labtool.operations.lifecycle.migrate_nodes import migrate
+from labtool.provision import artifacts
+from labtool.provision.providers import docker_isolation
+from labtool.provision.providers.docker import DockerProvider
+from labtool.provision.providers.docker_disks import PausedNodes
 
 pytestmark = [pytest.mark.e2e, pytest.mark.compatibility]
 

@@ -8,8 +8,8 @@ import docker
 import pytest
 from plans import plan
 
-from labtool.host import endpoint, engine, owners
-from labtool.machines import docker_containers, docker_isolation
+from labtool.provision.host import endpoint, engine, owners
+from labtool.provision.providers import docker_containers, docker_isolation
 
 VMS = {"roles": ["control-plane", "worker", "etcd", "load-balancer"]}
 

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 from labtool.errors import ProviderError, UsageError
-from labtool.machines import ssh
-from labtool.machines.ssh import require_same_hosts
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import ssh
+from labtool.provision.providers.ssh import require_same_hosts
 
 
 def test_inventory_with_different_hosts_is_rejected_for_existing_lab(

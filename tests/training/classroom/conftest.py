@@ -8,10 +8,11 @@ from types import SimpleNamespace
 import pytest
 from plans import HOST
 
-from labtool import cli, lifecycle
-from labtool.classroom import capacity, labs
-from labtool.plan import planning
-from labtool.state import lab
+from labtool import cli
+from labtool.model.plan import planning
+from labtool.model.state import lab
+from labtool.operations import lifecycle
+from labtool.training.classroom import capacity, labs
 
 
 class NoContainers:
@@ -49,7 +50,7 @@ def host(monkeypatch, tmp_path):
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
     monkeypatch.setattr(lifecycle, "create", create)
     monkeypatch.setattr(labs, "DockerProvider", NoContainers)
-    monkeypatch.setattr("labtool.commands.class.DockerProvider", NoContainers)
+    monkeypatch.setattr("labtool.cli.commands.class.DockerProvider", NoContainers)
     monkeypatch.setattr(capacity, "require", lambda _, count, __: state.checked.append(count))
     return state
 

@@ -13,13 +13,13 @@ from mutations import mutate
 from plans import plan
 
 from labtool import paths
-from labtool.classroom import capacity, record
-from labtool.courses import attempts, loader
 from labtool.errors import PreflightError, UsageError
-from labtool.saves import catalog
-from labtool.scenarios import exam, progress, score_history
-from labtool.scenarios.attempts import Attempt
-from labtool.state import lab
+from labtool.model.state import lab
+from labtool.operations.saves import catalog
+from labtool.training.classroom import capacity, record
+from labtool.training.courses import attempts, loader
+from labtool.training.scenarios import exam, progress, score_history
+from labtool.training.scenarios.attempts import Attempt
 
 SCENARIO = str(paths.asset("scenarios") / "service-refuses")
 

@@ -11,9 +11,9 @@ import tarfile
 import pytest
 from plans import plan
 
-from labtool.classroom import from_save, record
-from labtool.saves import catalog
-from labtool.saves.catalog import Save
+from labtool.operations.saves import catalog
+from labtool.operations.saves.catalog import Save
+from labtool.training.classroom import from_save, record
 
 TIME = "2026-12-01T10:00:00+00:00"
 

@@ -10,11 +10,11 @@ from unittest.mock import Mock
 import pytest
 from plans import HOST
 
-from labtool.classroom import capacity, roster
 from labtool.console import Console
 from labtool.errors import PreflightError, UsageError
+from labtool.model.spec import lab_yaml
 from labtool.preflight.findings import Level
-from labtool.spec import lab_yaml
+from labtool.training.classroom import capacity, roster
 
 NAMES = ["Anna O'Neil", "Борис", "李 明", "<b>[red]x</b>", "--help", "$(id); ../x", "7"]
 

@@ -20,15 +20,15 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from tornado.httpclient import HTTPRequest
 from tornado.websocket import websocket_connect
 
-from labtool.classroom import record
-from labtool.classroom.server import STATIC, TRAINER_ENDPOINTS, ClassServer
+from labtool.diagnosis.translations import RUSSIAN
 from labtool.errors import UsageError
-from labtool.observe.translations import RUSSIAN
-from labtool.scenarios import progress
-from labtool.state import lab
-from labtool.ui import site
-from labtool.ui.security import path_prefix
-from labtool.ui.server import ENDPOINTS, listen
+from labtool.model.state import lab
+from labtool.training.classroom import record
+from labtool.training.classroom.server import STATIC, TRAINER_ENDPOINTS, ClassServer
+from labtool.training.scenarios import progress
+from labtool.training.ui import site
+from labtool.training.ui.security import path_prefix
+from labtool.training.ui.server import ENDPOINTS, listen
 
 WEBSOCKET = {
     "Connection": "Upgrade",

@@ -14,9 +14,17 @@ import pytest
 
 from labtool.cli import launcher
 from labtool.console import Console
-from labtool.courses import assets, catalog, files, lab_config, loader, needs, terminal_text
-from labtool.courses.model import CourseError
 from labtool.errors import LabtoolError, UsageError
+from labtool.training.courses import (
+    assets,
+    catalog,
+    files,
+    lab_config,
+    loader,
+    needs,
+    terminal_text,
+)
+from labtool.training.courses.model import CourseError
 
 EXAMPLE = Path(__file__).parent / "example"
 BACKEND = {"imageid": "kubernetes-kubeadm-1node"}

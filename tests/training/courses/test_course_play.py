@@ -17,13 +17,13 @@ from plans import plan
 
 from labtool import cli, paths
 from labtool.console import Console
-from labtool.courses import attempts, baseline, loader, play, scripts
-from labtool.courses.model import Page, Scenario, Script
 from labtool.errors import UsageError
+from labtool.operations.saves import catalog
 from labtool.process import ExecResult
-from labtool.saves import catalog
-from labtool.scenarios import attempts as built_in
-from labtool.scenarios import progress
+from labtool.training.courses import attempts, baseline, loader, play, scripts
+from labtool.training.courses.model import Page, Scenario, Script
+from labtool.training.scenarios import attempts as built_in
+from labtool.training.scenarios import progress
 
 pytestmark = pytest.mark.skipif(not shutil.which("setsid"), reason="requires util-linux")
 
@@ -196,7 +196,7 @@ def test_scenario_start_keeps_a_users_save_that_has_the_baselines_name(monkeypat
             (directory / catalog.METADATA_FILE).write_text("labtool" if replace else "mine")
         return SimpleNamespace(lacks=("not ready",))
 
-    monkeypatch.setattr("labtool.saves.create.save_lab", save_lab)
+    monkeypatch.setattr("labtool.operations.saves.create.save_lab", save_lab)
     provider = SimpleNamespace(execute=lambda *_: ExecResult(0, ""))
     save_lab(LAB[0], None, baseline.NAME, replace=False)
     for _ in range(2):

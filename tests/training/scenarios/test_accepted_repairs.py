@@ -14,10 +14,10 @@ import pytest
 from plans import plan
 
 from labtool import paths
-from labtool.machines.docker import DockerProvider
-from labtool.scenarios import library
-from labtool.scenarios.model import FILE
-from labtool.scenarios.stage import Stage
+from labtool.provision.providers.docker import DockerProvider
+from labtool.training.scenarios import library
+from labtool.training.scenarios.model import FILE
+from labtool.training.scenarios.script_runner import Stage
 
 
 def run_script(

@@ -10,15 +10,15 @@ import pytest
 from plans import plan
 
 from labtool import cli, paths
-from labtool.commands import learn
+from labtool.cli.commands import learn
 from labtool.console import Console
-from labtool.lab_ops import lookup
-from labtool.scenarios import attempts, exam, library, progress, results
-from labtool.scenarios.aliases import RENAMED
-from labtool.scenarios.attempts import Attempt
-from labtool.scenarios.exam import Exam, Result
-from labtool.ui import actions, practice
-from labtool.ui.session import Parameters, Session
+from labtool.operations import lookup
+from labtool.training.scenarios import attempts, exam, library, progress, results
+from labtool.training.scenarios.aliases import RENAMED
+from labtool.training.scenarios.attempts import Attempt
+from labtool.training.scenarios.exam import Exam, Result
+from labtool.training.ui import actions, practice
+from labtool.training.ui.session import Parameters, Session
 
 OLD, NEW = "ends-with-137", "container-exit-code-137"
 OLD_DIRECTORY = f"/usr/lib/labtool/scenarios/{OLD}"

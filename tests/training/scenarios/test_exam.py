@@ -17,22 +17,30 @@ from hypothesis import strategies as st
 from plans import plan
 
 from labtool import cli, paths
-from labtool.commands import _labs
+from labtool.cli.commands import _labs
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.machines.docker import DockerProvider
-from labtool.scenarios import attempts, library, play, progress, results, score, score_history
-from labtool.scenarios import exam as exams
-from labtool.scenarios.attempts import Attempt
-from labtool.scenarios.exam import Exam, Result
-from labtool.scenarios.grading import CheckResult, State
-from labtool.scenarios.model import Scenario, read
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
-from labtool.ui import actions, practice
-from labtool.ui.session import Parameters, Session
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.provision.providers.docker import DockerProvider
+from labtool.training.scenarios import (
+    attempts,
+    library,
+    play,
+    progress,
+    results,
+    score,
+    score_history,
+)
+from labtool.training.scenarios import exam as exams
+from labtool.training.scenarios.attempts import Attempt
+from labtool.training.scenarios.exam import Exam, Result
+from labtool.training.scenarios.grading import CheckResult, State
+from labtool.training.scenarios.model import Scenario, read
+from labtool.training.ui import actions, practice
+from labtool.training.ui.session import Parameters, Session
 
-RELEASED = Path(__file__).parents[1] / "released/007a6692/training"
+RELEASED = Path(__file__).parents[2] / "released/007a6692/training"
 ALL = library.all_scenarios()
 SERVICE, VOLUME = library.find("service-refuses"), library.find("recreated-pvc-pending")
 

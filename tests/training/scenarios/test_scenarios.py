@@ -18,18 +18,20 @@ from click.testing import CliRunner
 from plans import plan
 
 from labtool import cli, paths, verify
-from labtool.commands import _scenario_text, learn
-from labtool.commands import scenario as commands
-from labtool.commands.scenario import command
+from labtool.cli.commands import _scenario_text, learn
+from labtool.cli.commands import scenario as commands
+from labtool.cli.commands.scenario import command
 from labtool.console import Console, Step
 from labtool.errors import LabBusyError, LabtoolError, ProviderError, SpecError, UsageError
-from labtool.lab_ops import lookup
-from labtool.machines.docker import DockerProvider
-from labtool.plan import planning
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.model.plan import planning
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import operations
+from labtool.model.state.operations import Kind
+from labtool.operations import lookup
 from labtool.process import ExecResult
-from labtool.scenarios import (
+from labtool.provision.providers.docker import DockerProvider
+from labtool.training.scenarios import (
     attempts,
     exam,
     grading,
@@ -39,13 +41,11 @@ from labtool.scenarios import (
     progress,
     solution_text,
 )
-from labtool.scenarios.attempts import Attempt
-from labtool.scenarios.curriculum import COMPETENCIES
-from labtool.scenarios.exam import Exam
-from labtool.scenarios.model import FILE, Check, Fault, Scenario, read
-from labtool.scenarios.stage import Stage
-from labtool.state import operations
-from labtool.state.operations import Kind
+from labtool.training.scenarios.attempts import Attempt
+from labtool.training.scenarios.curriculum import COMPETENCIES
+from labtool.training.scenarios.exam import Exam
+from labtool.training.scenarios.model import FILE, Check, Fault, Scenario, read
+from labtool.training.scenarios.script_runner import Stage
 
 ALL = library.all_scenarios()
 EXAMPLE_YAML = (paths.asset("scenarios") / "service-refuses" / FILE).read_text(encoding="utf-8")
@@ -316,8 +316,8 @@ def test_scenario_command_suggested_with_yes_keeps_the_path_option(
 
 
 def test_scenario_translation_table_has_exactly_the_phrases_in_use() -> None:
-    package = Path(phrases.__file__).parent.parent
-    sources = [*package.glob("commands/*.py"), *package.glob("scenarios/*.[pj]*")]
+    package = Path(phrases.__file__).parents[2]
+    sources = [*package.glob("cli/commands/*.py"), *package.glob("training/scenarios/*.[pj]*")]
     text = "".join(p.read_text(encoding="utf-8") for p in sources if p.name != "phrases.py")
     used = {
         *re.findall(r"""(?<!console\.)say\(\s*["']([^"']+)["']""", text),

@@ -7,8 +7,8 @@ import pytest
 from plans import plan
 
 from labtool import cli
-from labtool.ui import actions
-from labtool.ui.session import Parameters, Session
+from labtool.training.ui import actions
+from labtool.training.ui.session import Parameters, Session
 
 EXAM = [f"exam-{verb}" for verb in ("start", "open", "next", "flag", "unflag", "end")]
 ACTIONS = {

@@ -8,9 +8,9 @@ from dataclasses import replace
 
 import pytest
 
+from labtool.diagnosis.diagram.snapshot import Connection, Instance, LinkState, Snapshot
 from labtool.errors import ProviderError
-from labtool.observe.snapshot import Connection, Instance, LinkState, Snapshot
-from labtool.ui.diagnoser import Diagnoser
+from labtool.training.ui.diagnoser import Diagnoser
 
 
 def snapshot(state="running"):

@@ -10,9 +10,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labtool.errors import UsageError
-from labtool.plan.component_types import Role
-from labtool.plan.node import Node
-from labtool.ui import document
+from labtool.model.plan.component_types import Role
+from labtool.model.plan.node import Node
+from labtool.training.ui import document
 
 HOSTS = [
     Node("controlplane", Role.MASTER, "lab-m1", "192.0.2.11"),

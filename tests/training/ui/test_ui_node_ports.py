@@ -17,11 +17,11 @@ from tornado.httpserver import HTTPServer
 from tornado.web import Application, RequestHandler
 from tornado.websocket import WebSocketHandler, websocket_connect
 
-from labtool.plan.component_types import Role
-from labtool.plan.node import Node
-from labtool.ui import connections
-from labtool.ui.node_ports import MAX_LISTENERS, NodePorts
-from labtool.ui.site import Site, configure
+from labtool.model.plan.component_types import Role
+from labtool.model.plan.node import Node
+from labtool.training.ui import connections
+from labtool.training.ui.node_ports import MAX_LISTENERS, NodePorts
+from labtool.training.ui.site import Site, configure
 
 pytestmark = pytest.mark.skipif(not shutil.which("socat"), reason="needs socat")
 

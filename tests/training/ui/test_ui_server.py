@@ -15,17 +15,17 @@ import ui_course
 from plans import plan
 
 from labtool import paths
-from labtool.artifacts.releases import xterm
 from labtool.console import Console
-from labtool.courses import attempts, lab_config, loader
-from labtool.scenarios import exam
-from labtool.scenarios.attempts import Attempt
-from labtool.state import lab
-from labtool.ui import actions, connections
-from labtool.ui.security import path_prefix
-from labtool.ui.server import ENDPOINTS, STATIC, application, listen
-from labtool.ui.session import Parameters, Session
-from labtool.ui.site import Site
+from labtool.model.state import lab
+from labtool.provision.artifacts.releases import xterm
+from labtool.training.courses import attempts, lab_config, loader
+from labtool.training.scenarios import exam
+from labtool.training.scenarios.attempts import Attempt
+from labtool.training.ui import actions, connections
+from labtool.training.ui.security import path_prefix
+from labtool.training.ui.server import ENDPOINTS, STATIC, application, listen
+from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.site import Site
 
 TOKEN = "test-token"
 SCENARIO = str(paths.asset("scenarios") / "service-refuses")

@@ -7,7 +7,7 @@ import importlib
 import click
 
 from labtool import paths
-from labtool.commands._empty_values import require_values
+from labtool.cli.commands._empty_values import require_values
 
 # In the order of `--help`. Each command is imported when it is used or listed.
 _COMMANDS = paths.modules(
@@ -27,7 +27,7 @@ class _LazyGroup(click.Group):
         del ctx
         if cmd_name not in _COMMANDS:
             return None
-        module = importlib.import_module(f"labtool.commands.etcd.{cmd_name}")
+        module = importlib.import_module(f"labtool.cli.commands.etcd.{cmd_name}")
         subcommand: click.Command = module.command
         require_values(subcommand)
         return subcommand

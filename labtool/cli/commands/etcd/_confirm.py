@@ -6,12 +6,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from labtool.console import Console
-from labtool.etcd import executables
-from labtool.etcd.backup import database_copy
-from labtool.plan.topology import Topology
+from labtool.model.plan.topology import Topology
+from labtool.operations.etcd import executables
+from labtool.operations.etcd.backup import database_copy
 
 if TYPE_CHECKING:
-    from labtool.etcd.backup.restore import RestoreResult
+    from labtool.operations.etcd.backup.restore import RestoreResult
 
 
 def warn_if_database_copy(console: Console, topology: Topology, file: Path | None) -> None:

@@ -9,15 +9,15 @@ from typing import Any, TypeVar
 
 import click
 
-from labtool.commands import _labs
-from labtool.commands._lab_argument import split_lab
+from labtool.cli.commands import _labs
+from labtool.cli.commands._lab_argument import split_lab
+from labtool.clients.etcd.credentials import ClientTLS, Session
+from labtool.clients.etcd.target import Target, of_endpoints, of_lab
 from labtool.console import Console
 from labtool.errors import ProviderError, UsageError
 from labtool.etcd import settings
-from labtool.etcd.target import Target, of_endpoints, of_lab
-from labtool.etcd_client.credentials import ClientTLS, Session
-from labtool.lab_ops import lookup
-from labtool.state import lab
+from labtool.model.state import lab
+from labtool.operations import lookup
 
 CONNECTION_OPTIONS = {
     "endpoints": ("URL,...", "Connect to these client URLs instead of a lab; one is enough."),

@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from labtool.commands.etcd._target import connection_options, target_and_args
+from labtool.cli.commands.etcd._target import connection_options, target_and_args
 from labtool.console import Console
 from labtool.errors import UsageError
 
@@ -27,8 +27,8 @@ def command(
 
     Listing exits with code 1 if an alarm is active.
     """
-    from labtool.etcd import maintenance  # noqa: PLC0415 - httpx is slow to import
-    from labtool.etcd_client import alarms  # noqa: PLC0415 - as above
+    from labtool.clients.etcd import alarms  # noqa: PLC0415 - as above
+    from labtool.operations.etcd import maintenance  # noqa: PLC0415 - httpx is slow to import
 
     cluster, rest = target_and_args(args, options, "labtool etcd alarm LAB disarm")
     if rest not in {(), ("disarm",)}:

@@ -11,15 +11,16 @@ import click
 from rich.console import Group, RenderableType
 from rich.text import Text
 
-from labtool.commands._group_option import group_option
-from labtool.commands.etcd._target import CONNECTION_OPTIONS, connection_options, target
+from labtool.cli.commands._group_option import group_option
+from labtool.cli.commands.etcd._target import CONNECTION_OPTIONS, connection_options, target
+from labtool.clients.etcd import quorum
+from labtool.clients.etcd.target import Target
 from labtool.console import Console, table
 from labtool.errors import UsageError
 from labtool.etcd import reporting
-from labtool.etcd.health import checks, inventory_target, quorum
+from labtool.etcd.health import checks, inventory_target
 from labtool.etcd.health.check_report import Report
 from labtool.etcd.health.evidence import gather
-from labtool.etcd.target import Target
 
 _STYLES = {"ok": "green", "warning": "yellow", "failed": "bold red", "skipped": "dim"}
 

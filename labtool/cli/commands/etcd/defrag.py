@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from labtool.commands.etcd._target import connection_options, target
+from labtool.cli.commands.etcd._target import connection_options, target
 from labtool.console import Console
 
 
@@ -26,7 +26,7 @@ def command(
 
     Each member is unavailable while it is being defragmented.
     """
-    from labtool.etcd import maintenance  # noqa: PLC0415 - httpx is slow to import
+    from labtool.operations.etcd import maintenance  # noqa: PLC0415 - httpx is slow to import
 
     results = maintenance.defrag(target(name, options), console, compact=compact)
     if as_json:

@@ -14,18 +14,23 @@ from typing import Any
 import click
 from rich.text import Text
 
-from labtool.commands import _labs
-from labtool.commands._renamed_option import RenamedOption
+from labtool.cli.commands import _labs
+from labtool.cli.commands._renamed_option import RenamedOption
 from labtool.console import Console, table
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd import executables, reporting
-from labtool.etcd.drill import deployment, disk_stall, faults, report, runner, sites, vm_faults
-from labtool.etcd.drill.deployment import Deployment
+from labtool.etcd import reporting
+from labtool.etcd.drill import faults, runner
+from labtool.etcd.drill.checkers.linearizability import Verdict
+from labtool.etcd.drill.clusters import LabStage, LocalStage
+from labtool.etcd.drill.comparison import Plan, Rehearsal
 from labtool.etcd.drill.failover import FAULT_TOLERANT_SIZE
-from labtool.etcd.drill.linearizability import Verdict
-from labtool.etcd.drill.local_injector import etcdutl_for
-from labtool.etcd.drill.rehearsal import Plan, Rehearsal
-from labtool.etcd.drill.stages import LabStage, LocalStage
+from labtool.etcd.drill.faults import vm_faults
+from labtool.etcd.drill.injectors import disk_stall
+from labtool.etcd.drill.injectors.local_injector import etcdutl_for
+from labtool.etcd.drill.reports import report
+from labtool.etcd.drill.settings import deployment, sites
+from labtool.etcd.drill.settings.deployment import Deployment
+from labtool.operations.etcd import executables
 
 _EXIT_CODES = {Verdict.YES: 0, Verdict.NO: 1, Verdict.UNKNOWN: 4}
 _KNOWN_BUGS_EXIT_CODE = 5

@@ -12,9 +12,9 @@ from pathlib import Path
 import click
 
 from labtool.console import Console
-from labtool.etcd.drill import history
-from labtool.etcd.drill.judge import Judgement, judge
-from labtool.etcd.drill.linearizability import Verdict
+from labtool.etcd.drill.checkers import history
+from labtool.etcd.drill.checkers.judge import Judgement, judge
+from labtool.etcd.drill.checkers.linearizability import Verdict
 
 EXIT_NOT_LINEARIZABLE = 1
 EXIT_UNKNOWN = 4

@@ -6,8 +6,12 @@ from pathlib import Path
 
 import click
 
-from labtool.commands import _labs
-from labtool.commands.etcd._confirm import confirm_restore, report_restore, warn_if_database_copy
+from labtool.cli.commands import _labs
+from labtool.cli.commands.etcd._confirm import (
+    confirm_restore,
+    report_restore,
+    warn_if_database_copy,
+)
 from labtool.console import Console
 
 
@@ -37,7 +41,7 @@ def command(
     Stopped nodes are started first. If that restores quorum, no data is lost. Otherwise, all
     members are recreated from the most recent surviving data, or from FILE.
     """
-    from labtool.etcd.backup import recover  # noqa: PLC0415 - httpx is slow to import
+    from labtool.operations.etcd.backup import recover  # noqa: PLC0415 - httpx is slow to import
 
     topology, provider = _labs.find(name)
     warn_if_database_copy(console, topology, file)

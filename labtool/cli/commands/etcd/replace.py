@@ -6,11 +6,11 @@ import time
 
 import click
 
-from labtool.commands._lab_argument import split_lab
-from labtool.commands.node import SYNC_SECONDS
+from labtool.cli.commands._lab_argument import split_lab
+from labtool.cli.commands.node import SYNC_SECONDS
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.lab_ops import lookup
+from labtool.operations import lookup
 
 
 @click.command(
@@ -39,8 +39,8 @@ def command(console: Console, /, args: tuple[str, ...], *, yes: bool, timeout: f
     Removes the member and its data, adds a learner, and promotes it once it has caught up. All
     other members must be healthy. If interrupted, rerun the command to resume.
     """
-    from labtool.etcd.replace import replace  # noqa: PLC0415 - slow to import
-    from labtool.nodes.change import ChangeContext  # noqa: PLC0415 - as above
+    from labtool.operations.etcd.replace import replace  # noqa: PLC0415 - slow to import
+    from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
 
     usage = "labtool etcd replace LAB MEMBER"
     topology, rest = split_lab(args, usage)

@@ -6,11 +6,15 @@ from pathlib import Path
 
 import click
 
-from labtool.commands._lab_argument import split_lab
-from labtool.commands.etcd._confirm import confirm_restore, report_restore, warn_if_database_copy
+from labtool.cli.commands._lab_argument import split_lab
+from labtool.cli.commands.etcd._confirm import (
+    confirm_restore,
+    report_restore,
+    warn_if_database_copy,
+)
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.lab_ops import lookup
+from labtool.operations import lookup
 
 
 @click.command(
@@ -33,7 +37,7 @@ def command(console: Console, /, args: tuple[str, ...], *, keep: bool, yes: bool
     Changes made after the snapshot are lost, and the API is unavailable during the restore. The
     old data is kept until the result is verified. If interrupted, rerun the command to resume.
     """
-    from labtool.etcd.backup import restore, restore_state  # noqa: PLC0415 - slow to import
+    from labtool.operations.etcd.backup import restore, restore_state  # noqa: PLC0415 - slow to import
 
     topology, rest = split_lab(args, "labtool etcd restore LAB FILE")
     if len(rest) > 1:

@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from labtool.commands.etcd._target import connection_options, target_and_args
+from labtool.cli.commands.etcd._target import connection_options, target_and_args
 from labtool.console import Console
 from labtool.errors import UsageError
 
@@ -34,7 +34,7 @@ def command(console: Console, /, args: tuple[str, ...], *, as_json: bool, **opti
     The snapshot is restored into a private temporary directory and compared with its source
     member. It contains every Secret, so the file has mode 0600.
     """
-    from labtool.etcd.backup import snapshot  # noqa: PLC0415 - httpx is slow to import
+    from labtool.operations.etcd.backup import snapshot  # noqa: PLC0415 - httpx is slow to import
 
     cluster, rest = target_and_args(args, options, "labtool etcd snapshot LAB FILE")
     if len(rest) > 1:

@@ -12,15 +12,15 @@ from rich.console import Group, RenderableType
 from rich.live import Live
 from rich.text import Text
 
-from labtool.commands import _causes
-from labtool.commands.etcd._target import connection_options, target
+from labtool.cli.commands import _causes
+from labtool.cli.commands.etcd._target import connection_options, target
 from labtool.console import Console, table
-from labtool.diagnosis.model import ETCD, Confidence
-from labtool.lab_ops import lookup
+from labtool.diagnosis.root_cause.model import ETCD, Confidence
+from labtool.operations import lookup
 
 if TYPE_CHECKING:
-    from labtool.etcd.health.observe import ClusterStatus
-    from labtool.etcd.target import Target
+    from labtool.clients.etcd.cluster_status import ClusterStatus
+    from labtool.clients.etcd.target import Target
 
 _REFRESH_SECONDS = 2.0
 _SUPPORTED = {Confidence.CONFIRMED, Confidence.LIKELY}
@@ -70,8 +70,8 @@ def command(
 
 
 def _show_once(console: Console, cluster: Target, *, as_json: bool, explain: bool = False) -> int:
+    from labtool.clients.etcd.cluster_status import inspect_cluster  # noqa: PLC0415 - as above
     from labtool.etcd.health import overview  # noqa: PLC0415 - httpx is slow to import
-    from labtool.etcd.health.observe import inspect_cluster  # noqa: PLC0415 - as above
 
     status = inspect_cluster(cluster)
     is_healthy, lab = overview.healthy(status), cluster.topology
@@ -91,7 +91,7 @@ def _show_once(console: Console, cluster: Target, *, as_json: bool, explain: boo
 
 def _watch(console: Console, cluster: Target, *, as_json: bool) -> None:
     """Print the status repeatedly; on a terminal, redraw it in place."""
-    from labtool.etcd.health.observe import inspect_cluster  # noqa: PLC0415 - as above
+    from labtool.clients.etcd.cluster_status import inspect_cluster  # noqa: PLC0415 - as above
 
     if as_json or not console.interactive:
         while True:
@@ -105,7 +105,8 @@ def _watch(console: Console, cluster: Target, *, as_json: bool) -> None:
 
 def render(status: ClusterStatus, *, advise: bool = True) -> RenderableType:
     """Render the member table and the quorum summary."""
-    from labtool.etcd.health import overview, quorum  # noqa: PLC0415 - as above
+    from labtool.clients.etcd import quorum  # noqa: PLC0415 - as above
+    from labtool.etcd.health import overview  # noqa: PLC0415 - as above
 
     rows = []
     for row in overview.rows(status):

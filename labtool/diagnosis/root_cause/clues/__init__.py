@@ -13,11 +13,19 @@ changes.py      every other difference from what labtool deployed
 
 from __future__ import annotations
 
-from labtool.diagnosis.clues import changes, cluster, credentials, etcd, host, network, static_pods
-from labtool.diagnosis.clues.node_view import NodeView
-from labtool.diagnosis.model import Clue, Weight
-from labtool.diagnosis.observation import Observation
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause.clues import (
+    changes,
+    cluster,
+    credentials,
+    etcd,
+    host,
+    network,
+    static_pods,
+)
+from labtool.diagnosis.root_cause.clues.node_view import NodeView
+from labtool.diagnosis.root_cause.model import Clue, Weight
+from labtool.diagnosis.root_cause.observation import Observation
+from labtool.model.plan.topology import Topology
 
 
 def find(topology: Topology, observation: Observation) -> list[Clue]:

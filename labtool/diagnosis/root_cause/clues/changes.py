@@ -6,17 +6,17 @@ import posixpath
 import re
 from collections.abc import Iterator
 
-from labtool.diagnosis.clues.credentials import client_name
-from labtool.diagnosis.clues.node_view import KUBELET_CONFIG, NodeView
-from labtool.diagnosis.clues.parsing import Edit, InvalidFileError, edits, parse
-from labtool.diagnosis.clues.static_pods import DEFAULT_DIRECTORY
-from labtool.diagnosis.model import CERTIFICATES, DNS, KUBELET, Clue, Part, Weight
-from labtool.diagnosis.observation import Json, Observation
-from labtool.diagnosis.parts import kubeconfigs
-from labtool.diagnosis.upstream_errors import readable
-from labtool.drift.reports import installed_files
-from labtool.plan.components import RunsAs
-from labtool.plan.runtimes import CRI_O
+from labtool.diagnosis.drift.reports import installed_files
+from labtool.diagnosis.root_cause.clues.credentials import client_name
+from labtool.diagnosis.root_cause.clues.node_view import KUBELET_CONFIG, NodeView
+from labtool.diagnosis.root_cause.clues.parsing import Edit, InvalidFileError, edits, parse
+from labtool.diagnosis.root_cause.clues.static_pods import DEFAULT_DIRECTORY
+from labtool.diagnosis.root_cause.model import CERTIFICATES, DNS, KUBELET, Clue, Part, Weight
+from labtool.diagnosis.root_cause.observation import Json, Observation
+from labtool.diagnosis.root_cause.parts import kubeconfigs
+from labtool.diagnosis.root_cause.upstream_errors import readable
+from labtool.model.plan.components import RunsAs
+from labtool.model.plan.runtimes import CRI_O
 
 _MAX_EDITS = 200
 _RUNTIME_DROP_INS = ("/etc/containerd/conf.d/", "/etc/crio/crio.conf.d/")

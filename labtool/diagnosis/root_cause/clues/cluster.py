@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 
-from labtool.diagnosis import upstream_errors
-from labtool.diagnosis.clues.parsing import InvalidFileError, edits, parse
-from labtool.diagnosis.model import (
+from labtool.diagnosis.root_cause import upstream_errors
+from labtool.diagnosis.root_cause.clues.parsing import InvalidFileError, edits, parse
+from labtool.diagnosis.root_cause.model import (
     ADMISSION,
     API,
     DNS,
@@ -19,11 +19,11 @@ from labtool.diagnosis.model import (
     Part,
     Weight,
 )
-from labtool.diagnosis.observation import Json, Observation
-from labtool.plan.components import RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import node_settings
+from labtool.diagnosis.root_cause.observation import Json, Observation
+from labtool.model.plan.components import RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import node_settings
 
 # The node lifecycle controller sets these taints, so they are symptoms rather than clues.
 _FROM_CONDITIONS = {

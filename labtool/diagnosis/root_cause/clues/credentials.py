@@ -11,9 +11,9 @@ from urllib.parse import urlsplit
 
 from cryptography import x509
 
-from labtool.diagnosis import upstream_errors
-from labtool.diagnosis.clues.node_view import NodeView
-from labtool.diagnosis.model import (
+from labtool.diagnosis.root_cause import upstream_errors
+from labtool.diagnosis.root_cause.clues.node_view import NodeView
+from labtool.diagnosis.root_cause.model import (
     API,
     CERTIFICATES,
     EVERYTHING,
@@ -23,12 +23,12 @@ from labtool.diagnosis.model import (
     Part,
     Weight,
 )
-from labtool.diagnosis.observation import Json, Observation
-from labtool.diagnosis.parts import HOME_CERTIFICATE, HOME_KUBECONFIG, kubeconfigs
-from labtool.machines import join_names
-from labtool.pki import x509_info
-from labtool.plan.node import API_PORT
-from labtool.spec.networks import host_port
+from labtool.diagnosis.root_cause.observation import Json, Observation
+from labtool.diagnosis.root_cause.parts import HOME_CERTIFICATE, HOME_KUBECONFIG, kubeconfigs
+from labtool.model.pki import x509_info
+from labtool.model.plan.node import API_PORT
+from labtool.model.spec.networks import host_port
+from labtool.provision.providers import join_names
 
 T = TypeVar("T")
 _PKI = "/etc/kubernetes/pki"

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from labtool.diagnosis import summary, upstream_errors
-from labtool.diagnosis.model import ETCD, EVERYTHING, Clue, Part, Weight
-from labtool.diagnosis.observation import Instance, Observation
-from labtool.etcd_client.responses import Member, Status, members_of
-from labtool.machines import join_names
-from labtool.plan.node import peer_url
-from labtool.plan.topology import Topology
+from labtool.clients.etcd.responses import Member, Status, members_of
+from labtool.diagnosis.root_cause import summary, upstream_errors
+from labtool.diagnosis.root_cause.model import ETCD, EVERYTHING, Clue, Part, Weight
+from labtool.diagnosis.root_cause.observation import Instance, Observation
+from labtool.model.plan.node import peer_url
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import join_names
 
 _MIB = 1 << 20
 _ALARM_TERMS = ("database space exceeded", "corrupt cluster")

@@ -6,11 +6,11 @@ import ipaddress
 from collections.abc import Iterator
 from contextlib import suppress
 
-from labtool.diagnosis.clues.node_view import NodeView
-from labtool.diagnosis.model import API, ETCD, KUBELET, NODE, Clue, Weight
-from labtool.diagnosis.observation import Observation
-from labtool.plan.components import Bind
-from labtool.plan.runtimes import RUNTIMES
+from labtool.diagnosis.root_cause.clues.node_view import NodeView
+from labtool.diagnosis.root_cause.model import API, ETCD, KUBELET, NODE, Clue, Weight
+from labtool.diagnosis.root_cause.observation import Observation
+from labtool.model.plan.components import Bind
+from labtool.model.plan.runtimes import RUNTIMES
 
 _MIN_FREE_BYTES = 1 << 20
 # The components that write to each directory.

@@ -6,9 +6,9 @@ import posixpath
 import re
 from collections.abc import Iterator
 
-from labtool.diagnosis.clues.node_view import KUBELET_CONFIG, NodeView
-from labtool.diagnosis.clues.parsing import InvalidFileError, parse
-from labtool.diagnosis.model import (
+from labtool.diagnosis.root_cause.clues.node_view import KUBELET_CONFIG, NodeView
+from labtool.diagnosis.root_cause.clues.parsing import InvalidFileError, parse
+from labtool.diagnosis.root_cause.model import (
     DNS,
     KERNEL,
     KUBELET,
@@ -19,9 +19,9 @@ from labtool.diagnosis.model import (
     Part,
     Weight,
 )
-from labtool.diagnosis.observation import Instance, Json, NodeFacts, Observation
-from labtool.plan.components import CLUSTER
-from labtool.plan.node import Node
+from labtool.diagnosis.root_cause.observation import Instance, Json, NodeFacts, Observation
+from labtool.model.plan.components import CLUSTER
+from labtool.model.plan.node import Node
 
 _CNI_DIRECTORY = "/etc/cni/net.d"
 # The bridge that the CNI project's `bridge` plugin creates.

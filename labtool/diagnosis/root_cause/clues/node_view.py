@@ -8,11 +8,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Any
 
-from labtool.diagnosis.model import KUBELET, Clue, Part, Weight
-from labtool.diagnosis.observation import Json, NodeFacts
-from labtool.plan.components import Component, RunsAs
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
+from labtool.diagnosis.root_cause.model import KUBELET, Clue, Part, Weight
+from labtool.diagnosis.root_cause.observation import Json, NodeFacts
+from labtool.model.plan.components import Component, RunsAs
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 
 KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
 

@@ -14,8 +14,8 @@ from typing import Any
 
 import yaml
 
-from labtool.drift.merge import ABSENT
-from labtool.drift.objects import changed_fields
+from labtool.diagnosis.drift.objects import changed_fields
+from labtool.model.merge import ABSENT
 
 _MAX_VALUE, _CONTEXT = 110, 40
 # The length of names such as `version`, which appear in unrelated errors.

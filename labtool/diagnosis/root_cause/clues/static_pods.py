@@ -8,12 +8,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from labtool.diagnosis.clues.node_view import KUBELET_CONFIG, NodeView, parse_flags
-from labtool.diagnosis.clues.parsing import InvalidFileError, parse
-from labtool.diagnosis.model import ETCD, KUBELET, Clue, Weight
-from labtool.diagnosis.observation import Json, Observation
-from labtool.machines import join_names
-from labtool.plan.components import CLUSTER, RunsAs
+from labtool.diagnosis.root_cause.clues.node_view import KUBELET_CONFIG, NodeView, parse_flags
+from labtool.diagnosis.root_cause.clues.parsing import InvalidFileError, parse
+from labtool.diagnosis.root_cause.model import ETCD, KUBELET, Clue, Weight
+from labtool.diagnosis.root_cause.observation import Json, Observation
+from labtool.model.plan.components import CLUSTER, RunsAs
+from labtool.provision.providers import join_names
 
 DEFAULT_DIRECTORY = "/etc/kubernetes/manifests"
 # The flags that name a file which the component reads, rather than writes.

@@ -15,7 +15,7 @@ from typing import Literal, TypeAlias
 from pydantic import BaseModel, ConfigDict, Field, ValidationError, model_validator
 
 from labtool.errors import UsageError
-from labtool.spec.text_file import TextFile
+from labtool.model.spec.text_file import TextFile
 
 # A key's value: a scalar, or a list (which records appends). None means that the key is absent.
 Value: TypeAlias = str | int | float | bool | list[str | int] | None

@@ -11,9 +11,9 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from labtool.etcd.drill.history import Operation
-from labtool.etcd.drill.linearizability import SearchResult, Verdict, linearize
-from labtool.etcd.drill.revisions import Contradiction, contradictions
+from labtool.etcd.drill.checkers.history import Operation
+from labtool.etcd.drill.checkers.linearizability import SearchResult, Verdict, linearize
+from labtool.etcd.drill.checkers.revisions import Contradiction, contradictions
 
 
 @dataclass(frozen=True, slots=True)

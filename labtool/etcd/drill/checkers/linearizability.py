@@ -16,7 +16,7 @@ import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from labtool.etcd.drill.history import Operation, Value
+from labtool.etcd.drill.checkers.history import Operation, Value
 
 _STEPS_PER_DEADLINE_CHECK = 1024
 

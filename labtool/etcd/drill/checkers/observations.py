@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from labtool.etcd.drill.history import Operation, Value
-from labtool.etcd_client.responses import WatchResponse
+from labtool.clients.etcd.responses import WatchResponse
+from labtool.etcd.drill.checkers.history import Operation, Value
 
 
 @dataclass(slots=True)

@@ -18,7 +18,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
-from labtool.etcd.drill.history import Operation
+from labtool.etcd.drill.checkers.history import Operation
 
 
 @dataclass(frozen=True, slots=True)

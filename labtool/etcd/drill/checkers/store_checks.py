@@ -8,10 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from labtool.etcd.drill.history import Operation
-from labtool.etcd.drill.observations import Incident, Lease, Observations, Rejection, Renewal
-from labtool.etcd.drill.revisions import contradictions
-from labtool.etcd.drill.violations import Guarantee, Violation
+from labtool.etcd.drill.checkers.history import Operation
+from labtool.etcd.drill.checkers.observations import (
+    Incident,
+    Lease,
+    Observations,
+    Rejection,
+    Renewal,
+)
+from labtool.etcd.drill.checkers.revisions import contradictions
+from labtool.etcd.drill.checkers.violations import Guarantee, Violation
 
 _REVOKED_BY_FORMER_LEADER, _PARTLY_REJECTED = 15247, 18667
 

@@ -11,10 +11,10 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from labtool.etcd.drill.history import serialize
-from labtool.etcd.drill.observations import Observations, Watch
-from labtool.etcd.drill.violations import Guarantee, Violation
-from labtool.etcd_client.responses import Event, WatchResponse
+from labtool.clients.etcd.responses import Event, WatchResponse
+from labtool.etcd.drill.checkers.history import serialize
+from labtool.etcd.drill.checkers.observations import Observations, Watch
+from labtool.etcd.drill.checkers.violations import Guarantee, Violation
 
 _EARLY_PROGRESS, _REPLAY_AFTER_SNAPSHOT = 15220, 15271
 _COMPACTED_DELETION, _FUTURE_AFTER_SNAPSHOT = 18089, 20221

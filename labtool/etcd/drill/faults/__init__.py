@@ -17,8 +17,7 @@ from functools import partial
 
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd import maintenance
-from labtool.etcd.drill import disk_stall, local_faults, vm_faults
+from labtool.etcd.drill.checkers.violations import Guarantee
 from labtool.etcd.drill.failover import (
     FAILOVER_ROUNDS,
     FAULT_TOLERANT_SIZE,
@@ -28,17 +27,19 @@ from labtool.etcd.drill.failover import (
     leader_of,
     on_leader,
 )
-from labtool.etcd.drill.injector import FaultContext, FaultInjector, wait_until_ready
-from labtool.etcd.drill.repairs import (
+from labtool.etcd.drill.faults import local_faults, vm_faults
+from labtool.etcd.drill.faults.repairs import (
     corrupt_follower,
     out_of_space,
     renew_certificates,
     replace_member,
     restore_snapshot,
 )
-from labtool.etcd.drill.sites import Sites
-from labtool.etcd.drill.violations import Guarantee
-from labtool.spec.quorum import quorum_size
+from labtool.etcd.drill.injectors import disk_stall
+from labtool.etcd.drill.injectors.injector import FaultContext, FaultInjector, wait_until_ready
+from labtool.etcd.drill.settings.sites import Sites
+from labtool.model.spec.quorum import quorum_size
+from labtool.operations.etcd import maintenance
 from labtool.wait import poll
 
 

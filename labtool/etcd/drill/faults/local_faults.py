@@ -17,10 +17,12 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TypeVar
 
+from labtool.clients.etcd.client import encode
+from labtool.clients.etcd.etcd_errors import CompactedError
+from labtool.clients.etcd.responses import Status
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd.drill import disk_stall, log_filler
-from labtool.etcd.drill.background import Background
-from labtool.etcd.drill.deployment import version
+from labtool.etcd.drill.checkers.history import Operation
+from labtool.etcd.drill.checkers.observations import Incident, Lease, Rejection, Watch
 from labtool.etcd.drill.failover import (
     FAILOVER_ROUNDS,
     NoEffectError,
@@ -29,16 +31,15 @@ from labtool.etcd.drill.failover import (
     followers_of,
     leader_of,
 )
-from labtool.etcd.drill.history import Operation
-from labtool.etcd.drill.injector import FaultInjector, wait_until_ready
-from labtool.etcd.drill.local import LocalMember
-from labtool.etcd.drill.local_injector import LocalInjector
-from labtool.etcd.drill.observations import Incident, Lease, Rejection, Watch
-from labtool.etcd.drill.store_client import put_request, unique_value
-from labtool.etcd.drill.store_workload import FAR_FUTURE, StoreWorkload
-from labtool.etcd_client.client import encode
-from labtool.etcd_client.etcd_errors import CompactedError
-from labtool.etcd_client.responses import Status
+from labtool.etcd.drill.injectors import disk_stall
+from labtool.etcd.drill.injectors.injector import FaultInjector, wait_until_ready
+from labtool.etcd.drill.injectors.local import LocalMember
+from labtool.etcd.drill.injectors.local_injector import LocalInjector
+from labtool.etcd.drill.settings.deployment import version
+from labtool.etcd.drill.workloads import log_filler
+from labtool.etcd.drill.workloads.background import Background
+from labtool.etcd.drill.workloads.store_client import put_request, unique_value
+from labtool.etcd.drill.workloads.store_workload import FAR_FUTURE, StoreWorkload
 from labtool.wait import poll
 
 _TIMEOUT_SECONDS, _POLL_SECONDS = 120.0, 0.2

@@ -14,17 +14,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from labtool.clients.etcd import error_messages
+from labtool.clients.etcd.client import Client, encode, prefix_range
+from labtool.clients.etcd.cluster_status import inspect_cluster
+from labtool.clients.etcd.etcd_errors import EtcdError, NoSpaceError
+from labtool.clients.etcd.responses import Json, Member, revision_of
+from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import LabtoolError, WaitTimeoutError
-from labtool.etcd import maintenance
-from labtool.etcd.backup import snapshot, snapshot_check
-from labtool.etcd.drill.injector import FaultInjector, wait_until_ready
-from labtool.etcd.health.observe import inspect_cluster
-from labtool.etcd.target import Target
-from labtool.etcd_client import error_messages
-from labtool.etcd_client.client import Client, encode, prefix_range
-from labtool.etcd_client.etcd_errors import EtcdError, NoSpaceError
-from labtool.etcd_client.responses import Json, Member, revision_of
+from labtool.etcd.drill.injectors.injector import FaultInjector, wait_until_ready
+from labtool.operations.etcd import maintenance
+from labtool.operations.etcd.backup import snapshot, snapshot_check
 from labtool.wait import poll
 
 MIB = 1024**2

@@ -11,16 +11,21 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Protocol, runtime_checkable
 
-from labtool.diagnosis.upstream_errors import DAMAGED_DATA
+from labtool.clients.etcd.cluster_status import inspect_cluster
+from labtool.clients.etcd.target import Target
+from labtool.diagnosis.root_cause.upstream_errors import DAMAGED_DATA
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
+from labtool.etcd.drill.checkers.history import Operation
 from labtool.etcd.drill.failover import OutageError, hold, leader_of, on_leader
-from labtool.etcd.drill.history import Operation
-from labtool.etcd.drill.injector import SETTLE_SECONDS, FaultContext, FaultInjector, slowdown
-from labtool.etcd.drill.ledger import DataLossError, Ledger
-from labtool.etcd.health.observe import inspect_cluster
-from labtool.etcd.target import Target
-from labtool.plan.topology import Topology
-from labtool.spec.quorum import quorum_size
+from labtool.etcd.drill.injectors.injector import (
+    SETTLE_SECONDS,
+    FaultContext,
+    FaultInjector,
+    slowdown,
+)
+from labtool.etcd.drill.workloads.ledger import DataLossError, Ledger
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.quorum import quorum_size
 from labtool.wait import poll, retry
 
 REQUIREMENT = "etcd members that are virtual machines (labtool create --vm etcd)"

@@ -10,12 +10,12 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Protocol
 
+from labtool.clients.etcd.cluster_status import ClusterStatus, inspect_cluster
+from labtool.clients.etcd.target import Target
 from labtool.errors import WaitTimeoutError
-from labtool.etcd.drill.registers import Connector
-from labtool.etcd.drill.sites import Link
+from labtool.etcd.drill.settings.sites import Link
 from labtool.etcd.drill.timing import Timing
-from labtool.etcd.health.observe import ClusterStatus, inspect_cluster
-from labtool.etcd.target import Target
+from labtool.etcd.drill.workloads.registers import Connector
 from labtool.wait import poll
 
 FaultContext = AbstractContextManager[None]

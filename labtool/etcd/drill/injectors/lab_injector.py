@@ -14,29 +14,31 @@ from functools import partial
 from pathlib import Path
 
 from labtool import parallel
+from labtool.clients.etcd import target
+from labtool.clients.etcd.target import Target
+from labtool.clients.nodes import remote_call
 from labtool.console import Console
 from labtool.errors import WaitTimeoutError
-from labtool.etcd import remote_call, target
-from labtool.etcd.drill import lab_network, shaper
 from labtool.etcd.drill.failover import MAX_ROUNDS
-from labtool.etcd.drill.injector import wait_until_ready
-from labtool.etcd.drill.registers import Connector, api_connectors, etcd_connectors
-from labtool.etcd.drill.shaper import Shape
-from labtool.etcd.drill.sites import Link
-from labtool.etcd.drill.timed_faults import (
+from labtool.etcd.drill.injectors import lab_network
+from labtool.etcd.drill.injectors.injector import wait_until_ready
+from labtool.etcd.drill.settings.sites import Link
+from labtool.etcd.drill.timing import Timing
+from labtool.etcd.drill.workloads.registers import Connector, api_connectors, etcd_connectors
+from labtool.etcd.health import node_facts
+from labtool.model.plan.node import ETCD_DATA, PEER_PORT, Node
+from labtool.model.plan.topology import Topology
+from labtool.node_scripts import shaper
+from labtool.node_scripts.shaper import Shape
+from labtool.operations.restart import pods_and_units
+from labtool.operations.timed_faults import (
     MARGIN_SECONDS,
     SETTINGS_UNIT,
     NodeFault,
     injected,
     on_machines,
 )
-from labtool.etcd.drill.timing import Timing
-from labtool.etcd.health import node_facts
-from labtool.etcd.target import Target
-from labtool.machines import Provider, guest_faults
-from labtool.plan.node import ETCD_DATA, PEER_PORT, Node
-from labtool.plan.topology import Topology
-from labtool.restart import pods_and_units
+from labtool.provision.providers import Provider, guest_faults
 from labtool.wait import poll
 
 # Enough to restart the members with a new quota, then fill, compact and defragment them.
@@ -370,14 +372,14 @@ class LabInjector:
     def restore(self, snapshot: Path) -> None:
         """Restore a snapshot as `labtool etcd restore` does."""
         # the Kubernetes client is slow to import
-        from labtool.etcd.backup import restore  # noqa: PLC0415
+        from labtool.operations.etcd.backup import restore  # noqa: PLC0415
 
         console = Console(quiet=True)
         restore.restore_locked(self._topology, self._provider, console, snapshot, keep=False)
 
     def renew(self) -> None:
         """Renew the certificates with the lab's CA, as `labtool certs renew` does."""
-        from labtool.certs import renew  # noqa: PLC0415 - the Kubernetes client is slow to import
+        from labtool.operations.certs import renew  # noqa: PLC0415 - the Kubernetes client is slow to import
 
         options = renew.RenewalRequest(names=("etcd-server", "etcd-peer"))
         renew.renew_locked(self._topology, self._provider, Console(quiet=True), options)

@@ -7,11 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from labtool.etcd.drill import shaper
-from labtool.etcd.drill.shaper import Shape
-from labtool.etcd.drill.timed_faults import NETWORK_UNIT, NodeFault
-from labtool.node_scripts import loader
-from labtool.plan.node import PEER_PORT
+from labtool.model.plan.node import PEER_PORT
+from labtool.node_scripts import loader, shaper
+from labtool.node_scripts.shaper import Shape
+from labtool.operations.timed_faults import NETWORK_UNIT, NodeFault
 
 _TABLE = "inet labtool_drill"
 _CHAIN = "LABTOOL-DRILL"

@@ -22,7 +22,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from labtool.etcd.drill.shaper import Shape
+from labtool.node_scripts.shaper import Shape
 
 HOST = "127.0.0.1"
 # The bytes per read, and the most chunks that may be waiting in each direction.

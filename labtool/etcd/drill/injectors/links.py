@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Any, Self
 
 from labtool.errors import LabtoolError
-from labtool.etcd.drill import link_proxy
-from labtool.etcd.drill.shaper import Shape
-from labtool.etcd.drill.sites import Link
+from labtool.etcd.drill.injectors import link_proxy
+from labtool.etcd.drill.settings.sites import Link
+from labtool.node_scripts.shaper import Shape
 
 
 class Links:

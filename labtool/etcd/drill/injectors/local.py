@@ -14,16 +14,15 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from labtool.clients.etcd.credentials import ClientTLS
+from labtool.clients.etcd.target import Target, of_endpoints
 from labtool.errors import LabtoolError, WaitTimeoutError
-from labtool.etcd.drill import disk_stall
-from labtool.etcd.drill.link_proxy import HOST
-from labtool.etcd.drill.links import Links
-from labtool.etcd.target import Target, of_endpoints
-from labtool.etcd_client.credentials import ClientTLS
-from labtool.paths import private_dir, write_private
-from labtool.pki import CertSpec
-from labtool.pki.cert_specs import CLIENT, SERVER
-from labtool.pki.certificates import (
+from labtool.etcd.drill.injectors import disk_stall
+from labtool.etcd.drill.injectors.link_proxy import HOST
+from labtool.etcd.drill.injectors.links import Links
+from labtool.model.pki import CertSpec
+from labtool.model.pki.cert_specs import CLIENT, SERVER
+from labtool.model.pki.certificates import (
     Authority,
     certificate_pem,
     issue,
@@ -31,6 +30,7 @@ from labtool.pki.certificates import (
     new_key,
     self_signed,
 )
+from labtool.paths import private_dir, write_private
 from labtool.process import clean_environment
 from labtool.wait import poll
 

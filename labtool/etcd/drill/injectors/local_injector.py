@@ -13,17 +13,23 @@ from functools import cached_property
 from itertools import permutations
 from pathlib import Path
 
+from labtool.clients.etcd.target import Target
 from labtool.errors import UsageError
-from labtool.etcd import executables, settings
-from labtool.etcd.backup.restore_state import BUMP
-from labtool.etcd.drill.local import LocalCluster, LocalMember, member_cert_spec, write_certificate
-from labtool.etcd.drill.registers import Connector, etcd_connectors
-from labtool.etcd.drill.shaper import Shape
-from labtool.etcd.drill.sites import Link
-from labtool.etcd.drill.store_workload import StoreWorkload
+from labtool.etcd import settings
+from labtool.etcd.drill.injectors.local import (
+    LocalCluster,
+    LocalMember,
+    member_cert_spec,
+    write_certificate,
+)
+from labtool.etcd.drill.settings.sites import Link
 from labtool.etcd.drill.timing import Timing
-from labtool.etcd.drill.workload import key_prefix
-from labtool.etcd.target import Target
+from labtool.etcd.drill.workloads.registers import Connector, etcd_connectors
+from labtool.etcd.drill.workloads.store_workload import StoreWorkload
+from labtool.etcd.drill.workloads.workload import key_prefix
+from labtool.node_scripts.shaper import Shape
+from labtool.operations.etcd import executables
+from labtool.operations.etcd.backup.restore_state import BUMP
 from labtool.process import run
 
 # The values that etcd's own robustness tests use (tests/robustness/failpoint).

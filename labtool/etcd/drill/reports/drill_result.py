@@ -10,15 +10,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from labtool.etcd.drill.deployment import Deployment
+from labtool.etcd.drill.checkers.history import Operation
+from labtool.etcd.drill.checkers.judge import Judgement
+from labtool.etcd.drill.checkers.linearizability import Verdict
+from labtool.etcd.drill.checkers.violations import Guarantee, Violation
 from labtool.etcd.drill.failover import FAULT_TOLERANT_SIZE
-from labtool.etcd.drill.history import Operation
-from labtool.etcd.drill.judge import Judgement
-from labtool.etcd.drill.leadership import LeaderTerm
-from labtool.etcd.drill.ledger import DataLossError
-from labtool.etcd.drill.linearizability import Verdict
+from labtool.etcd.drill.settings.deployment import Deployment
 from labtool.etcd.drill.timing import Timing
-from labtool.etcd.drill.violations import Guarantee, Violation
+from labtool.etcd.drill.workloads.leadership import LeaderTerm
+from labtool.etcd.drill.workloads.ledger import DataLossError
 from labtool.etcd.known_bugs import Bug, UnsafeFlag
 
 

@@ -13,13 +13,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtool.etcd import reporting
-from labtool.etcd.drill.drill_result import DrillResult
-from labtool.etcd.drill.history import Operation
-from labtool.etcd.drill.ledger import DataLossError
-from labtool.etcd.drill.linearizability import Verdict
-from labtool.etcd.drill.rehearsal import Rehearsal
-from labtool.etcd.drill.violations import Guarantee
-from labtool.etcd.quantities import format_duration
+from labtool.etcd.drill.checkers.history import Operation
+from labtool.etcd.drill.checkers.linearizability import Verdict
+from labtool.etcd.drill.checkers.violations import Guarantee
+from labtool.etcd.drill.comparison import Rehearsal
+from labtool.etcd.drill.reports.drill_result import DrillResult
+from labtool.etcd.drill.workloads.ledger import DataLossError
+from labtool.operations.etcd.quantities import format_duration
 
 COLUMNS = ("fault", "result", "client", "outage", "limit", "write p99", "no leader", "elections")
 # CI tools track a test case by its name, so these keep the names they were released with.
@@ -95,7 +95,7 @@ def html(rehearsal: Rehearsal) -> str:
     """Return the report as a self-contained HTML page."""
     result = rehearsal.runs[0]
     return reporting.html(
-        "drill/drill.html.j2",
+        "drill/reports/drill.html.j2",
         drill=result,
         runs=rehearsal.runs,
         good=result.verdict is Verdict.YES,

@@ -13,7 +13,7 @@ from pathlib import Path
 from labtool import process
 from labtool.errors import SpecError, UsageError
 from labtool.etcd import known_bugs, settings
-from labtool.etcd.drill import settings_file
+from labtool.etcd.drill.settings import settings_file
 from labtool.etcd.drill.timing import Timing
 
 # etcd 3.6 replaced these flags with feature gates.

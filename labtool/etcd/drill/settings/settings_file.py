@@ -14,9 +14,9 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from labtool.etcd import settings
-from labtool.etcd.drill import command_line
+from labtool.etcd.drill.settings import command_line
 from labtool.etcd.drill.timing import Timing
-from labtool.spec import yaml_file
+from labtool.model.spec import yaml_file
 
 # The flags that a drill copies. This is an allowlist, because other flags make etcd write to paths
 # or connect to addresses of the real deployment, or (--force-new-cluster) destroy the cluster under

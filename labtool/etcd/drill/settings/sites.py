@@ -17,8 +17,8 @@ import yaml
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError, model_validator
 
 from labtool.errors import SpecError, UsageError
-from labtool.etcd.drill.shaper import Shape
-from labtool.spec import validation_errors, yaml_file
+from labtool.model.spec import validation_errors, yaml_file
+from labtool.node_scripts.shaper import Shape
 
 MAX_MEMBERS = 9
 # Beyond these, the drill's own requests time out.

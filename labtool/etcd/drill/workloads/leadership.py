@@ -12,11 +12,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from labtool.clients.etcd.target import Target
 from labtool.errors import LabtoolError
-from labtool.etcd.drill.background import Background
-from labtool.etcd.drill.injector import slowdown
-from labtool.etcd.target import Target
-from labtool.spec.quorum import quorum_size
+from labtool.etcd.drill.injectors.injector import slowdown
+from labtool.etcd.drill.workloads.background import Background
+from labtool.model.spec.quorum import quorum_size
 
 _EVERY_SECONDS = 0.1
 # After a gap this long, a member counts as unresponsive since its last response. Shorter gaps can

@@ -11,13 +11,13 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 
+from labtool.clients.etcd.client import decode, prefix_range
+from labtool.clients.etcd.responses import Json
+from labtool.clients.etcd.target import Target
 from labtool.errors import LabtoolError
-from labtool.etcd.drill.background import Background
-from labtool.etcd.drill.history import Operation
-from labtool.etcd.drill.workload import key_prefix
-from labtool.etcd.target import Target
-from labtool.etcd_client.client import decode, prefix_range
-from labtool.etcd_client.responses import Json
+from labtool.etcd.drill.checkers.history import Operation
+from labtool.etcd.drill.workloads.background import Background
+from labtool.etcd.drill.workloads.workload import key_prefix
 
 PREFIX = key_prefix("ledger")
 _PAUSE_SECONDS = 0.05

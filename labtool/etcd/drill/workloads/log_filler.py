@@ -15,9 +15,9 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from urllib.parse import urlsplit
 
+from labtool.clients.etcd import etcd_errors
+from labtool.clients.etcd.client import encode
 from labtool.etcd.drill.failover import ABSENT_KEY
-from labtool.etcd_client import etcd_errors
-from labtool.etcd_client.client import encode
 
 _CONNECTIONS = 30
 _CONNECT_SECONDS = 30.0

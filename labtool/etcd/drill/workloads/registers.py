@@ -22,12 +22,12 @@ from lightkube.core.exceptions import ApiError
 from lightkube.models.meta_v1 import ObjectMeta
 from lightkube.resources.core_v1 import ConfigMap
 
-from labtool.etcd.drill.history import Value, serialize
-from labtool.etcd_client.client import Client, encode
-from labtool.etcd_client.etcd_errors import EtcdError, UnreachableError
-from labtool.etcd_client.responses import Json, revision_of
-from labtool.kube import api_client
-from labtool.plan.topology import Topology
+from labtool.clients.etcd.client import Client, encode
+from labtool.clients.etcd.etcd_errors import EtcdError, UnreachableError
+from labtool.clients.etcd.responses import Json, revision_of
+from labtool.clients.kube import api_client
+from labtool.etcd.drill.checkers.history import Value, serialize
+from labtool.model.plan.topology import Topology
 
 TIMEOUT_SECONDS = 5.0
 

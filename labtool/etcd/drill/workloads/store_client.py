@@ -7,12 +7,12 @@ import json
 import time
 from collections.abc import Mapping, Sequence
 
+from labtool.clients.etcd.client import Client, decode, encode
+from labtool.clients.etcd.etcd_errors import NotAppliedError
+from labtool.clients.etcd.responses import Json, revision_of
 from labtool.errors import LabtoolError
-from labtool.etcd.drill.history import Operation, Value, serialize
-from labtool.etcd.drill.observations import Lease, Observations, Renewal
-from labtool.etcd_client.client import Client, decode, encode
-from labtool.etcd_client.etcd_errors import NotAppliedError
-from labtool.etcd_client.responses import Json, revision_of
+from labtool.etcd.drill.checkers.history import Operation, Value, serialize
+from labtool.etcd.drill.checkers.observations import Lease, Observations, Renewal
 
 _values = itertools.count(1)
 

@@ -16,13 +16,13 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 
+from labtool.clients.etcd.metrics import START_TIME
 from labtool.errors import LabtoolError
-from labtool.etcd.drill.background import Background
-from labtool.etcd.drill.local import LocalCluster, LocalMember
-from labtool.etcd.drill.observations import Incident, Observations, Watch
-from labtool.etcd.drill.store_client import StoreClient, unique_value
-from labtool.etcd.drill.watching import record_watch
-from labtool.etcd_client.metrics import START_TIME
+from labtool.etcd.drill.checkers.observations import Incident, Observations, Watch
+from labtool.etcd.drill.injectors.local import LocalCluster, LocalMember
+from labtool.etcd.drill.workloads.background import Background
+from labtool.etcd.drill.workloads.store_client import StoreClient, unique_value
+from labtool.etcd.drill.workloads.watching import record_watch
 
 # A watch from this far ahead must stay silent for a whole drill.
 FAR_FUTURE = 10**8

@@ -8,16 +8,16 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Self
 
+from labtool.clients.etcd.client import prefix_range
+from labtool.clients.etcd.responses import WatchResponse, revision_of
+from labtool.clients.etcd.target import Target
 from labtool.errors import LabtoolError
-from labtool.etcd.drill.background import Background
-from labtool.etcd.drill.injector import slowdown
-from labtool.etcd.drill.observations import Watch
-from labtool.etcd.target import Target
-from labtool.etcd_client.client import prefix_range
-from labtool.etcd_client.responses import WatchResponse, revision_of
+from labtool.etcd.drill.checkers.observations import Watch
+from labtool.etcd.drill.injectors.injector import slowdown
+from labtool.etcd.drill.workloads.background import Background
 
 if TYPE_CHECKING:
-    from labtool.etcd_client.grpc_channel import Channel
+    from labtool.clients.etcd.grpc_channel import Channel
 
 _PAUSE_SECONDS = 0.1
 _PROGRESS_SECONDS = 0.5

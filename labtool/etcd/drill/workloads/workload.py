@@ -15,11 +15,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
+from labtool.clients.etcd.etcd_errors import NotAppliedError
 from labtool.errors import LabtoolError
-from labtool.etcd.drill.background import Background
-from labtool.etcd.drill.history import Operation, Value
-from labtool.etcd.drill.registers import Connector, ReadResult, Registers
-from labtool.etcd_client.etcd_errors import NotAppliedError
+from labtool.etcd.drill.checkers.history import Operation, Value
+from labtool.etcd.drill.workloads.background import Background
+from labtool.etcd.drill.workloads.registers import Connector, ReadResult, Registers
 
 # The prefix of all keys and ConfigMaps that a drill writes.
 _PREFIX = "labtool-drill-"

@@ -11,15 +11,15 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
+from labtool.clients.etcd.responses import Member
 from labtool.etcd import settings
 from labtool.etcd.health.checks.on_nodes import drift
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level, finding_for, skipped
 from labtool.etcd.health.node_facts import ZONE_LABEL, NodeFacts
-from labtool.etcd_client.responses import Member
-from labtool.pki.certificates import RENEW_BEFORE
-from labtool.pki.x509_info import days_left, missing_names
-from labtool.spec.quorum import failure_tolerance
+from labtool.model.pki.certificates import RENEW_BEFORE
+from labtool.model.pki.x509_info import days_left, missing_names
+from labtool.model.spec.quorum import failure_tolerance
 
 # The flags that normally differ between API servers.
 _PER_SERVER = {"advertise-address", "bind-address", "etcd-servers", "external-hostname"}

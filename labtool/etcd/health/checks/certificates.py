@@ -12,12 +12,12 @@ from urllib.parse import urlsplit
 
 from cryptography import x509
 
+from labtool.clients.etcd.error_messages import NO_USER
+from labtool.clients.etcd.tls import PortProbe
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level, finding_for
-from labtool.etcd_client.error_messages import NO_USER
-from labtool.etcd_client.tls import PortProbe
-from labtool.pki.certificates import RENEW_BEFORE
-from labtool.pki.x509_info import days_left, missing_names, signed_by, usages
+from labtool.model.pki.certificates import RENEW_BEFORE
+from labtool.model.pki.x509_info import days_left, missing_names, signed_by, usages
 
 # A member also uses its peer certificate as a client when it connects to other members, so it must
 # allow both usages (https://etcd.io/docs/v3.6/op-guide/security/).

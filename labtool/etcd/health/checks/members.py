@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
+from labtool.clients.etcd.alarms import MEANINGS
+from labtool.clients.etcd.cluster_status import MemberStatus
+from labtool.clients.etcd.quorum import describe, quorum
+from labtool.clients.etcd.responses import Hash, Member
 from labtool.etcd.health.evidence import TRIES, Evidence
 from labtool.etcd.health.finding import Finding, Level, finding_for, skipped
-from labtool.etcd.health.observe import MemberStatus
-from labtool.etcd.health.quorum import describe, quorum
-from labtool.etcd_client.alarms import MEANINGS
-from labtool.etcd_client.responses import Hash, Member
-from labtool.spec.quorum import failure_tolerance
+from labtool.model.spec.quorum import failure_tolerance
 
 _PEER_PORT = 2380
 

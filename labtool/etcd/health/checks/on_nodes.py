@@ -16,10 +16,10 @@ from labtool.etcd.health.checks.certificates import is_loopback
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level, finding_for, skipped
 from labtool.etcd.health.node_facts import NodeFacts
-from labtool.etcd.quantities import format_duration, format_size
-from labtool.pki.x509_info import days_left, missing_names, signed_by
-from labtool.plan.node import ETCD_DATA
-from labtool.plan.topology import Topology
+from labtool.model.pki.x509_info import days_left, missing_names, signed_by
+from labtool.model.plan.node import ETCD_DATA
+from labtool.model.plan.topology import Topology
+from labtool.operations.etcd.quantities import format_duration, format_size
 
 _FEATURE = "etcd_server_feature_enabled"
 NEEDS_NODES = "requires access to the nodes: a lab, or --inventory"

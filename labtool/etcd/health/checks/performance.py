@@ -11,12 +11,12 @@ import time
 from collections.abc import Iterator
 from itertools import combinations
 
+from labtool.clients.etcd.cluster_status import MemberStatus
+from labtool.clients.etcd.error_messages import NO_USER
+from labtool.clients.etcd.metrics import START_TIME, Metrics
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level, finding_for, skipped
-from labtool.etcd.health.observe import MemberStatus
-from labtool.etcd.quantities import format_duration, format_size
-from labtool.etcd_client.error_messages import NO_USER
-from labtool.etcd_client.metrics import START_TIME, Metrics
+from labtool.operations.etcd.quantities import format_duration, format_size
 
 # Fractions of the quota: etcd-diagnosis warns at the first, and the mixin alerts at the second.
 FULL_WARNING, FULL_FAILED = 0.80, 0.95

@@ -1,15 +1,15 @@
 """Definitions of the optional add-ons, one per module.
 
-A new add-on needs a name in `labtool.spec.addon_names`, a module here, a manifest directory in
-`templates/addons/etc/kubernetes/addons/`, checks, and a build recipe for any images or binaries
+A new add-on needs a name in `labtool.model.spec.addon_names`, a module here, a manifest directory
+in `templates/addons/etc/kubernetes/addons/`, checks, and a build recipe for any images or binaries
 (docs/addons.md).
 """
 
 from __future__ import annotations
 
 from labtool import paths
-from labtool.plan.addons.add_on import AddOn
-from labtool.spec.addon_names import AddOnName
+from labtool.model.plan.addons.add_on import AddOn
+from labtool.model.spec.addon_names import AddOnName
 
 __all__ = ["ADD_ONS", "AddOn"]
 

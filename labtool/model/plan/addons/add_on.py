@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from labtool.plan.component_types import Component
+from labtool.model.plan.component_types import Component
 
 # kubectl arguments for `used_by` that print each object's kind, namespace and name.
 LIST_FORMAT: Final = (

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from labtool.plan.addons.add_on import AddOn
-from labtool.plan.component_types import MASTERS, Bind, Component, Port, RunsAs
-from labtool.spec.addon_names import AddOnName
+from labtool.model.plan.addons.add_on import AddOn
+from labtool.model.plan.component_types import MASTERS, Bind, Component, Port, RunsAs
+from labtool.model.spec.addon_names import AddOnName
 
 # The version of k8s.io/cloud-provider.
 VERSION: Final = "v0.37.3"

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from labtool.plan.addons.add_on import LIST_FORMAT, AddOn
-from labtool.plan.component_types import CLUSTER, Component, RunsAs
-from labtool.spec.addon_names import AddOnName
+from labtool.model.plan.addons.add_on import LIST_FORMAT, AddOn
+from labtool.model.plan.component_types import CLUSTER, Component, RunsAs
+from labtool.model.spec.addon_names import AddOnName
 
 VERSION: Final = "v3.7.13"
 # Removing the add-on deletes these CRDs and all their objects, including other controllers'.

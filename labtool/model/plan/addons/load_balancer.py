@@ -10,10 +10,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from labtool.plan.addons.add_on import LIST_FORMAT, AddOn
-from labtool.plan.component_types import CLUSTER, Bind, Component, Port, RunsAs
-from labtool.spec.addon_names import AddOnName
-from labtool.spec.networks import IPV6
+from labtool.model.plan.addons.add_on import LIST_FORMAT, AddOn
+from labtool.model.plan.component_types import CLUSTER, Bind, Component, Port, RunsAs
+from labtool.model.spec.addon_names import AddOnName
+from labtool.model.spec.networks import IPV6
 
 VERSION: Final = "v0.16.2"
 # MetalLB's user-facing kinds. Removing the add-on deletes these CRDs and all their objects.

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from labtool.plan.addons.add_on import LIST_FORMAT, AddOn
-from labtool.plan.component_types import MASTERS, Component, RunsAs
-from labtool.spec.addon_names import AddOnName
+from labtool.model.plan.addons.add_on import LIST_FORMAT, AddOn
+from labtool.model.plan.component_types import MASTERS, Component, RunsAs
+from labtool.model.spec.addon_names import AddOnName
 
 VERSION: Final = "v1.150.0"
 NAMESPACE: Final = "monitoring"

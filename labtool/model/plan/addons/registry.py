@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from labtool.plan.addons.add_on import AddOn
-from labtool.plan.component_types import MASTERS, Component, RunsAs
-from labtool.spec.addon_names import AddOnName
+from labtool.model.plan.addons.add_on import AddOn
+from labtool.model.plan.component_types import MASTERS, Component, RunsAs
+from labtool.model.spec.addon_names import AddOnName
 
 VERSION: Final = "v3.1.1"
 # The hostPort on the first control-plane node.

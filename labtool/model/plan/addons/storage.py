@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from labtool.plan.addons.add_on import AddOn
-from labtool.plan.component_types import CLUSTER, Component, RunsAs
-from labtool.spec.addon_names import AddOnName
+from labtool.model.plan.addons.add_on import AddOn
+from labtool.model.plan.component_types import CLUSTER, Component, RunsAs
+from labtool.model.spec.addon_names import AddOnName
 
 VERSION: Final = "v0.0.37"
 NAMESPACE: Final = "local-path-storage"

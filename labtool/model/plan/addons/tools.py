@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from labtool.plan.addons.add_on import AddOn
-from labtool.spec.addon_names import AddOnName
+from labtool.model.plan.addons.add_on import AddOn
+from labtool.model.spec.addon_names import AddOnName
 
 # The newest Helm whose dependencies are no newer than Kubernetes', which are already compiled.
 VERSION: Final = "v4.2.4"

@@ -1,14 +1,14 @@
 """Definitions of the supported CNI plugins, one per module.
 
-A new plugin needs a name in `labtool.spec.cni_names`, a module here, an Ansible role with
+A new plugin needs a name in `labtool.model.spec.cni_names`, a module here, an Ansible role with
 templates, and checks (docs/cni.md).
 """
 
 from __future__ import annotations
 
 from labtool import paths
-from labtool.plan.cni.pod_network import PodNetwork
-from labtool.spec.cni_names import CniName
+from labtool.model.plan.cni.pod_network import PodNetwork
+from labtool.model.spec.cni_names import CniName
 
 __all__ = ["NETWORKS", "PodNetwork"]
 

@@ -9,10 +9,16 @@ that it connects to.
 
 from __future__ import annotations
 
-from labtool.plan.cni.pod_network import VXLAN_HEADERS, Crds, PodNetwork, RequiredBinary, Settings
-from labtool.plan.component_types import CLUSTER, Bind, Component, Port, RunsAs
-from labtool.spec.cni_names import CniName
-from labtool.spec.networks import IPV4, IPV6, families
+from labtool.model.plan.cni.pod_network import (
+    VXLAN_HEADERS,
+    Crds,
+    PodNetwork,
+    RequiredBinary,
+    Settings,
+)
+from labtool.model.plan.component_types import CLUSTER, Bind, Component, Port, RunsAs
+from labtool.model.spec.cni_names import CniName
+from labtool.model.spec.networks import IPV4, IPV6, families
 
 _NODE = "kube-system/daemonset/calico-node"
 # calico-node runs one BIRD process for each IP family. Only those of the lab's families listen.

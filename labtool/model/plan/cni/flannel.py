@@ -9,10 +9,10 @@ that it connects to.
 
 from __future__ import annotations
 
-from labtool.plan.cni.pod_network import VXLAN_HEADERS, PodNetwork, Tunnel
-from labtool.plan.component_types import CLUSTER, Bind, Component, Port, RunsAs
-from labtool.spec.cni_names import CniName
-from labtool.spec.networks import IPV4, IPV6
+from labtool.model.plan.cni.pod_network import VXLAN_HEADERS, PodNetwork, Tunnel
+from labtool.model.plan.component_types import CLUSTER, Bind, Component, Port, RunsAs
+from labtool.model.spec.cni_names import CniName
+from labtool.model.spec.networks import IPV4, IPV6
 
 CONFIG = "/api/v1/namespaces/kube-flannel/configmaps/kube-flannel-cfg"
 FLANNEL = PodNetwork(

@@ -6,8 +6,8 @@ labels.
 
 from __future__ import annotations
 
-from labtool.plan.cni.pod_network import PodNetwork
-from labtool.spec.cni_names import CniName
+from labtool.model.plan.cni.pod_network import PodNetwork
+from labtool.model.spec.cni_names import CniName
 
 # A plugin installed by the user annotates Nodes just as the built-in ones do.
 NONE = PodNetwork(name=CniName.NONE.value, checks="no_network", domains=("cilium.io",))

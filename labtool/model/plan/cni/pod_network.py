@@ -6,10 +6,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from labtool.plan.component_types import Component
-from labtool.spec.cni_names import NATIVE_POLICIES
-from labtool.spec.networks import IPV4, IPV6
-from labtool.spec.versions import Versions
+from labtool.model.plan.component_types import Component
+from labtool.model.spec.cni_names import NATIVE_POLICIES
+from labtool.model.spec.networks import IPV4, IPV6
+from labtool.model.spec.versions import Versions
 
 Settings = Mapping[str, Any]
 # Encapsulation overhead: 30 bytes for Ethernet, VXLAN and UDP (RFC 7348, 5), plus 20 or 40 for IP.

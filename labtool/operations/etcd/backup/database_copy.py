@@ -14,9 +14,9 @@ import tempfile
 from pathlib import Path
 
 from labtool.errors import UsageError
-from labtool.etcd.backup import snapshot_check
-from labtool.etcd.backup.snapshot_check import WrongSnapshotError
-from labtool.etcd.executables import Binaries
+from labtool.operations.etcd.backup import snapshot_check
+from labtool.operations.etcd.backup.snapshot_check import WrongSnapshotError
+from labtool.operations.etcd.executables import Binaries
 
 # Magic number, page size and page count in a meta page (bbolt, internal/common/meta.go).
 _META = struct.Struct("<16xI4xI28xQ")

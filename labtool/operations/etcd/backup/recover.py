@@ -2,8 +2,9 @@
 
 Stopped nodes are started first, because their data makes a recovery without loss possible. If there
 is still no quorum, or only a quorum of members that started empty, every member is rebuilt from a
-surviving member's data with the steps in labtool.etcd.backup.restore. The members get new IDs, and
-all old members stop before the first new one starts, so two clusters never run at once.
+surviving member's data with the steps in labtool.operations.etcd.backup.restore. The members get
+new IDs, and all old members stop before the first new one starts, so two clusters never run at
+once.
 
 A survivor keeps only the entries that it knew to be committed. It may hold a write that was
 acknowledged just before the failure without knowing that it was committed, because the leader
@@ -20,12 +21,18 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from labtool.clients.etcd import quorum, standalone, target
+from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
+from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import LabtoolError
-from labtool.etcd import executables, target
-from labtool.etcd.backup import restore_state as plans
-from labtool.etcd.backup import snapshot
-from labtool.etcd.backup.restore import (
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import operations
+from labtool.operations.etcd import executables
+from labtool.operations.etcd.backup import restore_state as plans
+from labtool.operations.etcd.backup import snapshot
+from labtool.operations.etcd.backup.restore import (
     COMPATIBLE_OPERATIONS,
     RestoreResult,
     execute,
@@ -33,15 +40,8 @@ from labtool.etcd.backup.restore import (
     start_nodes,
     with_old_ids,
 )
-from labtool.etcd.backup.restore_steps import RestoreSteps
-from labtool.etcd.health import quorum
-from labtool.etcd.health.observe import ClusterStatus, MemberStatus, inspect_cluster
-from labtool.etcd.target import Target
-from labtool.etcd_client import standalone
-from labtool.machines import Provider
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.state import operations
+from labtool.operations.etcd.backup.restore_steps import RestoreSteps
+from labtool.provision.providers import Provider
 from labtool.wait import poll
 
 # Members that were just started form a quorum within a few elections.

@@ -22,27 +22,32 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from labtool.ansible import inventory
-from labtool.ansible.playbook import Playbook
+from labtool.clients.etcd import quorum, target
+from labtool.clients.etcd.cluster_status import ClusterStatus, inspect_cluster
+from labtool.clients.etcd.target import Target
 from labtool.console import Console
-from labtool.drift.keys import probe_control_plane, read_encryption_configs
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd import executables, target
-from labtool.etcd.backup import database_copy, restore_proof, snapshot_check, snapshot_keys
-from labtool.etcd.backup import restore_state as plans
-from labtool.etcd.backup.restore_state import RestoreState
-from labtool.etcd.backup.restore_steps import RestoreSteps
-from labtool.etcd.health import quorum
-from labtool.etcd.health.observe import ClusterStatus, inspect_cluster
-from labtool.etcd.quantities import format_duration
-from labtool.etcd.target import Target
-from labtool.lab_ops import power
-from labtool.machines import Provider, start_hint
-from labtool.plan.node import ETCD_DATA
-from labtool.plan.restarted import Restarted
-from labtool.plan.topology import Topology
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
+from labtool.model.plan.node import ETCD_DATA
+from labtool.model.plan.restarted import Restarted
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
+from labtool.operations import power
+from labtool.operations.etcd import executables
+from labtool.operations.etcd.backup import (
+    database_copy,
+    restore_proof,
+    snapshot_check,
+    snapshot_keys,
+)
+from labtool.operations.etcd.backup import restore_state as plans
+from labtool.operations.etcd.backup.restore_state import RestoreState
+from labtool.operations.etcd.backup.restore_steps import RestoreSteps
+from labtool.operations.etcd.quantities import format_duration
+from labtool.operations.manual_changes.keys import probe_control_plane, read_encryption_configs
+from labtool.provision.ansible import inventory
+from labtool.provision.ansible.playbook import Playbook
+from labtool.provision.providers import Provider, start_hint
 
 # The prefix of a key that is written just before the restore, and must be gone after it.
 _MARKER = "labtool/restore/"
@@ -291,7 +296,7 @@ def _restart_caching_pods(topology: Topology, progress: Callable[[str], None]) -
     down (client-go, reflector.go). Until then, CoreDNS would not resolve new names.
     """
     # the Kubernetes client is slow to import
-    from labtool.kube import restart_workloads  # noqa: PLC0415
+    from labtool.clients.kube import restart_workloads  # noqa: PLC0415
 
     restart_workloads.restart(topology, progress)
 
@@ -305,7 +310,7 @@ def _start_control_plane(
         Whether the snapshot has other keys or CAs than the lab. The lab then cannot become ready
         until its objects are reapplied, so only the API servers are waited for.
     """
-    from labtool.kube import readiness  # noqa: PLC0415 - the Kubernetes client is slow to import
+    from labtool.clients.kube import readiness  # noqa: PLC0415 - the Kubernetes client is slow to import
 
     topology = steps.topology
     has_new_keys = snapshot_keys.adopt(topology, plans.snapshot_path(topology))
@@ -327,8 +332,8 @@ def _start_control_plane(
 
 def _reapply_objects(topology: Topology, since: Restarted, progress: Callable[[str], None]) -> None:
     """Replace the snapshot's managed objects, Nodes and CAs with those of this lab."""
-    from labtool.kube import readiness, restart_workloads  # noqa: PLC0415 - slow to import
-    from labtool.nodes import node_objects  # noqa: PLC0415 - as above
+    from labtool.clients.kube import readiness, restart_workloads  # noqa: PLC0415 - slow to import
+    from labtool.operations.nodes import node_objects  # noqa: PLC0415 - as above
 
     Playbook("trust", lab.state(topology)).start(overwrite=True).follow(lambda _: None)
     node_objects.delete_unknown_nodes(topology)

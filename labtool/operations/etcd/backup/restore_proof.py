@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from labtool.clients.etcd.cluster_status import ClusterStatus, inspect_cluster
+from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
-from labtool.etcd import maintenance
-from labtool.etcd.backup.restore_state import RestoreState
-from labtool.etcd.backup.restore_steps import RestoreSteps
-from labtool.etcd.health.observe import ClusterStatus, inspect_cluster
-from labtool.etcd.target import Target
-from labtool.plan.node import ETCD_DATA
+from labtool.model.plan.node import ETCD_DATA
+from labtool.operations.etcd import maintenance
+from labtool.operations.etcd.backup.restore_state import RestoreState
+from labtool.operations.etcd.backup.restore_steps import RestoreSteps
 from labtool.wait import poll
 
 READY_SECONDS = 180

@@ -10,10 +10,10 @@ import time
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from labtool.etcd_client.responses import Hash
-from labtool.plan.topology import Topology
-from labtool.state import lab, operations
-from labtool.state.operations import Kind
+from labtool.clients.etcd.responses import Hash
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab, operations
+from labtool.model.state.operations import Kind
 
 # Far more revisions than any store gains after a snapshot, so no client has seen the bumped
 # revision. It is added once more for each restore since the snapshot was taken

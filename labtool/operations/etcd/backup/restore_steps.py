@@ -15,14 +15,14 @@ from pathlib import Path
 
 from labtool import parallel
 from labtool.errors import LabtoolError
-from labtool.etcd import start
-from labtool.etcd.backup.restore_state import RestoreState
-from labtool.machines import Provider, files
-from labtool.plan.components import CONTROL_PLANE
-from labtool.plan.node import ETCD_DATA, PEER_PORT, Node
-from labtool.plan.topology import Topology
-from labtool.restart import pods_and_units
-from labtool.state import lab
+from labtool.model.plan.components import CONTROL_PLANE
+from labtool.model.plan.node import ETCD_DATA, PEER_PORT, Node
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.operations.etcd import start
+from labtool.operations.etcd.backup.restore_state import RestoreState
+from labtool.operations.restart import pods_and_units
+from labtool.provision.providers import Provider, files
 
 # Holds the manifests of stopped static pods. It is next to the directory that the kubelet watches,
 # so that they are easy to find.

@@ -10,16 +10,16 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from labtool.clients.etcd import quorum
+from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
+from labtool.clients.etcd.target import Target
 from labtool.console import Console
-from labtool.drift.keys import probe_control_plane, read_encryption_configs
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd import executables
-from labtool.etcd.backup import snapshot_check, snapshot_keys
-from labtool.etcd.backup.snapshot_check import Comparison, WrongSnapshotError
-from labtool.etcd.health import quorum
-from labtool.etcd.health.observe import ClusterStatus, MemberStatus, inspect_cluster
-from labtool.etcd.quantities import format_duration, format_size
-from labtool.etcd.target import Target
+from labtool.operations.etcd import executables
+from labtool.operations.etcd.backup import snapshot_check, snapshot_keys
+from labtool.operations.etcd.backup.snapshot_check import Comparison, WrongSnapshotError
+from labtool.operations.etcd.quantities import format_duration, format_size
+from labtool.operations.manual_changes.keys import probe_control_plane, read_encryption_configs
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,18 +16,18 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtool import process
-from labtool.artifacts.binaries import local_etcd
+from labtool.clients.etcd import standalone
+from labtool.clients.etcd.client import Client
+from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus
+from labtool.clients.etcd.credentials import Session
+from labtool.clients.etcd.etcd_errors import EtcdError
+from labtool.clients.etcd.responses import Hash
+from labtool.clients.etcd.target import Target
 from labtool.errors import CommandError, LabtoolError
-from labtool.etcd import executables
-from labtool.etcd.executables import Binaries
-from labtool.etcd.health.observe import ClusterStatus, MemberStatus
-from labtool.etcd.quantities import format_size
-from labtool.etcd.target import Target
-from labtool.etcd_client import standalone
-from labtool.etcd_client.client import Client
-from labtool.etcd_client.credentials import Session
-from labtool.etcd_client.etcd_errors import EtcdError
-from labtool.etcd_client.responses import Hash
+from labtool.operations.etcd import executables
+from labtool.operations.etcd.executables import Binaries
+from labtool.operations.etcd.quantities import format_size
+from labtool.provision.artifacts.binaries import local_etcd
 
 # A larger database would take too long for a health check. `labtool etcd snapshot` has no limit.
 MAX_CHECK_BYTES = 128 * 1024**2

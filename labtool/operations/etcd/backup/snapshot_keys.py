@@ -17,12 +17,12 @@ from pathlib import Path
 from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
 
+from labtool.clients.etcd.client import LONG_SECONDS, Client, encode
 from labtool.errors import LabtoolError, UsageError
-from labtool.etcd_client.client import LONG_SECONDS, Client, encode
+from labtool.model.pki import Store, encryption
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
 from labtool.paths import write_private
-from labtool.pki import Store, encryption
-from labtool.plan.topology import Topology
-from labtool.state import lab
 
 # The prefix that the API server writes with the configuration in templates/control_plane.
 _CIPHERTEXT_PREFIX = b"k8s:enc:secretbox:v1:key1:"

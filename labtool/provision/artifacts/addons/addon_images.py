@@ -13,18 +13,18 @@ from dataclasses import asdict
 from pathlib import Path
 
 from labtool import paths
-from labtool.artifacts import missing_parts
-from labtool.artifacts.addons.addon_parts import IMAGES, PARTS, all_parts
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.cache import store
-from labtool.artifacts.cache.store import Entry
-from labtool.artifacts.container_images import imported_images
-from labtool.artifacts.container_images.oci import Layout
-from labtool.artifacts.digests import digest, part_digest, rootfs_entry
-from labtool.artifacts.node import debian
-from labtool.artifacts.node.debian import Rootfs
 from labtool.console import Console
-from labtool.plan.addons import ADD_ONS, AddOn
+from labtool.model.plan.addons import ADD_ONS, AddOn
+from labtool.provision.artifacts import missing_parts
+from labtool.provision.artifacts.addons.addon_parts import IMAGES, PARTS, all_parts
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cache.store import Entry
+from labtool.provision.artifacts.container_images import imported_images
+from labtool.provision.artifacts.container_images.oci import Layout
+from labtool.provision.artifacts.digests import digest, part_digest, rootfs_entry
+from labtool.provision.artifacts.node import debian
+from labtool.provision.artifacts.node.debian import Rootfs
 
 ARCHIVE = "images.tar"
 # Increment when this module produces different output from the same inputs.

@@ -1,7 +1,7 @@
 """Defines the binaries and images of each add-on.
 
-They are built on demand and are not in the node image. As in `labtool.artifacts.binaries.parts`,
-each binary is pinned by a directory of Go modules.
+They are built on demand and are not in the node image. As in
+`labtool.provision.artifacts.binaries.parts`, each binary is pinned by a directory of Go modules.
 
 A part is a group of binaries that are built from one pinned source. `folder` names that directory,
 and `seconds` is its estimated build time on two cores. An image's `files` map each path in the
@@ -10,17 +10,17 @@ image to a part and one of its binaries.
 
 from __future__ import annotations
 
-from labtool.artifacts.binaries.parts import STRIP_LDFLAGS, Binary, Part
-from labtool.artifacts.container_images.images import BUSYBOX, STATIC, Image
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.addons.cloud_controller import CLOUD_CONTROLLER, MANAGER
-from labtool.plan.addons.gateway import GATEWAY
-from labtool.plan.addons.load_balancer import LOAD_BALANCER
-from labtool.plan.addons.metrics import METRICS
-from labtool.plan.addons.monitoring import MONITORING
-from labtool.plan.addons.registry import REGISTRY
-from labtool.plan.addons.storage import STORAGE
-from labtool.plan.addons.tools import TOOLS, YQ_VERSION
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.addons.cloud_controller import CLOUD_CONTROLLER, MANAGER
+from labtool.model.plan.addons.gateway import GATEWAY
+from labtool.model.plan.addons.load_balancer import LOAD_BALANCER
+from labtool.model.plan.addons.metrics import METRICS
+from labtool.model.plan.addons.monitoring import MONITORING
+from labtool.model.plan.addons.registry import REGISTRY
+from labtool.model.plan.addons.storage import STORAGE
+from labtool.model.plan.addons.tools import TOOLS, YQ_VERSION
+from labtool.provision.artifacts.binaries.parts import STRIP_LDFLAGS, Binary, Part
+from labtool.provision.artifacts.container_images.images import BUSYBOX, STATIC, Image
 
 _TRAEFIK = "github.com/traefik/traefik/v3"
 _METALLB = "go.universe.tf/metallb"

@@ -9,7 +9,7 @@ import os
 import time
 from collections.abc import Iterable
 
-from labtool.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.binaries.parts import Part
 
 # The benchmark result and core count of the host on which `Part.seconds` was measured.
 _ADDITIONS = 1_000_000

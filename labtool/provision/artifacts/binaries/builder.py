@@ -15,14 +15,14 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from labtool import paths, process
-from labtool.artifacts.binaries import toolchain
-from labtool.artifacts.binaries.parts import Part
-from labtool.artifacts.cache import store
-from labtool.artifacts.cache.store import Entry, format_duration
-from labtool.artifacts.digests import part_digest
 from labtool.console import Console, Step
 from labtool.errors import ArtifactError, LabtoolError
-from labtool.host import packages
+from labtool.provision.artifacts.binaries import toolchain
+from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cache.store import Entry, format_duration
+from labtool.provision.artifacts.digests import part_digest
+from labtool.provision.host import packages
 
 _ERROR_LINES = 15
 # Inlining and debug information slow the compiler down (docs/speed.md). The binaries are stripped

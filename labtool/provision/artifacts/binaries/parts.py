@@ -1,9 +1,9 @@
 """Defines the parts of a release: groups of binaries that are built from one pinned source.
 
-To bump a version, change it in `labtool.spec.versions` and in the go.mod file that pins it;
-tests/artifacts/binaries/test_parts.py checks that they match. A source that differs between
-releases has one directory per release, such as `artifacts/kubernetes/v1.36`. Releases that use the
-same version of a part share one build.
+To bump a version, change it in `labtool.model.spec.versions` and in the go.mod file that pins it;
+tests/provision/artifacts/binaries/test_parts.py checks that they match. A source that differs
+between releases has one directory per release, such as `artifacts/kubernetes/v1.36`. Releases that
+use the same version of a part share one build.
 
 The field names of `Binary`, `Part` and `NodeFile` are hashed into cache keys.
 """
@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from labtool.spec.versions import RELEASES, Versions, cri_o, pinned
+from labtool.model.spec.versions import RELEASES, Versions, cri_o, pinned
 
 # The default linker flags, which strip symbols and debug information.
 STRIP_LDFLAGS = "-s -w"

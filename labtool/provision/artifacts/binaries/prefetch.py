@@ -19,14 +19,14 @@ from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 from labtool import paths, process
-from labtool.artifacts.binaries.builder import compile_arguments, go_environment
-from labtool.artifacts.binaries.parts import Part
-from labtool.artifacts.cache import store
-from labtool.artifacts.cache.store import Entry
-from labtool.artifacts.node import base_image, debian
 from labtool.console import Step
 from labtool.errors import ArtifactError
-from labtool.host import container_exec, packages, resources
+from labtool.provision.artifacts.binaries.builder import compile_arguments, go_environment
+from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cache.store import Entry
+from labtool.provision.artifacts.node import base_image, debian
+from labtool.provision.host import container_exec, packages, resources
 
 _ERROR_LINES = 15
 _GO_LIST = ("go", "list", "-deps", "-f", "")

@@ -22,13 +22,13 @@ from pathlib import Path, PurePosixPath
 import platformdirs
 
 from labtool import paths
-from labtool.artifacts.cache import store
-from labtool.artifacts.cache.store import Entry
-from labtool.artifacts.container_images.archives import architecture
 from labtool.console import Console, Step
 from labtool.errors import ArtifactError
-from labtool.host import resources
-from labtool.spec import downloads
+from labtool.model.spec import downloads
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cache.store import Entry
+from labtool.provision.artifacts.container_images.archives import architecture
+from labtool.provision.host import resources
 
 _MODULE = "golang.org/toolchain"
 _DEFAULT_PROXY = "https://proxy.golang.org"
@@ -140,7 +140,7 @@ def _with_login(url: str) -> str:
 
 
 def _download(urls: list[str], step: Step) -> Path:
-    from labtool.artifacts.releases import fetch, http_client, obtain  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.releases import fetch, http_client, obtain  # noqa: PLC0415 - slow import
 
     expected = base64.b64decode(_SUMS[_module_version()].removeprefix("h1:")).hex()
     directory = paths.private_dir(obtain.downloads_dir())

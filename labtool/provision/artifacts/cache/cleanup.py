@@ -8,19 +8,19 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
-from labtool.artifacts.addons.addon_parts import all_parts
-from labtool.artifacts.binaries import builder, toolchain
-from labtool.artifacts.binaries.parts import cri_o_part, parts
-from labtool.artifacts.cache import store
-from labtool.artifacts.cni import cni_crds, cni_parts
-from labtool.artifacts.container_images import engine_images as engines
-from labtool.artifacts.container_images import imported_images
-from labtool.artifacts.digests import current_rootfs, node_image_tag, rootfs_entry
-from labtool.artifacts.node import vm_image
-from labtool.artifacts.releases import xterm
 from labtool.console import Console
-from labtool.plan.cni import NETWORKS
-from labtool.spec.versions import RELEASES
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.spec.versions import RELEASES
+from labtool.provision.artifacts.addons.addon_parts import all_parts
+from labtool.provision.artifacts.binaries import builder, toolchain
+from labtool.provision.artifacts.binaries.parts import cri_o_part, parts
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cni import cni_crds, cni_parts
+from labtool.provision.artifacts.container_images import engine_images as engines
+from labtool.provision.artifacts.container_images import imported_images
+from labtool.provision.artifacts.digests import current_rootfs, node_image_tag, rootfs_entry
+from labtool.provision.artifacts.node import vm_image
+from labtool.provision.artifacts.releases import xterm
 
 
 def removable(
@@ -51,7 +51,7 @@ def removable(
         vm_prefixes = tuple(map(vm_image.tag_prefix, known_tags))
         known_tags |= {tag for tag in tags if tag.startswith(vm_prefixes)}
         return sorted([*unused, *leftovers]), sorted(tags - {*kept} - known_tags)
-    from labtool.artifacts.releases import obtain  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.releases import obtain  # noqa: PLC0415 - slow import
 
     leftovers += [obtain.downloads_dir()] if obtain.downloads_dir().exists() else []
     # Rebuilt CNI images may contain newer packages, which changes the node image's tag.

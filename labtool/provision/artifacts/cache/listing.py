@@ -8,17 +8,23 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtool.artifacts.addons.addon_parts import all_parts
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import Part, cri_o_part, parts
-from labtool.artifacts.cni import cni_parts
-from labtool.artifacts.container_images import engine_images as engines
-from labtool.artifacts.container_images import imported_images
-from labtool.artifacts.container_images.archives import architecture
-from labtool.artifacts.container_images.imported_images import ImportedImage
-from labtool.artifacts.digests import ROOTFS, node_digest, node_image_tag, part_digest, rootfs_entry
-from labtool.artifacts.releases import sources
-from labtool.spec.versions import DEFAULT_CNI, Versions
+from labtool.model.spec.versions import DEFAULT_CNI, Versions
+from labtool.provision.artifacts.addons.addon_parts import all_parts
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import Part, cri_o_part, parts
+from labtool.provision.artifacts.cni import cni_parts
+from labtool.provision.artifacts.container_images import engine_images as engines
+from labtool.provision.artifacts.container_images import imported_images
+from labtool.provision.artifacts.container_images.archives import architecture
+from labtool.provision.artifacts.container_images.imported_images import ImportedImage
+from labtool.provision.artifacts.digests import (
+    ROOTFS,
+    node_digest,
+    node_image_tag,
+    part_digest,
+    rootfs_entry,
+)
+from labtool.provision.artifacts.releases import sources
 
 NODE = "node-image"
 # The time to assemble and import the node image on two cores.

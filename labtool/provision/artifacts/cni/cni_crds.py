@@ -7,12 +7,12 @@ from functools import partial
 from pathlib import Path
 
 from labtool import paths
-from labtool.artifacts.cache.store import Entry
 from labtool.console import Console
 from labtool.errors import ArtifactError
-from labtool.plan.cni import NETWORKS
-from labtool.plan.cni.pod_network import Crds, PodNetwork
-from labtool.spec import downloads
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.plan.cni.pod_network import Crds, PodNetwork
+from labtool.model.spec import downloads
+from labtool.provision.artifacts.cache.store import Entry
 
 _FILE = "crds.yaml"
 
@@ -52,7 +52,7 @@ def _entry(name: str, crds: Crds) -> Entry:
 
 
 def _download(crds: Crds, directory: Path) -> dict[str, object]:
-    from labtool.artifacts.releases import obtain  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.releases import obtain  # noqa: PLC0415 - slow import
 
     obtain.download(crds.address, crds.sha256, directory / _FILE)
     return {"released": {crds.address: crds.sha256}}

@@ -1,7 +1,8 @@
 """Builds the images of a CNI plugin on demand.
 
-They are cached like imported images (`labtool.artifacts.container_images.imported_images`), so they
-are included only in the node image of labs that use the plugin.
+They are cached like imported images
+(`labtool.provision.artifacts.container_images.imported_images`), so they are included only in the
+node image of labs that use the plugin.
 
 A part is a group of binaries that are built from one pinned source.
 """
@@ -16,21 +17,21 @@ from dataclasses import asdict, replace
 from pathlib import Path
 
 from labtool import paths
-from labtool.artifacts import missing_parts
-from labtool.artifacts.binaries import builder, prefetch
-from labtool.artifacts.cache import store
-from labtool.artifacts.cache.store import Entry
-from labtool.artifacts.cni.cni_parts import Recipe, recipe_for
-from labtool.artifacts.container_images import archives, imported_images
-from labtool.artifacts.container_images.images import Image, Layer
-from labtool.artifacts.container_images.oci import Layout
-from labtool.artifacts.digests import digest, part_digest, rootfs_entry
-from labtool.artifacts.node import debian
-from labtool.artifacts.node.debian import Rootfs
 from labtool.console import Console
 from labtool.errors import ArtifactError
-from labtool.plan.cni import NETWORKS
-from labtool.spec.versions import Versions
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.spec.versions import Versions
+from labtool.provision.artifacts import missing_parts
+from labtool.provision.artifacts.binaries import builder, prefetch
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cache.store import Entry
+from labtool.provision.artifacts.cni.cni_parts import Recipe, recipe_for
+from labtool.provision.artifacts.container_images import archives, imported_images
+from labtool.provision.artifacts.container_images.images import Image, Layer
+from labtool.provision.artifacts.container_images.oci import Layout
+from labtool.provision.artifacts.digests import digest, part_digest, rootfs_entry
+from labtool.provision.artifacts.node import debian
+from labtool.provision.artifacts.node.debian import Rootfs
 
 # Increment when this module produces different output from the same inputs.
 _RECIPE = 1

@@ -1,6 +1,7 @@
 """Defines the binaries and images of the CNI plugins that labtool builds on demand.
 
-As in `labtool.artifacts.binaries.parts`, each binary is pinned by a directory of Go modules.
+As in `labtool.provision.artifacts.binaries.parts`, each binary is pinned by a directory of Go
+modules.
 
 A part is a group of binaries that are built from one pinned source. `folder` names that directory,
 and `seconds` is its estimated build time on two cores. An image's `files` map each path in the
@@ -11,10 +12,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from labtool.artifacts.binaries.parts import BUILD_DATE, STRIP_LDFLAGS, Binary, Part
-from labtool.artifacts.container_images.images import BUSYBOX, STATIC, Image, Layer
-from labtool.plan.cni.cilium import CILIUM
-from labtool.spec.versions import DEFAULT, RELEASES, Versions
+from labtool.model.plan.cni.cilium import CILIUM
+from labtool.model.spec.versions import DEFAULT, RELEASES, Versions
+from labtool.provision.artifacts.binaries.parts import BUILD_DATE, STRIP_LDFLAGS, Binary, Part
+from labtool.provision.artifacts.container_images.images import BUSYBOX, STATIC, Image, Layer
 
 _CILIUM = "github.com/cilium/cilium"
 

@@ -21,8 +21,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from labtool.artifacts.cache import store
 from labtool.errors import UsageError
+from labtool.provision.artifacts.cache import store
 
 if sys.version_info >= (3, 14):
     from compression import zstd

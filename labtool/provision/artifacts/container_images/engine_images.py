@@ -18,8 +18,8 @@ from typing import IO, TYPE_CHECKING, Any
 
 from labtool import paths
 from labtool.errors import ArtifactError
-from labtool.host import endpoint
-from labtool.host import engine as host_engine
+from labtool.provision.host import endpoint
+from labtool.provision.host import engine as host_engine
 
 if TYPE_CHECKING:
     import docker

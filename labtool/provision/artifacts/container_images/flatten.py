@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from pathlib import Path, PurePosixPath
 from typing import IO
 
-from labtool.artifacts.node.debian import normalize_path
 from labtool.errors import ArtifactError
+from labtool.provision.artifacts.node.debian import normalize_path
 
 _WHITEOUT_PREFIX, _OPAQUE_WHITEOUT = ".wh.", ".wh..wh..opq"
 _ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"

@@ -1,8 +1,8 @@
 """Defines the container images of a release: their upstream names and their content.
 
 Upstream's images are a binary on a minimal Debian or Alpine. These have the same binary on layers
-made from the node's own Debian packages (`labtool.artifacts.node.debian`), so that the node image
-stores each file once. The field names of `Layer` and `Image` are hashed into cache keys.
+made from the node's own Debian packages (`labtool.provision.artifacts.node.debian`), so that the
+node image stores each file once. The field names of `Layer` and `Image` are hashed into cache keys.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from labtool.artifacts.container_images import agnhost_cert
-from labtool.spec.versions import Versions
+from labtool.model.spec.versions import Versions
+from labtool.provision.artifacts.container_images import agnhost_cert
 
 _NETPOL = "registry.k8s.io/networking/kube-network-policies"
 ROOT_PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

@@ -14,17 +14,17 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from labtool.artifacts.cache import store
-from labtool.artifacts.cache.store import MANIFEST, Entry
-from labtool.artifacts.container_images import archives
-from labtool.artifacts.container_images.archives import ArchivedImage
-from labtool.artifacts.container_images.flatten import merge
-from labtool.artifacts.node.debian import normalize_path
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.plan.addons import ADD_ONS, AddOn
-from labtool.plan.cni import NETWORKS
-from labtool.spec.image_names import full_name
+from labtool.model.plan.addons import ADD_ONS, AddOn
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.spec.image_names import full_name
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cache.store import MANIFEST, Entry
+from labtool.provision.artifacts.container_images import archives
+from labtool.provision.artifacts.container_images.archives import ArchivedImage
+from labtool.provision.artifacts.container_images.flatten import merge
+from labtool.provision.artifacts.node.debian import normalize_path
 
 _PREFIX = "image-"
 # The prefix for images that labtool built. With `_PREFIX`, an older labtool that shares the cache

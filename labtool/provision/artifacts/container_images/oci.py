@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from labtool.artifacts.container_images import tar_streams
-from labtool.artifacts.container_images.archives import architecture
-from labtool.artifacts.container_images.images import ROOT_PATH, Image, Layer
-from labtool.artifacts.node.debian import Rootfs
+from labtool.provision.artifacts.container_images import tar_streams
+from labtool.provision.artifacts.container_images.archives import architecture
+from labtool.provision.artifacts.container_images.images import ROOT_PATH, Image, Layer
+from labtool.provision.artifacts.node.debian import Rootfs
 
 _LAYER = "application/vnd.oci.image.layer.v1.tar"
 _CONFIG = "application/vnd.oci.image.config.v1+json"

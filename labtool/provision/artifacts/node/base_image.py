@@ -10,13 +10,13 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-from labtool.artifacts.container_images import engine_images as engines
-from labtool.artifacts.container_images import tar_streams
-from labtool.artifacts.node import debian
-from labtool.controller import image as controller_image
-from labtool.host import engine
-from labtool.plan.host import in_controller
-from labtool.spec import downloads
+from labtool.model.plan.host import in_controller
+from labtool.model.spec import downloads
+from labtool.provision.artifacts.container_images import engine_images as engines
+from labtool.provision.artifacts.container_images import tar_streams
+from labtool.provision.artifacts.node import debian
+from labtool.provision.host import engine
+from labtool.provision.in_container import image as controller_image
 
 VARIABLE = "LABTOOL_BASE_IMAGE"
 _DEFAULT = f"docker.io/library/debian:{debian.SUITE}-slim"

@@ -16,11 +16,11 @@ from functools import partial
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
-from labtool.artifacts.container_images import engine_images as engines
-from labtool.artifacts.container_images import tar_streams
-from labtool.artifacts.container_images.oci import Layout
 from labtool.errors import ArtifactError
-from labtool.host import endpoint
+from labtool.provision.artifacts.container_images import engine_images as engines
+from labtool.provision.artifacts.container_images import tar_streams
+from labtool.provision.artifacts.container_images.oci import Layout
+from labtool.provision.host import endpoint
 
 if TYPE_CHECKING:
     import docker

@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 from labtool import process
-from labtool.artifacts.binaries import local_etcd
+from labtool.provision.artifacts.binaries import local_etcd
 
 # The path in the node image and in the archive for SSH hosts. Every Debian has this directory.
 PATH = "usr/local/share/labtool-etcd-seed.db"

@@ -20,23 +20,23 @@ from typing import IO, cast
 from isal import igzip
 
 from labtool import paths
-from labtool.artifacts.binaries.parts import NodeFile, cri_o_files, cri_o_part, node_files
-from labtool.artifacts.cache import store
-from labtool.artifacts.cache.store import Entry
-from labtool.artifacts.container_images import imported_images, tar_streams
-from labtool.artifacts.container_images.images import Image, images
-from labtool.artifacts.container_images.oci import Layout
-from labtool.artifacts.digests import TEMPLATE, digest, node_digest, rootfs_entry
-from labtool.artifacts.missing_parts import binary_path, build_parts
-from labtool.artifacts.node import debian, empty_snapshot
-from labtool.artifacts.node.debian import Rootfs
-from labtool.artifacts.node.node_layer import templates
 from labtool.console import Console, Step
-from labtool.plan.components import CLUSTER, Role
-from labtool.plan.node import Node
-from labtool.plan.runtimes import CONTAINERD, CRI_O, Runtime
-from labtool.plan.topology import Topology
-from labtool.spec.versions import Versions
+from labtool.model.plan.components import CLUSTER, Role
+from labtool.model.plan.node import Node
+from labtool.model.plan.runtimes import CONTAINERD, CRI_O, Runtime
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.versions import Versions
+from labtool.provision.artifacts.binaries.parts import NodeFile, cri_o_files, cri_o_part, node_files
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cache.store import Entry
+from labtool.provision.artifacts.container_images import imported_images, tar_streams
+from labtool.provision.artifacts.container_images.images import Image, images
+from labtool.provision.artifacts.container_images.oci import Layout
+from labtool.provision.artifacts.digests import TEMPLATE, digest, node_digest, rootfs_entry
+from labtool.provision.artifacts.missing_parts import binary_path, build_parts
+from labtool.provision.artifacts.node import debian, empty_snapshot
+from labtool.provision.artifacts.node.debian import Rootfs
+from labtool.provision.artifacts.node.node_layer import templates
 
 ARCHIVE = "bundle.tar.gz"
 IMAGES = "var/lib/labtool/images.tar"

@@ -9,18 +9,18 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from labtool import paths
-from labtool.artifacts.container_images import engine_images as engines
-from labtool.artifacts.container_images import imported_images
-from labtool.artifacts.container_images.engine_images import LABEL
-from labtool.artifacts.container_images.images import ROOT_PATH, images
-from labtool.artifacts.container_images.oci import Layout
-from labtool.artifacts.digests import node_image_tag
-from labtool.artifacts.node import containerd_root, empty_snapshot, node_layer
-from labtool.artifacts.node.debian import Rootfs
-from labtool.artifacts.node.node_layer import NodeLayer
 from labtool.console import Console, Step
 from labtool.errors import ArtifactError
-from labtool.spec.versions import Versions
+from labtool.model.spec.versions import Versions
+from labtool.provision.artifacts.container_images import engine_images as engines
+from labtool.provision.artifacts.container_images import imported_images
+from labtool.provision.artifacts.container_images.engine_images import LABEL
+from labtool.provision.artifacts.container_images.images import ROOT_PATH, images
+from labtool.provision.artifacts.container_images.oci import Layout
+from labtool.provision.artifacts.digests import node_image_tag
+from labtool.provision.artifacts.node import containerd_root, empty_snapshot, node_layer
+from labtool.provision.artifacts.node.debian import Rootfs
+from labtool.provision.artifacts.node.node_layer import NodeLayer
 
 if TYPE_CHECKING:
     from collections.abc import Callable

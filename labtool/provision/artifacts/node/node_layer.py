@@ -14,13 +14,13 @@ from typing import IO
 import jinja2
 
 from labtool import paths
-from labtool.artifacts.binaries.parts import node_files
-from labtool.artifacts.container_images import archives, tar_streams
-from labtool.artifacts.container_images.oci import Layout
-from labtool.artifacts.digests import TEMPLATE, tree
-from labtool.artifacts.node import containerd_root
-from labtool.artifacts.node.debian import normalize_path
-from labtool.spec.versions import Versions
+from labtool.model.spec.versions import Versions
+from labtool.provision.artifacts.binaries.parts import node_files
+from labtool.provision.artifacts.container_images import archives, tar_streams
+from labtool.provision.artifacts.container_images.oci import Layout
+from labtool.provision.artifacts.digests import TEMPLATE, tree
+from labtool.provision.artifacts.node import containerd_root
+from labtool.provision.artifacts.node.debian import normalize_path
 
 # The directory with the unpacked pod images, which all nodes share.
 SHARED_CONTAINERD_ROOT = "opt/labtool/containerd"

@@ -12,13 +12,13 @@ import uuid
 from pathlib import Path
 
 from labtool import paths
-from labtool.artifacts.cache import store
-from labtool.artifacts.container_images import engine_images as engines
-from labtool.artifacts.digests import digest, tree
-from labtool.artifacts.node import base_image, debian
 from labtool.console import Console, Step
 from labtool.errors import ArtifactError
-from labtool.host import container_exec
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.container_images import engine_images as engines
+from labtool.provision.artifacts.digests import digest, tree
+from labtool.provision.artifacts.node import base_image, debian
+from labtool.provision.host import container_exec
 
 REPOSITORY = "labtool/vm"
 TEMPLATE = "vm_image"

@@ -16,13 +16,19 @@ from dataclasses import dataclass
 import httpx2
 
 from labtool import parallel
-from labtool.artifacts.addons.addon_parts import all_parts
-from labtool.artifacts.binaries.parts import cri_o_part, parts
-from labtool.artifacts.releases import checksums, http_client, reachability, registry, sources
-from labtool.artifacts.releases.sources import ARCHITECTURES, Source
 from labtool.errors import ArtifactError
-from labtool.spec import downloads
-from labtool.spec.versions import Versions
+from labtool.model.spec import downloads
+from labtool.model.spec.versions import Versions
+from labtool.provision.artifacts.addons.addon_parts import all_parts
+from labtool.provision.artifacts.binaries.parts import cri_o_part, parts
+from labtool.provision.artifacts.releases import (
+    checksums,
+    http_client,
+    reachability,
+    registry,
+    sources,
+)
+from labtool.provision.artifacts.releases.sources import ARCHITECTURES, Source
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,13 +16,13 @@ from functools import cache
 import httpx2
 
 from labtool import parallel
-from labtool.artifacts.binaries.parts import Part
-from labtool.artifacts.container_images.archives import architecture
-from labtool.artifacts.releases import fetch, http_client, reachability, sources
-from labtool.artifacts.releases.sources import Source
 from labtool.errors import ArtifactError
-from labtool.spec import downloads
-from labtool.spec.downloads import Downloads
+from labtool.model.spec import downloads
+from labtool.model.spec.downloads import Downloads
+from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.container_images.archives import architecture
+from labtool.provision.artifacts.releases import fetch, http_client, reachability, sources
+from labtool.provision.artifacts.releases.sources import Source
 
 _DIGEST = re.compile("[0-9a-f]{64}")
 _MAX_BYTES = 1 << 20

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import httpx2
 
-from labtool.artifacts.cache.store import file_sha256, format_duration
-from labtool.artifacts.releases.http_client import explain, redact
 from labtool.errors import ArtifactError
+from labtool.provision.artifacts.cache.store import file_sha256, format_duration
+from labtool.provision.artifacts.releases.http_client import explain, redact
 
 # The delays after consecutive attempts that received no data. Any progress resets the sequence.
 RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)

@@ -18,19 +18,25 @@ from pathlib import Path
 import httpx2
 
 from labtool import paths
-from labtool.artifacts.binaries.parts import Part
-from labtool.artifacts.cache import store
-from labtool.artifacts.cache.store import Entry
-from labtool.artifacts.container_images.archives import architecture
-from labtool.artifacts.releases import checksums, http_client, reachability, sources, unpack
-from labtool.artifacts.releases.failures import RETRY
-from labtool.artifacts.releases.fetch import Fetcher, Meter
-from labtool.artifacts.releases.registry import Registry
-from labtool.artifacts.releases.sources import Source
 from labtool.console import Step
 from labtool.errors import ArtifactError
-from labtool.spec import downloads
-from labtool.spec.downloads import Downloads
+from labtool.model.spec import downloads
+from labtool.model.spec.downloads import Downloads
+from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cache.store import Entry
+from labtool.provision.artifacts.container_images.archives import architecture
+from labtool.provision.artifacts.releases import (
+    checksums,
+    http_client,
+    reachability,
+    sources,
+    unpack,
+)
+from labtool.provision.artifacts.releases.failures import RETRY
+from labtool.provision.artifacts.releases.fetch import Fetcher, Meter
+from labtool.provision.artifacts.releases.registry import Registry
+from labtool.provision.artifacts.releases.sources import Source
 
 # How long to wait for canceled downloads. They stop at their next chunk; a stalled one is
 # abandoned.

@@ -14,10 +14,10 @@ from http import HTTPStatus
 
 import httpx2
 
-from labtool.artifacts.releases import fetch, http_client, registry
-from labtool.artifacts.releases.sources import Source
-from labtool.spec import downloads
-from labtool.spec.downloads import Downloads
+from labtool.model.spec import downloads
+from labtool.model.spec.downloads import Downloads
+from labtool.provision.artifacts.releases import fetch, http_client, registry
+from labtool.provision.artifacts.releases.sources import Source
 
 # One deadline for all hosts, because a DNS lookup can outlast the connection timeout. It is
 # generous, because a source build takes minutes. Without a network, requests usually fail at once.

@@ -11,9 +11,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from labtool.artifacts.releases.fetch import Fetcher
 from labtool.errors import ArtifactError
-from labtool.spec.downloads import Downloads
+from labtool.model.spec.downloads import Downloads
+from labtool.provision.artifacts.releases.fetch import Fetcher
 
 _INDEXES = (
     "application/vnd.oci.image.index.v1+json",

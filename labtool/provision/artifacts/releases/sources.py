@@ -14,8 +14,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labtool import paths
-from labtool.artifacts.binaries.parts import Part
-from labtool.artifacts.container_images.archives import architecture
+from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.container_images.archives import architecture
 
 TABLE = Path(__file__).with_name("digests.tsv")
 ARCHITECTURES = ("amd64", "arm64")

@@ -7,8 +7,8 @@ import tarfile
 from collections.abc import Mapping
 from pathlib import Path
 
-from labtool.artifacts.node.debian import normalize_path
 from labtool.errors import ArtifactError
+from labtool.provision.artifacts.node.debian import normalize_path
 
 
 def extract(file: Path, wanted: Mapping[str, str], directory: Path) -> set[str]:

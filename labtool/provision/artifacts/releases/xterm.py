@@ -7,9 +7,9 @@ import shutil
 from pathlib import Path
 
 from labtool import paths
-from labtool.artifacts.cache.store import Entry
-from labtool.artifacts.releases.xterm_download import PACKAGES, download
 from labtool.console import Console
+from labtool.provision.artifacts.cache.store import Entry
+from labtool.provision.artifacts.releases.xterm_download import PACKAGES, download
 
 ENTRY = Entry("xterm", PACKAGES["xterm"][0], hashlib.sha256(repr(PACKAGES).encode()).hexdigest())
 

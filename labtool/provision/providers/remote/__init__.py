@@ -12,8 +12,8 @@ connection.py         runs commands and uploads files
 sftp.py               opens an SFTP session over an ssh process
 tunnel.py             forwards HTTPS requests through SSH
 without_greeting.py   strips login banners from a command's output
-probe.py              runs on a host and prints facts about it
-facts.py              parses those facts and runs the preflight checks
+facts.py              gathers facts about the hosts
+host_checks.py        checks that a lab can be created on them
 conflicts.py          detects existing software that a lab would overwrite
 claims.py             detects hosts that belong to another user's lab of the same name
 ssh_topology.py       plans a lab's topology from the hosts

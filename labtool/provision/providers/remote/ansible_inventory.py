@@ -16,11 +16,11 @@ from pathlib import Path
 from typing import Any
 
 from labtool.errors import SpecError, UsageError
-from labtool.machines.remote.groups import ROLE_VARIABLES, Groups
-from labtool.spec.text_file import TextFile
+from labtool.model.spec.text_file import TextFile
+from labtool.provision.providers.remote.groups import ROLE_VARIABLES, Groups
 
 # Never import this module here: Ansible loads slowly, and exits if the locale is unsupported.
-_READER = "labtool.machines.remote.inventory_reader"
+_READER = "labtool.provision.providers.remote.inventory_reader"
 _DEFAULT_HINT = (
     "ansible-inventory -i {path} --graph --vars shows how Ansible reads it; "
     "docs/ssh.md has an example"

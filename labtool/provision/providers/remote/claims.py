@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from labtool.errors import PreflightError
-from labtool.machines.remote.facts import InspectedHost
+from labtool.provision.providers.remote.facts import InspectedHost
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----", re.DOTALL)
 

@@ -1,15 +1,15 @@
 """Detects existing clusters and software on a host that a lab would overwrite.
 
 This is one of the preflight checks that `labtool create` runs on SSH hosts. It works on the facts
-that probe.py collected, and changes nothing.
+that host_probe.py collected, and changes nothing.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from labtool.machines.remote.facts import Facts
-from labtool.plan.components import CLUSTER, Role
+from labtool.model.plan.components import CLUSTER, Role
+from labtool.provision.providers.remote.facts import Facts
 
 # The commands that remove cluster data which `kubeadm reset` leaves behind.
 _RESET_COMMANDS = {

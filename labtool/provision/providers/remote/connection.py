@@ -188,7 +188,7 @@ class Connection:
         self, source: IO[bytes], partial: str, sent: int, on_bytes: Callable[[int], None]
     ) -> None:
         # Importing paramiko takes a tenth of a second, which other commands should not pay.
-        from labtool.machines.remote import sftp  # noqa: PLC0415
+        from labtool.provision.providers.remote import sftp  # noqa: PLC0415
 
         server = shlex.join([*self._root_prefix(), _SFTP_SERVER])
         try:

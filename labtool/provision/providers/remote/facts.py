@@ -12,12 +12,11 @@ from functools import cache
 from typing import Any
 
 from labtool.errors import PreflightError, ProviderError
-from labtool.host.kernel import KernelFacts, proxy_facts
-from labtool.machines.remote import probe
-from labtool.machines.remote.connection import Connection
-from labtool.machines.remote.hosts import RemoteHost
-from labtool.node_scripts import loader
+from labtool.node_scripts import host_probe, loader
 from labtool.parallel import each
+from labtool.provision.host.kernel import KernelFacts, proxy_facts
+from labtool.provision.providers.remote.connection import Connection
+from labtool.provision.providers.remote.hosts import RemoteHost
 
 # Name prefixes of the interfaces that belong to containers, virtual machines or pod networks.
 _VIRTUAL_PREFIXES = (
@@ -181,7 +180,7 @@ def _run_probe(connection: Connection) -> Facts:
     probe_started = time.time()
     # The extra time that `sudo true` took, compared with the plain command before it.
     sudo_delay = max(probe_started - logged_in - (logged_in - started), 0) if sudo else 0
-    script = loader.program(probe.collect).encode()
+    script = loader.program(host_probe.collect).encode()
     if sudo:
         result = connection.run(["python3", "-"], script)
     else:

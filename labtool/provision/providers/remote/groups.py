@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from labtool.errors import UsageError
-from labtool.plan.component_types import Role
+from labtool.model.plan.component_types import Role
 
 Members = dict[Role, list[str]]
 

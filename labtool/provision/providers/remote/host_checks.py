@@ -9,10 +9,10 @@ import itertools
 import platform
 from collections.abc import Sequence
 
-from labtool.machines.remote import conflicts
-from labtool.machines.remote.facts import Facts, InspectedHost
-from labtool.plan.components import CLUSTER, Role
-from labtool.spec import names
+from labtool.model.plan.components import CLUSTER, Role
+from labtool.model.spec import names
+from labtool.provision.providers.remote import conflicts
+from labtool.provision.providers.remote.facts import Facts, InspectedHost
 
 # The supported distributions, by their ID in /etc/os-release.
 SYSTEMS = ("debian", "ubuntu")

@@ -7,15 +7,20 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtool.errors import UsageError
-from labtool.machines.remote import ansible_inventory, cluster_variables, layout, ssh_config
-from labtool.machines.remote.ansible_inventory import Host
-from labtool.machines.remote.groups import Groups
-from labtool.machines.remote.layout import Layout
-from labtool.plan.components import Role
-from labtool.plan.topology import Topology
-from labtool.spec.lab_spec import LabSpec
-from labtool.spec.topology_name import ETCD_MAX, MASTERS_MAX, NODES_MAX
-from labtool.state import lab
+from labtool.model.plan.components import Role
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.topology_name import ETCD_MAX, MASTERS_MAX, NODES_MAX
+from labtool.model.state import lab
+from labtool.provision.providers.remote import (
+    ansible_inventory,
+    cluster_variables,
+    layout,
+    ssh_config,
+)
+from labtool.provision.providers.remote.ansible_inventory import Host
+from labtool.provision.providers.remote.groups import Groups
+from labtool.provision.providers.remote.layout import Layout
 
 # Far more hosts than a lab can use. Smaller inventories get the detailed `_size_problems`.
 _READ_LIMIT = 500

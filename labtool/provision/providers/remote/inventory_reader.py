@@ -1,6 +1,6 @@
 """Loads an inventory with Ansible and prints it as JSON. `ansible_inventory` runs this script.
 
-python -P -m labtool.machines.remote.inventory_reader FILE < ARGUMENTS_OF_READ.json
+python -P -m labtool.provision.providers.remote.inventory_reader FILE < ARGUMENTS_OF_READ.json
 """
 
 from __future__ import annotations
@@ -27,11 +27,11 @@ from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
 
 from labtool.errors import UsageError
-from labtool.machines.remote import host_ranges
-from labtool.machines.remote.groups import STANDARD, Groups
-from labtool.plan.component_types import Role
-from labtool.spec.text_file import TextFile
-from labtool.spec.topology_name import NODES_MAX
+from labtool.model.plan.component_types import Role
+from labtool.model.spec.text_file import TextFile
+from labtool.model.spec.topology_name import NODES_MAX
+from labtool.provision.providers.remote import host_ranges
+from labtool.provision.providers.remote.groups import STANDARD, Groups
 
 # The settings of Ansible's ssh connection, in command-line order. ssh uses the first value it sees.
 _SETTINGS = {"port": "Port", "private_key_file": "IdentityFile", "remote_user": "User"}

@@ -11,11 +11,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from labtool.errors import UsageError
-from labtool.machines.remote.groups import ROLE_VARIABLES, Groups, describe_unused, standard_roles
-from labtool.plan.component_types import Role
-from labtool.plan.node import ROLE_LAYOUT
-from labtool.plan.topology import Topology
-from labtool.spec.topology_name import quorum_arithmetic
+from labtool.model.plan.component_types import Role
+from labtool.model.plan.node import ROLE_LAYOUT
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.topology_name import quorum_arithmetic
+from labtool.provision.providers.remote.groups import (
+    ROLE_VARIABLES,
+    Groups,
+    describe_unused,
+    standard_roles,
+)
 
 # The host variables that a layout depends on.
 VARIABLES = ("ansible_host", "node_address", "node_name", "ip", *ROLE_VARIABLES)

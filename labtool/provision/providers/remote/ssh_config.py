@@ -11,7 +11,7 @@ import subprocess
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from labtool.machines.remote.ansible_inventory import Host
+from labtool.provision.providers.remote.ansible_inventory import Host
 
 _DEFAULT_CONFIGS = (Path("~/.ssh/config"), Path("/etc/ssh/ssh_config"))
 _ALWAYS_COPIED = {"hostname", "user", "port"}

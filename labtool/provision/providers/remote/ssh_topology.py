@@ -8,15 +8,15 @@ import urllib.parse
 from collections.abc import Sequence
 
 from labtool.errors import PreflightError
-from labtool.machines.remote.facts import InspectedHost, network_of
-from labtool.machines.remote.hosts import needs_node_proxy
-from labtool.plan.components import CLUSTER, NODE_PROXY, Role
-from labtool.plan.node import API_PORT, NODE_PROXY_ENDPOINT, Node
-from labtool.plan.planning import api_sans
-from labtool.plan.topology import Topology, with_initial_cluster
-from labtool.spec import networks
-from labtool.spec.lab_spec import LabSpec
-from labtool.spec.versions import release
+from labtool.model.plan.components import CLUSTER, NODE_PROXY, Role
+from labtool.model.plan.node import API_PORT, NODE_PROXY_ENDPOINT, Node
+from labtool.model.plan.planning import api_sans
+from labtool.model.plan.topology import Topology, with_initial_cluster
+from labtool.model.spec import networks
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.versions import release
+from labtool.provision.providers.remote.facts import InspectedHost, network_of
+from labtool.provision.providers.remote.hosts import needs_node_proxy
 
 _CONNECT_SECONDS = 5
 

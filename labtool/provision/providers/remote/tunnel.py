@@ -10,9 +10,9 @@ import ssl
 import httpx2
 
 from labtool.errors import ProviderError
-from labtool.machines.remote.connection import Connection
-from labtool.plan.topology import Topology
-from labtool.state import lab
+from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
+from labtool.provision.providers.remote.connection import Connection
 
 
 def transport(topology: Topology, url: str, context: ssl.SSLContext | None) -> Tunnel | None:

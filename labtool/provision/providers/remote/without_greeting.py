@@ -1,6 +1,6 @@
 """Runs an ssh command and strips whatever the login shell prints before its output.
 
-    python -P -m labtool.machines.remote.without_greeting ssh ... "echo MARK; COMMAND"
+    python -P -m labtool.provision.providers.remote.without_greeting ssh ... "echo MARK; COMMAND"
 
 Otherwise, a greeting from .bashrc would corrupt an archive that is streamed over SSH.
 """
@@ -12,7 +12,7 @@ import sys
 from io import BufferedReader
 from typing import cast
 
-from labtool.machines.remote.connection import START_MARKER
+from labtool.provision.providers.remote.connection import START_MARKER
 
 
 def main(argv: list[str]) -> int:

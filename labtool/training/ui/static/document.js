@@ -1,4 +1,4 @@
-// Draws a page of a course from the tree that labtool/ui/document.py has sanitized.
+// Draws a page of a course from the tree that labtool/training/ui/document.py has sanitized.
 import { button, copy, h } from "./dom.js";
 import { t } from "./i18n.js";
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from labtool.artifacts.binaries import build_time
-from labtool.artifacts.binaries.build_time import BuildTime
-from labtool.artifacts.binaries.parts import parts
-from labtool.spec.versions import Versions
+from labtool.model.spec.versions import Versions
+from labtool.provision.artifacts.binaries import build_time
+from labtool.provision.artifacts.binaries.build_time import BuildTime
+from labtool.provision.artifacts.binaries.parts import parts
 
 
 def test_build_estimate_doubles_on_host_half_as_fast(

@@ -11,16 +11,17 @@ from pathlib import Path
 
 import pytest
 
-from labtool import artifacts, cli
-from labtool.artifacts import missing_parts
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import Binary, Part, parts
-from labtool.artifacts.cache import store
-from labtool.artifacts.digests import rootfs_entry
-from labtool.artifacts.node import debian
+from labtool import cli
 from labtool.console import Console
 from labtool.errors import ArtifactError
-from labtool.spec.versions import Versions
+from labtool.model.spec.versions import Versions
+from labtool.provision import artifacts
+from labtool.provision.artifacts import missing_parts
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import Binary, Part, parts
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.digests import rootfs_entry
+from labtool.provision.artifacts.node import debian
 
 QUIET = Console(quiet=True)
 FakeGo = Callable[..., None]

@@ -7,13 +7,13 @@ import re
 import pytest
 
 from labtool import paths
-from labtool.artifacts.addons import addon_parts
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import KUBE, Part, node_files, parts
-from labtool.artifacts.cni import cni_parts
-from labtool.artifacts.container_images.images import images
-from labtool.artifacts.node.debian import PACKAGES
-from labtool.spec.versions import DEFAULT, RELEASES, Versions
+from labtool.model.spec.versions import DEFAULT, RELEASES, Versions
+from labtool.provision.artifacts.addons import addon_parts
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import KUBE, Part, node_files, parts
+from labtool.provision.artifacts.cni import cni_parts
+from labtool.provision.artifacts.container_images.images import images
+from labtool.provision.artifacts.node.debian import PACKAGES
 
 PARTS = parts(RELEASES[DEFAULT])
 # The parts that are built on demand.

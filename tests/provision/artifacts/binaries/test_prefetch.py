@@ -12,17 +12,17 @@ from pathlib import Path
 
 import pytest
 
-from labtool.artifacts.binaries import builder, prefetch
-from labtool.artifacts.binaries.parts import parts
-from labtool.artifacts.cache import store
-from labtool.artifacts.cache.store import Entry
-from labtool.artifacts.node import base_image
 from labtool.console import Console
 from labtool.errors import ArtifactError, PreflightError
-from labtool.host import resources
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.versions import Versions
 from labtool.preflight import host_setup
-from labtool.spec.lab_spec import LabSpec
-from labtool.spec.versions import Versions
+from labtool.provision.artifacts.binaries import builder, prefetch
+from labtool.provision.artifacts.binaries.parts import parts
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cache.store import Entry
+from labtool.provision.artifacts.node import base_image
+from labtool.provision.host import resources
 from labtool.wait import poll
 
 QUIET = Console(quiet=True)

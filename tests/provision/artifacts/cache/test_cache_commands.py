@@ -11,20 +11,21 @@ from typing import NoReturn
 import pytest
 from click.testing import CliRunner
 
-from labtool import artifacts, cli, paths
-from labtool.artifacts import missing_parts
-from labtool.artifacts.addons import addon_images
-from labtool.artifacts.addons.addon_parts import all_parts
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import parts
-from labtool.artifacts.cache import store
-from labtool.artifacts.cni import cni_images, cni_parts
-from labtool.artifacts.digests import rootfs_entry
-from labtool.commands.artifacts import command
+from labtool import cli, paths
+from labtool.cli.commands.artifacts import command
 from labtool.console import Console
 from labtool.errors import ArtifactError, LabtoolError, UsageError
-from labtool.spec.addon_names import PRESETS
-from labtool.spec.versions import DEFAULT_CNI, Versions
+from labtool.model.spec.addon_names import PRESETS
+from labtool.model.spec.versions import DEFAULT_CNI, Versions
+from labtool.provision import artifacts
+from labtool.provision.artifacts import missing_parts
+from labtool.provision.artifacts.addons import addon_images
+from labtool.provision.artifacts.addons.addon_parts import all_parts
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import parts
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cni import cni_images, cni_parts
+from labtool.provision.artifacts.digests import rootfs_entry
 
 
 @pytest.fixture

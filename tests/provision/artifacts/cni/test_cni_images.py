@@ -12,19 +12,19 @@ from pathlib import Path
 
 import pytest
 
-from labtool.artifacts import digests, missing_parts
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import Binary, Part
-from labtool.artifacts.cache import store
-from labtool.artifacts.cni import cni_images
-from labtool.artifacts.cni.cni_parts import Recipe, recipe_for
-from labtool.artifacts.container_images import imported_images
-from labtool.artifacts.container_images.images import STATIC, Image, Layer
-from labtool.artifacts.node.debian import Rootfs
 from labtool.console import Console
 from labtool.errors import ArtifactError
-from labtool.plan.cni import NETWORKS
-from labtool.spec.versions import DEFAULT, RELEASES, Versions
+from labtool.model.plan.cni import NETWORKS
+from labtool.model.spec.versions import DEFAULT, RELEASES, Versions
+from labtool.provision.artifacts import digests, missing_parts
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import Binary, Part
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cni import cni_images
+from labtool.provision.artifacts.cni.cni_parts import Recipe, recipe_for
+from labtool.provision.artifacts.container_images import imported_images
+from labtool.provision.artifacts.container_images.images import STATIC, Image, Layer
+from labtool.provision.artifacts.node.debian import Rootfs
 
 QUIET = Console(quiet=True)
 NAME = "quay.io/cilium/cilium:v0"

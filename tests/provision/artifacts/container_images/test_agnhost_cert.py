@@ -5,7 +5,7 @@ from __future__ import annotations
 import ssl
 from pathlib import Path
 
-from labtool.artifacts.container_images import agnhost_cert
+from labtool.provision.artifacts.container_images import agnhost_cert
 
 
 def test_agnhost_key_pair_is_valid_and_deterministic(tmp_path: Path) -> None:

@@ -14,10 +14,10 @@ from typing import Any
 
 import pytest
 
-from labtool.artifacts.container_images import archives
-from labtool.artifacts.container_images.archives import ArchivedImage
 from labtool.errors import UsageError
-from labtool.spec.image_names import full_name
+from labtool.model.spec.image_names import full_name
+from labtool.provision.artifacts.container_images import archives
+from labtool.provision.artifacts.container_images.archives import ArchivedImage
 
 ID = "a" * 64
 

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from labtool.artifacts.container_images import engine_images
 from labtool.errors import ArtifactError
-from labtool.host.engine import api_version
+from labtool.provision.artifacts.container_images import engine_images
+from labtool.provision.host.engine import api_version
 
 PRESENT = "labtool/node:there"
 
@@ -80,7 +80,7 @@ def test_image_exists_check_raises_if_docker_daemon_is_unreachable(
 
 def test_importing_artifacts_package_loads_no_slow_dependencies() -> None:
     """If everything is cached, `create` needs neither the Docker SDK nor filelock's asyncio."""
-    code = "import sys, labtool.artifacts; print(*sys.modules)"
+    code = "import sys, labtool.provision.artifacts; print(*sys.modules)"
     loaded = subprocess.run(
         [sys.executable, "-c", code], capture_output=True, text=True, check=True
     ).stdout.split()

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from labtool.artifacts.container_images.flatten import merge
 from labtool.errors import ArtifactError
+from labtool.provision.artifacts.container_images.flatten import merge
 
 # File content by path. `-> x` is a symlink, `= x` is a hard link, and a directory ends in `/`.
 Files = dict[str, str]

@@ -12,16 +12,17 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from labtool import artifacts, paths
-from labtool.artifacts import digests, missing_parts
-from labtool.artifacts.container_images import archives, engine_images, imported_images
-from labtool.artifacts.container_images.archives import architecture
-from labtool.artifacts.container_images.oci import Layout
-from labtool.artifacts.node.debian import Rootfs
-from labtool.commands.artifacts import command
+from labtool import paths
+from labtool.cli.commands.artifacts import command
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.spec.versions import Versions
+from labtool.model.spec.versions import Versions
+from labtool.provision import artifacts
+from labtool.provision.artifacts import digests, missing_parts
+from labtool.provision.artifacts.container_images import archives, engine_images, imported_images
+from labtool.provision.artifacts.container_images.archives import architecture
+from labtool.provision.artifacts.container_images.oci import Layout
+from labtool.provision.artifacts.node.debian import Rootfs
 
 CALICO = "quay.io/calico"
 

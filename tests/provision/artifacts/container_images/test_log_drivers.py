@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from second_engine import isolated_dockerd, needs_dockerd, running, socket_dir  # noqa: F401 - fixtures
 
-from labtool.artifacts.container_images import engine_images
+from labtool.provision.artifacts.container_images import engine_images
 
 
 def script(text: str) -> bytes:

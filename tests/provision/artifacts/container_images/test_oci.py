@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from labtool.artifacts.container_images.images import BUSYBOX, STATIC, Image, Layer
-from labtool.artifacts.container_images.oci import Layout
-from labtool.artifacts.node.debian import Rootfs
+from labtool.provision.artifacts.container_images.images import BUSYBOX, STATIC, Image, Layer
+from labtool.provision.artifacts.container_images.oci import Layout
+from labtool.provision.artifacts.node.debian import Rootfs
 
 NET = Layer("net", packages=("iptables",))
 IMAGES = (

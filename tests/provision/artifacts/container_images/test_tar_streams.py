@@ -8,8 +8,8 @@ import tarfile
 
 import pytest
 
-from labtool.artifacts.container_images import tar_streams
-from labtool.artifacts.node import containerd_root
+from labtool.provision.artifacts.container_images import tar_streams
+from labtool.provision.artifacts.node import containerd_root
 
 
 @pytest.mark.parametrize("seed", range(20))

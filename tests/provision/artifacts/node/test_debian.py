@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from labtool import process
-from labtool.artifacts.node import debian
-from labtool.artifacts.node.debian import Rootfs, debian_sources
 from labtool.errors import ArtifactError
+from labtool.provision.artifacts.node import debian
+from labtool.provision.artifacts.node.debian import Rootfs, debian_sources
 
 
 def test_debian_package_closure_resolves_provides_and_skips_config_only_packages(

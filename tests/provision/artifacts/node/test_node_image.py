@@ -14,12 +14,12 @@ from typing import IO
 
 import pytest
 
-from labtool.artifacts.container_images.engine_images import piped
-from labtool.artifacts.container_images.oci import Layout
-from labtool.artifacts.container_images.tar_streams import Readable
-from labtool.artifacts.node import containerd_root, empty_snapshot, node_layer
-from labtool.artifacts.node.debian import Rootfs
-from labtool.spec.versions import Versions
+from labtool.model.spec.versions import Versions
+from labtool.provision.artifacts.container_images.engine_images import piped
+from labtool.provision.artifacts.container_images.oci import Layout
+from labtool.provision.artifacts.container_images.tar_streams import Readable
+from labtool.provision.artifacts.node import containerd_root, empty_snapshot, node_layer
+from labtool.provision.artifacts.node.debian import Rootfs
 
 BIG = "xt" * 4000
 

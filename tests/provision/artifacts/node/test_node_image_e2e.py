@@ -9,17 +9,17 @@ from collections.abc import Iterator
 import pace
 import pytest
 
-from labtool.artifacts.binaries.parts import node_files
-from labtool.artifacts.container_images.images import images
 from labtool.console import Console
-from labtool.host import host_facts
-from labtool.machines.docker import DockerProvider
-from labtool.plan import planning
-from labtool.plan.node import Node
-from labtool.plan.topology import Topology
-from labtool.spec import lab_yaml
-from labtool.spec.versions import DEFAULT, RELEASES
-from labtool.state import lab
+from labtool.model.plan import planning
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml
+from labtool.model.spec.versions import DEFAULT, RELEASES
+from labtool.model.state import lab
+from labtool.provision.artifacts.binaries.parts import node_files
+from labtool.provision.artifacts.container_images.images import images
+from labtool.provision.host import host_facts
+from labtool.provision.providers.docker import DockerProvider
 
 pytestmark = [pytest.mark.e2e, pytest.mark.images]
 

@@ -19,10 +19,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-from labtool.artifacts.binaries.parts import Part
-from labtool.artifacts.container_images.archives import architecture
-from labtool.artifacts.releases import checksums, fetch, reachability, sources
-from labtool.artifacts.releases.sources import Source
+from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.container_images.archives import architecture
+from labtool.provision.artifacts.releases import checksums, fetch, reachability, sources
+from labtool.provision.artifacts.releases.sources import Source
 
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
 INDEX = "application/vnd.oci.image.index.v1+json"

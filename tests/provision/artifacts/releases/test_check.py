@@ -10,14 +10,14 @@ from click.testing import CliRunner
 from loopback import Upstream, digest, record, serving
 
 from labtool import paths
-from labtool.artifacts.addons.addon_parts import all_parts
-from labtool.artifacts.binaries.parts import parts
-from labtool.artifacts.container_images.archives import architecture
-from labtool.artifacts.releases import sources
-from labtool.artifacts.releases.check import addresses
-from labtool.commands.artifacts import command
+from labtool.cli.commands.artifacts import command
 from labtool.console import Console
-from labtool.spec.versions import DEFAULT, RELEASES
+from labtool.model.spec.versions import DEFAULT, RELEASES
+from labtool.provision.artifacts.addons.addon_parts import all_parts
+from labtool.provision.artifacts.binaries.parts import parts
+from labtool.provision.artifacts.container_images.archives import architecture
+from labtool.provision.artifacts.releases import sources
+from labtool.provision.artifacts.releases.check import addresses
 
 # These are verified with upstream's checksum files.
 UNRECORDED = {("kubernetes", "v1.35.12"), ("kubernetes", "v1.36.8")}

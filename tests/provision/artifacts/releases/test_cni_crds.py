@@ -8,14 +8,14 @@ import pytest
 from loopback import Upstream, digest, only_mirror
 from plans import plan
 
-from labtool import render
-from labtool.ansible import inventory
-from labtool.artifacts.cache import store
-from labtool.artifacts.cni import cni_crds
 from labtool.console import Console
-from labtool.host.host_facts import free_port
-from labtool.plan.cni.calico import CALICO
-from labtool.spec.versions import RELEASES
+from labtool.model import render
+from labtool.model.plan.cni.calico import CALICO
+from labtool.model.spec.versions import RELEASES
+from labtool.provision.ansible import inventory
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cni import cni_crds
+from labtool.provision.host.host_facts import free_port
 
 CRDS = b"kind: CustomResourceDefinition\ndescription: '{{ not a template }}'\n"
 MINIMAL = b"x-kubernetes-preserve-unknown-fields"

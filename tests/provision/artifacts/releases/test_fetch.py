@@ -14,10 +14,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from loopback import Upstream, busy, digest, disconnects, login_page, serving, stalls, wrong_content
 
-from labtool.artifacts.releases import fetch, http_client
-from labtool.artifacts.releases.fetch import Fetcher, Meter, retry_after
-from labtool.artifacts.releases.http_client import RegistryAuth
 from labtool.errors import ArtifactError
+from labtool.provision.artifacts.releases import fetch, http_client
+from labtool.provision.artifacts.releases.fetch import Fetcher, Meter, retry_after
+from labtool.provision.artifacts.releases.http_client import RegistryAuth
 
 FILE = bytes(range(256)) * 4000
 NAME = "dl.k8s.io/release/v1/kubelet"

@@ -16,8 +16,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from loopback import Upstream, serving, stalls
 from plans import plan
 
-from labtool.artifacts.releases import http_client
 from labtool.preflight import image_access
+from labtool.provision.artifacts.releases import http_client
 
 
 def write_certificates(directory: Path) -> None:

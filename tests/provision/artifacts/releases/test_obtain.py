@@ -11,21 +11,21 @@ from dataclasses import replace
 import pytest
 from loopback import Upstream, busy, only_mirror, record, trickles, wrong_content
 
-from labtool.artifacts import missing_parts
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import Part, cri_o_part, parts
-from labtool.artifacts.cache import store
-from labtool.artifacts.cni import cni_parts
-from labtool.artifacts.digests import rootfs_entry
-from labtool.artifacts.releases import obtain, reachability, sources
 from labtool.console import Console
 from labtool.errors import ArtifactError, PreflightError, UsageError
-from labtool.host import packages, resources
-from labtool.host.engine import EngineFacts, PingResult
-from labtool.plan.runtimes import CRI_O
+from labtool.model.plan.runtimes import CRI_O
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.versions import DEFAULT, RELEASES, Versions
 from labtool.preflight import host_setup, inspection, software_checks
-from labtool.spec.lab_spec import LabSpec
-from labtool.spec.versions import DEFAULT, RELEASES, Versions
+from labtool.provision.artifacts import missing_parts
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import Part, cri_o_part, parts
+from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cni import cni_parts
+from labtool.provision.artifacts.digests import rootfs_entry
+from labtool.provision.artifacts.releases import obtain, reachability, sources
+from labtool.provision.host import packages, resources
+from labtool.provision.host.engine import EngineFacts, PingResult
 
 VERSIONS = RELEASES[DEFAULT]
 

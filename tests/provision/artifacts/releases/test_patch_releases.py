@@ -14,22 +14,27 @@ from loopback import Upstream, busy, digest, login_page, only_mirror, record, se
 from plans import OneLab, plan
 
 from labtool import cli
-from labtool.artifacts import missing_parts, node_image_tag, older_releases, patch_releases
-from labtool.artifacts.binaries import builder
-from labtool.artifacts.binaries.parts import kubernetes_part, parts
-from labtool.artifacts.cache import cleanup
-from labtool.artifacts.digests import rootfs_entry
-from labtool.artifacts.releases import checksums, sources
 from labtool.console import Console
 from labtool.errors import ArtifactError, UsageError
-from labtool.lab_ops import lookup
-from labtool.plan.planning import with_versions
-from labtool.plan.topology import Topology
-from labtool.spec.downloads import Downloads
-from labtool.spec.versions import DEFAULT, RELEASES, Versions, release, successor
-from labtool.state import lab
-from labtool.upgrade import plan as upgrade_plan
-from labtool.upgrade.record import Record
+from labtool.model.plan.planning import with_versions
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.downloads import Downloads
+from labtool.model.spec.versions import DEFAULT, RELEASES, Versions, release, successor
+from labtool.model.state import lab
+from labtool.operations import lookup
+from labtool.operations.upgrade import plan as upgrade_plan
+from labtool.operations.upgrade.record import Record
+from labtool.provision.artifacts import (
+    missing_parts,
+    node_image_tag,
+    older_releases,
+    patch_releases,
+)
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import kubernetes_part, parts
+from labtool.provision.artifacts.cache import cleanup
+from labtool.provision.artifacts.digests import rootfs_entry
+from labtool.provision.artifacts.releases import checksums, sources
 
 QUIET = Console(quiet=True)
 EARLIER, LATER = "v1.36.2", "v1.36.40"

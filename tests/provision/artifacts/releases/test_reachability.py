@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterator
 import pytest
 from loopback import Handler, Upstream, busy, login_page, only_mirror
 
-from labtool.artifacts.releases import reachability
-from labtool.artifacts.releases.sources import Source
+from labtool.provision.artifacts.releases import reachability
+from labtool.provision.artifacts.releases.sources import Source
 
 ADDRESS = "dl.k8s.io/release/v1/kubelet"
 Fault = Callable[[Handler], None]

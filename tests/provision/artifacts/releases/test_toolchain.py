@@ -9,13 +9,13 @@ import zipfile
 import pytest
 from loopback import Upstream, digest, login_page, only_mirror, wrong_content
 
-from labtool import artifacts
-from labtool.artifacts import missing_parts
-from labtool.artifacts.binaries import builder, toolchain
-from labtool.artifacts.binaries.parts import parts
-from labtool.artifacts.digests import rootfs_entry
 from labtool.console import Console
 from labtool.errors import ArtifactError
+from labtool.provision import artifacts
+from labtool.provision.artifacts import missing_parts
+from labtool.provision.artifacts.binaries import builder, toolchain
+from labtool.provision.artifacts.binaries.parts import parts
+from labtool.provision.artifacts.digests import rootfs_entry
 
 QUIET = Console(quiet=True)
 VERSION = toolchain._module_version()
@@ -86,7 +86,9 @@ def test_sufficient_go_is_not_downloaded(proxy, fake_go):
 
 
 def test_downloaded_go_is_kept_until_everything_is_cleaned(proxy, monkeypatch):
-    monkeypatch.setattr("labtool.artifacts.container_images.engine_images.node_tags", list)
+    monkeypatch.setattr(
+        "labtool.provision.artifacts.container_images.engine_images.node_tags", list
+    )
     toolchain.ensure(QUIET)
     proxy.requests.clear()
     toolchain.ensure(QUIET)

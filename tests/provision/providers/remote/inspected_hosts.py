@@ -6,9 +6,9 @@ import platform
 from dataclasses import replace
 from typing import Any
 
-from labtool.machines.remote.facts import Facts, InspectedHost
-from labtool.machines.remote.hosts import RemoteHost
-from labtool.plan.components import Role
+from labtool.model.plan.components import Role
+from labtool.provision.providers.remote.facts import Facts, InspectedHost
+from labtool.provision.providers.remote.hosts import RemoteHost
 
 SUITABLE = Facts(
     hostname="CP1.Lab.Example",

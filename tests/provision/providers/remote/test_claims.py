@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 from inspected_hosts import inspected_host
 
-from labtool import pki
 from labtool.errors import PreflightError
-from labtool.machines.remote import claims
-from labtool.pki.rotation import Rotation, Stage
-from labtool.plan.components import Role
+from labtool.model import pki
+from labtool.model.pki.rotation import Rotation, Stage
+from labtool.model.plan.components import Role
+from labtool.provision.providers.remote import claims
 
 
 def authority(directory: Path) -> str:

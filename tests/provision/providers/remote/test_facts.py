@@ -18,21 +18,22 @@ from inspected_hosts import SUITABLE, inspected_host
 
 from labtool.console import Console
 from labtool.errors import PreflightError, UsageError
-from labtool.lifecycle.target import resolve
-from labtool.machines.remote import facts, host_checks, probe, ssh_topology
-from labtool.machines.remote.facts import Facts
-from labtool.machines.remote.hosts import RemoteHost
-from labtool.machines.ssh import SshProvider
+from labtool.model.pki.cert_specs import identity_leaves
+from labtool.model.plan.components import Role
+from labtool.model.spec import lab_spec, lab_yaml
+from labtool.model.state import lab
+from labtool.node_scripts import host_probe
 from labtool.node_scripts.loader import program
-from labtool.pki.cert_specs import identity_leaves
-from labtool.plan.components import Role
-from labtool.spec import lab_spec, lab_yaml
-from labtool.state import lab
+from labtool.operations.lifecycle.target import resolve
+from labtool.provision.providers.remote import facts, host_checks, ssh_topology
+from labtool.provision.providers.remote.facts import Facts
+from labtool.provision.providers.remote.hosts import RemoteHost
+from labtool.provision.providers.ssh import SshProvider
 
 
 def test_ssh_host_probe_runs_with_only_the_standard_library() -> None:
     """Hosts receive the probe on standard input, and do not have the labtool package."""
-    argv, script = [sys.executable, "-I", "-S", "-"], program(probe.collect).encode()
+    argv, script = [sys.executable, "-I", "-S", "-"], program(host_probe.collect).encode()
     result = subprocess.run(argv, input=script, capture_output=True, check=True)
     host_facts = Facts.parse(result.stdout.decode(), uid=0, sudo=True, clock=0.0)
     assert host_facts.architecture == SUITABLE.architecture
@@ -50,7 +51,7 @@ def test_ssh_host_probe_reports_every_address_of_an_interface() -> None:
         pytest.skip("this user cannot create a network namespace")
     argv = [*unshare, f"{add} && exec {sys.executable} -I -S -"]
     result = subprocess.run(
-        argv, input=program(probe.collect).encode(), capture_output=True, check=True
+        argv, input=program(host_probe.collect).encode(), capture_output=True, check=True
     )
     expected = [["lo", "192.0.2.10/24"], ["lo", "10.0.0.10/16"]]
     assert json.loads(result.stdout)["addresses"] == expected
@@ -70,11 +71,11 @@ def test_ssh_host_probe_reads_routes_listeners_and_nameservers_from_files(
         "/etc/resolv.conf": "nameserver 127.0.0.53\n",
         "/run/systemd/resolve/resolv.conf": "nameserver 127.0.0.1\nnameserver 192.0.2.7\n",
     }
-    monkeypatch.setattr(probe, "read_text", lambda path: files.get(path, ""))
-    assert probe.routes() == ["172.30.0.0/24"]
-    assert probe.listeners() == ["raw 58", "tcp 22", "udp 68"]
+    monkeypatch.setattr(host_probe, "read_text", lambda path: files.get(path, ""))
+    assert host_probe.routes() == ["172.30.0.0/24"]
+    assert host_probe.listeners() == ["raw 58", "tcp 22", "udp 68"]
     # This host uses systemd-resolved.
-    assert probe.nameservers() == ["192.0.2.7"]
+    assert host_probe.nameservers() == ["192.0.2.7"]
 
 
 @pytest.mark.parametrize(
@@ -85,12 +86,12 @@ def test_ssh_host_probe_reports_ufw_only_if_enabled(
     enabled: str, expected: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """ufw.service is active on every stock Ubuntu, even if ufw is disabled."""
-    monkeypatch.setattr(probe, "command_output", lambda *_: "active\ninactive\nactive\n")
-    monkeypatch.setattr(probe.shutil, "which", lambda _: "/bin/systemctl")
+    monkeypatch.setattr(host_probe, "command_output", lambda *_: "active\ninactive\nactive\n")
+    monkeypatch.setattr(host_probe.shutil, "which", lambda _: "/bin/systemctl")
     monkeypatch.setattr(
-        probe, "read_text", lambda _: f"# Set to yes\nENABLED={enabled}\nLOGLEVEL=low\n"
+        host_probe, "read_text", lambda _: f"# Set to yes\nENABLED={enabled}\nLOGLEVEL=low\n"
     )
-    assert probe.firewalls() == expected
+    assert host_probe.firewalls() == expected
 
 
 def test_ssh_host_probe_reports_cni_files_and_customized_haproxy_config(
@@ -98,16 +99,16 @@ def test_ssh_host_probe_reports_cni_files_and_customized_haproxy_config(
 ) -> None:
     cni_config = tmp_path / "87-podman.conflist"
     cni_config.touch()
-    monkeypatch.setattr(probe, "NETWORKS", (f"{tmp_path.relative_to('/')}/*.conf*",))
+    monkeypatch.setattr(host_probe, "NETWORKS", (f"{tmp_path.relative_to('/')}/*.conf*",))
     # The output of `printf global | md5sum`, as dpkg records it.
     row = "Conffiles:\n /etc/haproxy/haproxy.cfg 9c70933aff6b2a6d08c687a6cbb6b765\n"
     files = {"/var/lib/dpkg/status": row}
-    monkeypatch.setattr(probe, "read_text", lambda path: files.get(path, ""))
-    assert probe.existing_configs() == [str(cni_config)]
-    files[probe.HAPROXY] = "global"
-    assert probe.existing_configs() == [str(cni_config)]
-    files[probe.HAPROXY] = "global\nfrontend mine"
-    assert probe.existing_configs() == [probe.HAPROXY, str(cni_config)]
+    monkeypatch.setattr(host_probe, "read_text", lambda path: files.get(path, ""))
+    assert host_probe.existing_configs() == [str(cni_config)]
+    files[host_probe.HAPROXY] = "global"
+    assert host_probe.existing_configs() == [str(cni_config)]
+    files[host_probe.HAPROXY] = "global\nfrontend mine"
+    assert host_probe.existing_configs() == [host_probe.HAPROXY, str(cni_config)]
 
 
 def test_suitable_ssh_hosts_pass_preflight() -> None:

@@ -15,9 +15,9 @@ from hypothesis import strategies as st
 from labtool.errors import SpecError, UsageError
 from labtool.etcd.health import inventory_target
 from labtool.etcd.health.node_facts import NodeFacts
-from labtool.machines.remote import host_ranges, hosts, ssh_config
-from labtool.plan.components import Role
-from labtool.spec import lab_yaml
+from labtool.model.plan.components import Role
+from labtool.model.spec import lab_yaml
+from labtool.provision.providers.remote import host_ranges, hosts, ssh_config
 
 HA = """\
 all:

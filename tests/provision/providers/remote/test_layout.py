@@ -8,10 +8,10 @@ from hypothesis import strategies as st
 from inspected_hosts import inspected_host
 
 from labtool.errors import UsageError
-from labtool.machines.remote import layout, ssh_topology
-from labtool.machines.remote.groups import Groups
-from labtool.plan.components import Role
-from labtool.spec import lab_yaml
+from labtool.model.plan.components import Role
+from labtool.model.spec import lab_yaml
+from labtool.provision.providers.remote import layout, ssh_topology
+from labtool.provision.providers.remote.groups import Groups
 
 
 def groups(text: str, mapping: dict[str, str] | None = None, **variables: dict[str, str]) -> Groups:

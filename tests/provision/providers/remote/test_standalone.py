@@ -13,12 +13,12 @@ from inspected_hosts import inspected_host
 
 from labtool.console import Console
 from labtool.errors import PreflightError, UsageError
-from labtool.host.kernel import NFTABLES_PROXY, proxy_facts
-from labtool.lifecycle import standalone
-from labtool.machines.remote import probe
+from labtool.model.plan.components import Role
+from labtool.model.state import lab
+from labtool.node_scripts import host_probe
+from labtool.operations.lifecycle import standalone
 from labtool.paths import asset, collections_path
-from labtool.plan.components import Role
-from labtool.state import lab
+from labtool.provision.host.kernel import NFTABLES_PROXY, proxy_facts
 
 
 @pytest.fixture
@@ -107,7 +107,7 @@ def kernel_without(tmp_path):
         names = [name for name in NFTABLES_PROXY["ipv4"] if name not in missing]
         lines = (f"kernel/net/netfilter/{name}.ko.xz: kernel/lib/crc.ko.xz\n" for name in names)
         (modules / "modules.dep").write_text("".join(lines))
-        return proxy_facts(**probe.kernel(str(tmp_path)) | {"release": "6.1.0"})
+        return proxy_facts(**host_probe.kernel(str(tmp_path)) | {"release": "6.1.0"})
 
     return probe_kernel
 

@@ -7,8 +7,8 @@ import subprocess
 import sys
 
 from labtool import process
-from labtool.machines.remote import without_greeting
-from labtool.machines.remote.connection import START_MARKER
+from labtool.provision.providers.remote import without_greeting
+from labtool.provision.providers.remote.connection import START_MARKER
 
 
 def test_each_response_arrives_while_the_command_still_runs():

@@ -17,10 +17,10 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible_collections.labtool.node.plugins.plugin_utils import options
 
-from labtool.drift import objects
+from labtool.diagnosis.drift import objects
 from labtool.errors import LabtoolError
+from labtool.model.state.lab import was_created
 from labtool.process import ExecResult
-from labtool.state.lab import was_created
 
 _PENDING = "/run/labtool-kubectl/pending"
 # Separates a command's output from anything that the login shell prints.

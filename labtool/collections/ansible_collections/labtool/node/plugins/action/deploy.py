@@ -23,9 +23,9 @@ from ansible.plugins.action import ActionBase
 from ansible_collections.labtool.node.plugins.plugin_utils import options
 from ansible_collections.labtool.node.plugins.plugin_utils.templating import Renderer
 
-from labtool.drift import merge
 from labtool.errors import LabtoolError
-from labtool.render import NodeFile
+from labtool.model import merge
+from labtool.model.render import NodeFile
 
 # The options that a task may set. This plugin computes the module's other arguments.
 OPTIONS = frozenset(

@@ -11,8 +11,7 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
-from labtool.machines.remote import probe
-from labtool.node_scripts import loader
+from labtool.node_scripts import host_probe, loader
 
 
 class ActionModule(ActionBase):
@@ -24,7 +23,7 @@ class ActionModule(ActionBase):
         uid = self._low_level_execute_command("id -u", sudoable=False)["stdout"].split()[-1]
         started = time.time()
         completed = self._low_level_execute_command(
-            "python3 -", in_data=loader.program(probe.collect).encode()
+            "python3 -", in_data=loader.program(host_probe.collect).encode()
         )
         if completed["rc"]:
             raise AnsibleActionFail(f"failed to run python3 as root: {completed['stderr']}")

@@ -25,9 +25,9 @@ class ActionModule(ActionBase):
         result = super().run(tmp, task_vars)
         try:
             from labtool.errors import LabtoolError  # noqa: PLC0415 - to explain a failure
-            from labtool.lifecycle import standalone  # noqa: PLC0415
-            from labtool.machines.remote.cluster_variables import describe_ignored  # noqa: PLC0415
-            from labtool.machines.remote.layout import VARIABLES  # noqa: PLC0415
+            from labtool.operations.lifecycle import standalone  # noqa: PLC0415
+            from labtool.provision.providers.remote.cluster_variables import describe_ignored  # noqa: PLC0415
+            from labtool.provision.providers.remote.layout import VARIABLES  # noqa: PLC0415
         except ImportError as error:
             raise AnsibleActionFail(
                 "this collection requires the labtool Python package in Ansible's environment; "

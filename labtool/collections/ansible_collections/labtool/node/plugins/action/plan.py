@@ -16,12 +16,12 @@ from ansible_collections.labtool.node.plugins.plugin_utils import options
 
 from labtool.console import Console
 from labtool.errors import LabtoolError
-from labtool.lifecycle import standalone
-from labtool.machines.remote import hosts
-from labtool.machines.remote.facts import Facts, InspectedHost
-from labtool.machines.remote.groups import standard_roles
-from labtool.plan.components import Role
-from labtool.plan.node import ROLE_LAYOUT
+from labtool.model.plan.components import Role
+from labtool.model.plan.node import ROLE_LAYOUT
+from labtool.operations.lifecycle import standalone
+from labtool.provision.providers.remote import hosts
+from labtool.provision.providers.remote.facts import Facts, InspectedHost
+from labtool.provision.providers.remote.groups import standard_roles
 
 
 class _Console(Console):

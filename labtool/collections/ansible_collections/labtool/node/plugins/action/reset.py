@@ -12,8 +12,8 @@ from typing import Any
 
 from ansible.plugins.action import ActionBase
 
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.cni import NETWORKS
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.cni import NETWORKS
 
 
 class ActionModule(ActionBase):

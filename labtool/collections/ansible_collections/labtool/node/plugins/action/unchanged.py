@@ -22,14 +22,14 @@ from ansible_collections.labtool.node.plugins.plugin_utils.templating import Ren
 
 from labtool import __version__
 from labtool.errors import LabtoolError
+from labtool.model.pki import encryption
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.node import API_PORT
+from labtool.model.render import NodeFile
+from labtool.model.spec import settings
+from labtool.model.spec.networks import in_url
+from labtool.model.state.lab import mark_created
 from labtool.paths import asset, collections_path
-from labtool.pki import encryption
-from labtool.plan.addons import ADD_ONS
-from labtool.plan.node import API_PORT
-from labtool.render import NodeFile
-from labtool.spec import settings
-from labtool.spec.networks import in_url
-from labtool.state.lab import mark_created
 
 # The options that a task may set. This plugin computes the module's other arguments.
 OPTIONS = frozenset({"record", "objects"})
@@ -70,7 +70,7 @@ class ActionModule(ActionBase):
         # Templates can read `lab`, `node` and any role variable that the user set.
         variables = self._role_variables(task_vars, [role.name for role in roles])
         variables["node"] = task_vars["node"]
-        # labtool.kube applies changed DNS servers and add-ons itself.
+        # labtool.clients.kube applies changed DNS servers and add-ons itself.
         lab = {k: v for k, v in task_vars["lab"].items() if k != "nameservers"}
         lab["spec"] = {k: v for k, v in lab["spec"].items() if k != "addons"}
         lab["images"] = {k: v for k, v in lab["images"].items() if k not in _ADD_ON_IMAGES}

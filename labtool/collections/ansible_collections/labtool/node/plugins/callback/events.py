@@ -20,8 +20,8 @@ from ansible.plugins.callback import CallbackBase
 from ansible.plugins.loader import connection_loader
 from ansible_collections.labtool.node.plugins.plugin_utils import sessions, templating  # noqa: F401
 
-import labtool.drift.objects
-import labtool.pki  # noqa: F401
+import labtool.diagnosis.drift.objects
+import labtool.model.pki  # noqa: F401
 
 DOCUMENTATION = """
 name: events

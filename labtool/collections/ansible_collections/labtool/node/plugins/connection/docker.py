@@ -18,8 +18,8 @@ from ansible.errors import AnsibleConnectionFailure
 from ansible.plugins.connection import ConnectionBase
 from ansible_collections.labtool.node.plugins.plugin_utils import sessions
 
-from labtool.host import container_exec
-from labtool.host.endpoint import EngineError
+from labtool.provision.host import container_exec
+from labtool.provision.host.endpoint import EngineError
 
 DOCUMENTATION = """
 name: docker

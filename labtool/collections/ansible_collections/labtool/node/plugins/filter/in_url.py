@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from labtool.spec.networks import in_url
+from labtool.model.spec.networks import in_url
 
 DOCUMENTATION = """
 name: in_url

@@ -53,7 +53,7 @@ reasons: {description: "the differences found", type: list, returned: always}
 
 RECORDS = Path("/var/lib/labtool")
 DIGEST_FILE = RECORDS / "settled"
-# Written by labtool.drift.repair for changes that this module does not detect.
+# Written by labtool.operations.manual_changes.repair for changes that this module does not detect.
 DRIFTED = RECORDS / "drifted"
 UNITS = Path("/etc/systemd/system")  # the directory of unit files
 ADDONS = "/etc/kubernetes/addons"

@@ -14,7 +14,7 @@ import select
 from collections.abc import Sequence
 from pathlib import Path
 
-from labtool.host.container_exec import STDOUT, Exec
+from labtool.provision.host.container_exec import STDOUT, Exec
 
 SERVER = Path(__file__).with_name("server.py")
 NUMBER_BYTES = 8

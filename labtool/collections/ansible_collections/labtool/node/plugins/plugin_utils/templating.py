@@ -13,10 +13,10 @@ from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.template import Templar, trust_as_template
 from jinja2 import TemplateRuntimeError
 
-from labtool import render
+from labtool.model import render
+from labtool.model.pki import Store, encryption, node_files
+from labtool.model.spec.settings import proxies_with_login, registry_secrets
 from labtool.paths import asset, use_collection
-from labtool.pki import Store, encryption, node_files
-from labtool.spec.settings import proxies_with_login, registry_secrets
 
 _FUNCTIONS = frozenset({"lookup", "query", "q", "now"})
 
@@ -24,7 +24,7 @@ use_collection(Path(__file__).parents[2])
 
 
 class Renderer:
-    """Renders the files of one host. Implements labtool.render.Extension."""
+    """Renders the files of one host. Implements labtool.model.render.Extension."""
 
     def __init__(self, templar: Templar, task_vars: dict[str, Any]) -> None:
         self._templar = templar

@@ -1,0 +1,13 @@
+"""What is happening in a lab, and what is broken.
+
+Commands that explain a lab belong here. Those that repair it are in labtool.operations.
+
+root_cause/      names the cause of a failure, for `status` and every other command
+drift/           finds manual changes, for `diff`
+diagram/         components and their connections, for `diagram`, `explain` and the web UI
+trace/           the timeline of one pod
+workloads/       why one of the user's own objects does not work
+logs.py          where a component logs; log_export.py collects all logs
+api.py           Kubernetes objects of any kind, as JSON
+translations.py  the labels of `labtool explain` and the web UI
+"""

@@ -1,0 +1,1 @@
+"""Checks the recorded reads, writes, watches and leases against etcd's guarantees."""

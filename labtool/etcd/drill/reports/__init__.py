@@ -1,0 +1,1 @@
+"""The results of a drill, and their reports."""

@@ -1,0 +1,12 @@
+"""What a lab is: its configuration, its plan, its keys and its stored state.
+
+Nothing here contacts a node or a Docker daemon. A new lab.yaml setting starts in spec/.
+
+spec/        parses and validates lab.yaml and kind configurations
+plan/        computes the nodes, addresses, components and ports of a lab
+pki/         generates and stores keys, certificates and kubeconfigs
+state/       the state directory, locks, unfinished operations, and the redaction of secrets
+kubeconfig/  edits the user's kubeconfig
+render.py    renders the templates of the Ansible roles
+merge.py     three-way merges of text, YAML and kubeconfigs
+"""
