@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
 import shlex
 import statistics
 import subprocess
@@ -71,6 +72,7 @@ def main() -> None:
     parser.add_argument("--baseline", type=shlex.split, help="another labtool to compare with")
     parser.add_argument("--busy", action="store_true", help="run a busy loop meanwhile")
     options = parser.parse_args()
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or every run would compile labtool
     lab = options.lab
     commands = {"current": LABTOOL} | ({"baseline": options.baseline} if options.baseline else {})
     with ExitStack() as cleanup:

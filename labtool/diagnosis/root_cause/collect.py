@@ -35,9 +35,10 @@ from labtool.provision.providers.docker import DockerProvider
 _REQUEST_SECONDS = 1.5
 # A request that is repeated gets this many times its first timeout.
 _SECOND_CHANCE = 2
-# In request timeouts: when a node's probes are late, how long the node then has to run a trivial
-# command, and how much longer its probes may take if it does.
-_LATE, _RESPOND, _FINISH = 2, 2, 10
+# If a node's probes take longer than this, it is asked to run a trivial command.
+_LATE_SECONDS = 2.0
+# In request timeouts: how long that command may take, and then the probes if it succeeds.
+_RESPOND, _FINISH = 2, 10
 # Each multiple of this load average per CPU adds the timeouts once more.
 _BUSY_LOAD, _MAX_BUSY_FACTOR = 4.0, 3
 _NODES_AT_ONCE = 5
@@ -169,7 +170,7 @@ class Observer:
         request = probe_request.for_node(self._topology, node, timeout, [p.name for p in peers])
         facts = parallel.start(self._facts, node, collector_command(functions, request))
         started = time.monotonic()
-        responds = _succeeds(facts, _LATE * timeout) or _succeeds(
+        responds = _succeeds(facts, _LATE_SECONDS * self._topology.patience) or _succeeds(
             parallel.start(self._run_trivial_command, node), _RESPOND * self._timeout
         )
         try:

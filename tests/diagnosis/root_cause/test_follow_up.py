@@ -187,6 +187,7 @@ def test_node_is_blamed_only_if_it_responds_to_nothing(
     provider = Nodes(probes, trivial)
     kubelets = iter([{"m2": kubelet}, {"m2": ""}])
     monkeypatch.setattr(collect, "_REQUEST_SECONDS", 0.3)
+    monkeypatch.setattr(collect, "_LATE_SECONDS", 0.3)
     monkeypatch.setattr(collect.os, "getloadavg", lambda: (0, 0, 0))
     monkeypatch.setattr(
         api_facts, "collect", lambda *_: replace(HEALTHY.api, kubelets=next(kubelets))
