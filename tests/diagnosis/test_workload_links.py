@@ -7,7 +7,6 @@ import json
 from dataclasses import asdict
 
 import pytest
-from tests.observe.workload_cases import CASES, LOCKED, RECORDING, SHOP, Case
 
 from labtool import cli
 from labtool.cli.commands import explain
@@ -15,6 +14,7 @@ from labtool.console import Console
 from labtool.diagnosis.workloads import chain, policies
 from labtool.diagnosis.workloads.facts import Facts, seconds
 from labtool.errors import UsageError
+from tests.diagnosis.workload_cases import CASES, LOCKED, RECORDING, SHOP, Case
 
 REFUSED = {"error": "ConnectionRefusedError: [Errno 111] Connection refused"}
 

@@ -15,13 +15,13 @@ from dataclasses import asdict
 import pace
 import pytest
 from harness import until
-from tests.observe import workload_cases as cases
 
 from labtool.cli.commands import _labs
 from labtool.diagnosis.api import Api
 from labtool.diagnosis.workloads import chain
 from labtool.diagnosis.workloads.reader import LabReader
 from labtool.wait import poll
+from tests.diagnosis import workload_cases as cases
 
 pytestmark = [pytest.mark.e2e, pytest.mark.observe]
 

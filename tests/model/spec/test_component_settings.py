@@ -6,7 +6,6 @@ import pytest
 import yaml
 from lightkube.resources.core_v1 import Node as KubeNode
 from plans import plan
-from test_render import SECRETS
 
 from labtool.diagnosis.drift import scan
 from labtool.errors import SpecError
@@ -24,6 +23,7 @@ from labtool.operations.nodes import labels_and_taints
 from labtool.paths import asset
 from labtool.provision.ansible import inventory
 from labtool.verify import configuration
+from tests.model.test_render import SECRETS
 
 VOLUME = {"name": "data", "host_path": "/data", "mount_path": "/data"}
 
