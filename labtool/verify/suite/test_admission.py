@@ -1,10 +1,6 @@
 """Checks that admission enforces quotas and limits, and calls webhooks.
 
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first.
-
-Each check has a name and a sentence that is true of a healthy lab. `with_pods` omits it in a lab
-without a pod network. The webhook server is agnhost, Kubernetes' end-to-end test image.
+The webhook server is agnhost, Kubernetes' end-to-end test image.
 """
 
 from __future__ import annotations

@@ -1,11 +1,6 @@
 """Checks the health, TLS, authentication and authorization of each kube-apiserver.
 
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first. Lookups by key on `node` return the results of commands and
-requests run there (see node/node_jobs.py).
-
-The `probes` set runs two test server pods on each node, named `probe` and `peer`. In a blank lab,
-the user runs kubeadm.
+In a blank lab, the user runs kubeadm.
 """
 
 from __future__ import annotations

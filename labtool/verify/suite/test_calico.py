@@ -1,11 +1,4 @@
-"""Checks Calico: Felix, the routing between nodes, and IP address management.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `where`
-names the target, such as `m1` or `m1:ipv6`. `uses` lists the test objects to create first. Lookups
-by key on `node` return the results of commands and requests run there (see node/node_jobs.py).
-
-The `probes` set runs two test server pods on each node, named `probe` and `peer`.
-"""
+"""Checks Calico: Felix, the routing between nodes, and IP address management."""
 
 from __future__ import annotations
 

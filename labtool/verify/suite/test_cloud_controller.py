@@ -1,7 +1,4 @@
-"""Checks the cloud-controller add-on: leader election and node initialization.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab.
-"""
+"""Checks the cloud-controller add-on: leader election and node initialization."""
 
 from __future__ import annotations
 

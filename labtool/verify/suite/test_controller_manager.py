@@ -1,9 +1,4 @@
-"""Checks kube-controller-manager: health, leader election and its main controllers.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first. Lookups by key on `node` return the results of commands and
-requests run there (see node/node_jobs.py).
-"""
+"""Checks kube-controller-manager: health, leader election and its main controllers."""
 
 from __future__ import annotations
 

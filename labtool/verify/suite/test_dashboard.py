@@ -1,7 +1,4 @@
-"""Checks the dashboard add-on.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab.
-"""
+"""Checks the dashboard add-on."""
 
 from __future__ import annotations
 

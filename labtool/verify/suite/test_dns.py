@@ -1,9 +1,5 @@
 """Checks that every node's pods resolve Service and pod names, and that every replica works.
 
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `where`
-names the target, such as `m1` or `m1:ipv6`. `uses` lists the test objects to create first.
-
-The `probes` set runs two test server pods on each node, named `probe` and `peer`.
 `cluster.off` lists the stopped nodes.
 """
 

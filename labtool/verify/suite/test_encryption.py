@@ -1,8 +1,4 @@
-"""Checks that Secrets are encrypted in etcd, with the same key on all control-plane nodes.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first.
-"""
+"""Checks that Secrets are encrypted in etcd, with the same key on all control-plane nodes."""
 
 from __future__ import annotations
 

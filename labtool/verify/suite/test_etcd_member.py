@@ -1,8 +1,4 @@
-"""Checks each etcd member's client authentication, certificates, data directory and unit.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. Lookups by
-key on `node` return the results of commands and requests run there (see node/node_jobs.py).
-"""
+"""Checks each etcd member's client authentication, certificates, data directory and unit."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Checks that a dual-stack Service gets cluster IPs according to its ipFamilyPolicy.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first.
-"""
+"""Checks that a dual-stack Service gets cluster IPs according to its ipFamilyPolicy."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Checks the gateway add-on: an Ingress and a Gateway route this host's requests to Services.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `where`
-names the target, such as `m1` or `m1:ipv6`. `uses` lists the test objects to create first.
-"""
+"""Checks the gateway add-on: an Ingress and a Gateway route this host's requests to Services."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Checks each node's operating system: hostname, clock, kernel settings and resolvers.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. Lookups by
-key on `node` return the results of commands and requests run there (see node/node_jobs.py).
-"""
+"""Checks each node's operating system: hostname, clock, kernel settings and resolvers."""
 
 from __future__ import annotations
 

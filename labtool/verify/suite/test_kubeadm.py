@@ -1,9 +1,4 @@
-"""Checks the certificates and objects that kubeadm's commands, and tutorials, rely on.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first. Lookups by key on `node` return the results of commands and
-requests run there (see node/node_jobs.py).
-"""
+"""Checks the certificates and objects that kubeadm's commands, and tutorials, rely on."""
 
 from __future__ import annotations
 

@@ -1,8 +1,5 @@
 """Checks each kubelet's unit, configuration, authentication, Node status and static pods.
 
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. Lookups by
-key on `node` return the results of commands and requests run there (see node/node_jobs.py).
-
 `patience` is the lab's timeout multiplier.
 """
 

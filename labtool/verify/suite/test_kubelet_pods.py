@@ -1,10 +1,4 @@
-"""Checks each kubelet's pod features: logs, exec, port forwarding and probes.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first.
-
-The `probes` set runs two test server pods on each node, named `probe` and `peer`.
-"""
+"""Checks each kubelet's pod features: logs, exec, port forwarding and probes."""
 
 from __future__ import annotations
 

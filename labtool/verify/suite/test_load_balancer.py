@@ -1,8 +1,4 @@
-"""Checks HAProxy, which balances API requests across the control-plane nodes.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. Lookups by
-key on `node` return the results of commands and requests run there (see node/node_jobs.py).
-"""
+"""Checks HAProxy, which balances API requests across the control-plane nodes."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Checks the load-balancer add-on: Services get external IPs that are reachable from outside.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `where`
-names the target, such as `m1` or `m1:ipv6`. `uses` lists the test objects to create first.
-"""
+"""Checks the load-balancer add-on: Services get external IPs that are reachable from outside."""
 
 from __future__ import annotations
 

@@ -1,10 +1,4 @@
-"""Checks the metrics add-on: node and pod metrics, and the autoscalers that use them.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first.
-
-The `probes` set runs two test server pods on each node, named `probe` and `peer`.
-"""
+"""Checks the metrics add-on: node and pod metrics, and the autoscalers that use them."""
 
 from __future__ import annotations
 

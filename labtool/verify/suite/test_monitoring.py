@@ -1,10 +1,4 @@
-"""Checks the monitoring add-on: it has API and disk latencies, and pods cannot reach it.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first.
-
-The `probes` set runs two test server pods on each node, named `probe` and `peer`.
-"""
+"""Checks the monitoring add-on: it has API and disk latencies, and pods cannot reach it."""
 
 from __future__ import annotations
 

@@ -1,10 +1,4 @@
-"""Checks pod connectivity within and between nodes, for any CNI plugin.
-
-The `probes` set runs two test server pods on each node, named `probe` and `peer`.
-
-A row is one run of a check. `where` names its target: a node (`m1`) or a source and a target node
-(`m1>m2`), followed by `:ipv6` or `:ipv4` for a second address family.
-"""
+"""Checks pod connectivity within and between nodes, for any CNI plugin."""
 
 from __future__ import annotations
 

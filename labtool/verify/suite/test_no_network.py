@@ -1,8 +1,4 @@
-"""Checks that the user has installed a CNI plugin in a lab created without one.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. Lookups by
-key on `node` return the results of commands and requests run there (see node/node_jobs.py).
-"""
+"""Checks that the user has installed a CNI plugin in a lab created without one."""
 
 from __future__ import annotations
 

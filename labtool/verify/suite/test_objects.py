@@ -1,10 +1,4 @@
-"""Checks the basic objects: Pod, Service, ConfigMap and Secret.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first.
-
-The `probes` set runs two test server pods on each node, named `probe` and `peer`.
-"""
+"""Checks the basic objects: Pod, Service, ConfigMap and Secret."""
 
 from __future__ import annotations
 

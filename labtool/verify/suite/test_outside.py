@@ -1,8 +1,4 @@
-"""Checks NodePorts from outside the cluster, with requests from this host to the node IPs.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `where`
-names the target, such as `m1` or `m1:ipv6`. `uses` lists the test objects to create first.
-"""
+"""Checks NodePorts from outside the cluster, with requests from this host to the node IPs."""
 
 from __future__ import annotations
 

@@ -1,8 +1,5 @@
 """Checks keys and certificates: permissions, key pairs, issuers and expiry.
 
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. Lookups by
-key on `node` return the results of commands and requests run there (see node/node_jobs.py).
-
 In a blank lab, the user runs kubeadm.
 """
 

@@ -1,11 +1,6 @@
 """Checks that NetworkPolicies allow only what their rules allow, whatever enforces them.
 
 From each node, a test pod connects to pods on every node, including its own.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `where`
-names the target, such as `m1` or `m1:ipv6`. `uses` lists the test objects to create first.
-
-The `probes` set runs two test server pods on each node, named `probe` and `peer`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,5 @@
 """Checks that each node listens on its components' ports, and opens no unprotected API.
 
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `where`
-names the target, such as `m1:6443`.
-
 The component table (`labtool.model.plan.components`) lists each node's components and their ports.
 Users may move those ports, bind them to other addresses, and run their own servers.
 """

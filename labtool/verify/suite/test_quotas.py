@@ -1,8 +1,4 @@
-"""Checks ResourceQuota and LimitRange objects.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first.
-"""
+"""Checks ResourceQuota and LimitRange objects."""
 
 from __future__ import annotations
 

@@ -1,11 +1,4 @@
-"""Checks the container runtime: containerd or CRI-O, through its CRI socket, and runc.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first. Lookups by key on `node` return the results of commands and
-requests run there (see node/node_jobs.py).
-
-The `probes` set runs two test server pods on each node, named `probe` and `peer`.
-"""
+"""Checks the container runtime: containerd or CRI-O, through its CRI socket, and runc."""
 
 from __future__ import annotations
 

@@ -1,9 +1,5 @@
 """Checks kube-scheduler: health, leader election and scheduling decisions.
 
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first. Lookups by key on `node` return the results of commands and
-requests run there (see node/node_jobs.py).
-
 `patience` is the lab's timeout multiplier.
 """
 

@@ -2,9 +2,6 @@
 
 The rules are in `labtool.model.plan.skew`. Components on a control-plane node use the local API
 server. Requests from workers and from kube-proxy can reach any API server.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. Lookups by
-key on `node` return the results of commands and requests run there (see node/node_jobs.py).
 """
 
 from __future__ import annotations

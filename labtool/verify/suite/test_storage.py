@@ -1,8 +1,4 @@
-"""Checks the storage add-on: volume provisioning, persistence and reclaim policies.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first.
-"""
+"""Checks the storage add-on: volume provisioning, persistence and reclaim policies."""
 
 from __future__ import annotations
 

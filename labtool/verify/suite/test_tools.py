@@ -1,8 +1,4 @@
-"""Checks the tools add-on: helm, yq and Bash completion on each node.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. Lookups by
-key on `node` return the results of commands and requests run there (see node/node_jobs.py).
-"""
+"""Checks the tools add-on: helm, yq and Bash completion on each node."""
 
 from __future__ import annotations
 

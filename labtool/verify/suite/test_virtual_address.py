@@ -1,9 +1,4 @@
-"""Checks keepalived and the virtual IP that two load balancers share.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `where` is
-the name of that node. Lookups by key on `node` return the results of commands and requests run
-there (see node/node_jobs.py).
-"""
+"""Checks keepalived and the virtual IP that two load balancers share."""
 
 from __future__ import annotations
 

@@ -1,10 +1,4 @@
-"""Checks the workload controllers: Deployment, StatefulSet, DaemonSet, Job and CronJob.
-
-`labtool verify` runs each `@check` on the nodes that `on` selects, or once for the lab. `uses`
-lists the test objects to create first.
-
-The `probes` set runs two test server pods on each node, named `probe` and `peer`.
-"""
+"""Checks the workload controllers: Deployment, StatefulSet, DaemonSet, Job and CronJob."""
 
 from __future__ import annotations
 
