@@ -18,8 +18,8 @@ ha:
 verify:
   tests: the verify command, and the faults that its checks must detect
   labtool:
-    [cli/commands/verify, clients/nodes, diagnosis/root_cause, node_scripts, node_scripts/components,
-     node_scripts/files, node_scripts/network, node_scripts/probe, verify]
+    [cli/commands/verify, clients/nodes, diagnosis/root_cause, model/flags, node_scripts,
+     node_scripts/components, node_scripts/files, node_scripts/network, node_scripts/probe, verify]
 nodes:
   tests: creating, adding and removing nodes, including interruptions and status
   labtool:
@@ -55,13 +55,13 @@ etcd:
   tests: the etcd commands, and the faults of external etcd
   labtool:
     [cli/commands/etcd, clients, clients/etcd/cluster_status, clients/etcd/quorum, clients/etcd/target,
-     clients/nodes/remote_call, etcd, node_scripts, node_scripts/etcd_probe, node_scripts/port_probe,
+     clients/nodes/remote_call, etcd, model/flags, node_scripts, node_scripts/etcd_probe, node_scripts/port_probe,
      operations/etcd, operations/restart]
   roles: [etcd]
 drill:
   tests: etcd fault drills under load
   labtool:
-    [cli/commands/etcd/drill, clients, etcd/drill, node_scripts/port_probe, node_scripts/shaper,
+    [cli/commands/etcd/drill, clients, etcd/drill, model/flags, node_scripts/port_probe, node_scripts/shaper,
      operations/timed_faults]
 certs:
   tests: certificates and CAs

@@ -1,4 +1,4 @@
-"""Converts etcd's command line, ETCD_* variables or config file to one common form.
+"""Converts etcd's ETCD_* variables or config file to the form of a parsed command line.
 
 That form maps flag names, without leading dashes, to text values. It lets labtool compare and reuse
 the settings of etcd members, however they were configured.
@@ -8,27 +8,12 @@ https://etcd.io/docs/v3.6/op-guide/configuration/
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
 # The nested sections of a config file, and the prefix that their keys have as flags.
 _SECTIONS = {"client-transport-security": "", "peer-transport-security": "peer-"}
 _BOOLEANS = {"true": True, "t": True, "1": True, "false": False, "f": False, "0": False}
-
-
-def from_arguments(arguments: Sequence[str]) -> dict[str, str]:
-    """Parse a command line. A flag without a value is `true`."""
-    flags = {}
-    for argument, following in zip(arguments, [*arguments[1:], "-"], strict=False):
-        if argument.startswith("-"):
-            name, equals, value = argument.lstrip("-").partition("=")
-            if equals:  # --name=value
-                flags[name] = value
-            elif following.startswith("-"):  # --name, followed by another flag or by nothing
-                flags[name] = "true"
-            else:  # --name value
-                flags[name] = following
-    return flags
 
 
 def from_environment(variables: Mapping[str, str]) -> dict[str, str]:

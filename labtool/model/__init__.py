@@ -8,5 +8,6 @@ pki/         generates and stores keys, certificates and kubeconfigs
 state/       the state directory, locks, unfinished operations, and the redaction of secrets
 kubeconfig/  edits the user's kubeconfig
 render.py    renders the templates of the Ansible roles
+flags.py     parses the command lines of Kubernetes components and etcd
 merge.py     three-way merges of text, YAML and kubeconfigs
 """

@@ -8,6 +8,7 @@ import pytest
 from packaging.version import Version
 
 from labtool.etcd import known_bugs, settings
+from labtool.model.flags import parse_flags
 
 
 @pytest.mark.parametrize(
@@ -58,8 +59,8 @@ def test_any_reported_etcd_version_is_parsed_or_unknown() -> None:
 @pytest.mark.parametrize(
     ("flags", "expected"),
     [
-        (settings.from_arguments(["--unsafe-no-fsync", "--name", "a"]), ["--unsafe-no-fsync"]),
-        (settings.from_arguments(["--unsafe-no-fsync=false", "--strict-reconfig-check"]), []),
+        (parse_flags(["--unsafe-no-fsync", "--name", "a"]), ["--unsafe-no-fsync"]),
+        (parse_flags(["--unsafe-no-fsync=false", "--strict-reconfig-check"]), []),
         (settings.from_environment({"ETCD_FORCE_NEW_CLUSTER": "T"}), ["--force-new-cluster"]),
         (settings.from_environment({"ETCD_STRICT_RECONFIG_CHECK": ""}), []),
         (settings.from_config({"strict-reconfig-check": False}), ["--strict-reconfig-check=false"]),

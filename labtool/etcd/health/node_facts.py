@@ -18,6 +18,7 @@ from labtool.clients.nodes import remote_call
 from labtool.clients.nodes.remote_call import Python, call
 from labtool.errors import LabtoolError
 from labtool.etcd import settings
+from labtool.model.flags import flag_occurrences, parse_flags
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.node_scripts import etcd_probe
@@ -79,7 +80,7 @@ class _Process:
         self.proc: str = process.get("proc", "")
         self.arguments: list[str] = process.get("arguments", [])
         self.environment: dict[str, str] = process.get("environment", {})
-        self.flags = settings.from_arguments(self.arguments)
+        self.flags = parse_flags(self.arguments)
 
     def resolve(self, path: str) -> str:
         """Locate a path as the process sees it, which may be inside a container."""
@@ -94,11 +95,7 @@ class _Process:
 
     def paths(self, flag: str) -> list[str]:
         """Locate the values of a repeatable flag."""
-        arguments = self.arguments
-        starts = [
-            i for i, argument in enumerate(arguments) if argument.partition("=")[0] == f"--{flag}"
-        ]
-        return [self.resolve(arguments[i].partition("=")[2] or arguments[i + 1]) for i in starts]
+        return [self.resolve(v) for name, v in flag_occurrences(self.arguments) if name == flag]
 
 
 def inspect_lab(topology: Topology, provider: Provider) -> tuple[NodeFacts, ...]:

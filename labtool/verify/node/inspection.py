@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, Protocol
 
 import yaml
@@ -9,6 +10,7 @@ from testinfra.host import Host
 from testinfra.modules.file import File
 
 from labtool.diagnosis.root_cause.model import Kind
+from labtool.model.flags import parse_flags
 from labtool.model.plan.components import RunsAs
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
@@ -22,8 +24,9 @@ _KUBELET_FLAGS = {
     "--resolv-conf": "resolvConf",
     "--rotate-certificates": "rotateCertificates",
 }
-# The flags that may be repeated, and whose values then add up.
-_LIST_FLAGS = {"--enable-admission-plugins", "--disable-admission-plugins", "--controllers"}
+# `ps` joins arguments with spaces, which a value may contain too. An argument therefore ends only
+# before a flag or after a flag's name.
+_PS_ARGUMENT = re.compile(r"(?<= )--?[\w.-]+(?= |$)|\S.*?(?= --| -v\b|$)")
 
 
 class Inspected(Protocol):
@@ -102,13 +105,8 @@ def flags(node: Inspected, component: str) -> dict[str, str]:
 
 def _flags(node: Inspected, component: str) -> dict[str, str]:
     process = _process(node, component)
-    result: dict[str, str] = {}
-    for argument in process.args.split(" --")[1:] if process else ():
-        name, _, value = f"--{argument}".replace("=", " ", 1).partition(" ")
-        if name in _LIST_FLAGS and name in result:
-            value = f"{result[name]},{value}"
-        result[name] = value if value or "=" in argument else "true"
-    return result
+    arguments = _PS_ARGUMENT.findall(process.args) if process else []
+    return {f"--{name}": value for name, value in parse_flags(arguments).items()}
 
 
 def _process(node: Inspected, name: str) -> Any:

@@ -23,7 +23,7 @@ from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd.health import overview
-from labtool.etcd.settings import from_arguments
+from labtool.model.flags import parse_flags
 from labtool.model.state import lab
 from labtool.operations.etcd.backup import recover, restore, restore_proof, restore_state, snapshot
 from labtool.operations.etcd.quantities import format_duration, format_size
@@ -293,9 +293,9 @@ def test_suggested_etcd_commands_select_the_same_cluster() -> None:
 
 def test_etcd_flags_are_parsed_with_equals_sign_space_or_no_value() -> None:
     arguments = ["etcd", "--name=m1", "--data-dir", "/d", "--client-cert-auth", "-debug"]
-    flags = from_arguments(arguments)
+    flags = parse_flags(arguments)
     assert flags == {"name": "m1", "data-dir": "/d", "client-cert-auth": "true", "debug": "true"}
-    assert from_arguments([]) == {}
+    assert parse_flags([]) == {}
 
 
 def test_etcd_connection_error_names_the_endpoint() -> None:

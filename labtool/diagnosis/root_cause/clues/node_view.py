@@ -10,6 +10,7 @@ from typing import Any
 
 from labtool.diagnosis.root_cause.model import KUBELET, Clue, Part, Weight
 from labtool.diagnosis.root_cause.observation import Json, NodeFacts
+from labtool.model.flags import parse_flags
 from labtool.model.plan.components import Component, RunsAs
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
@@ -76,15 +77,3 @@ class NodeView:
     def shell(self, command: str) -> str:
         """Return the command that runs another on this node."""
         return f"labtool shell {self.topology.name} {self.name} -- {command}"
-
-
-def parse_flags(arguments: Iterable[object]) -> dict[str, str]:
-    """Return the value of each `--name=value` or `--name value`. The last occurrence wins."""
-    flags, name = {}, ""
-    for argument in map(str, arguments):
-        if argument.startswith("--"):
-            name, separator, value = argument[2:].partition("=")
-            flags[name], name = value, "" if separator else name
-        elif name:
-            flags[name], name = argument, ""
-    return flags

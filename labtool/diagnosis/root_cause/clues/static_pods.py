@@ -6,12 +6,12 @@ import posixpath
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
 
-from labtool.diagnosis.root_cause.clues.node_view import KUBELET_CONFIG, NodeView, parse_flags
+from labtool.diagnosis.root_cause.clues.node_view import KUBELET_CONFIG, NodeView
 from labtool.diagnosis.root_cause.clues.parsing import InvalidFileError, parse
 from labtool.diagnosis.root_cause.model import ETCD, KUBELET, Clue, Weight
 from labtool.diagnosis.root_cause.observation import Json, Observation
+from labtool.model.flags import parse_flags
 from labtool.model.plan.components import CLUSTER, RunsAs
 from labtool.provision.providers import join_names
 
@@ -40,9 +40,9 @@ def _items(parent: Json, key: str) -> list[Json]:
     return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []
 
 
-def _arguments(container: Json) -> list[Any]:
+def _arguments(container: Json) -> list[str]:
     lists = (container.get("command"), container.get("args"))
-    return [item for items in lists if isinstance(items, list) for item in items]
+    return [str(item) for items in lists if isinstance(items, list) for item in items]
 
 
 def clues(view: NodeView, observation: Observation) -> Iterator[Clue]:

@@ -15,7 +15,6 @@ from pathlib import Path
 
 from labtool.clients.etcd.target import Target
 from labtool.errors import UsageError
-from labtool.etcd import settings
 from labtool.etcd.drill.injectors.local import (
     LocalCluster,
     LocalMember,
@@ -27,6 +26,7 @@ from labtool.etcd.drill.timing import Timing
 from labtool.etcd.drill.workloads.registers import Connector, etcd_connectors
 from labtool.etcd.drill.workloads.store_workload import StoreWorkload
 from labtool.etcd.drill.workloads.workload import key_prefix
+from labtool.model.flags import parse_flags
 from labtool.node_scripts.shaper import Shape
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup.restore_state import BUMP
@@ -94,7 +94,7 @@ class LocalInjector:
     @property
     def flags(self) -> list[dict[str, str]]:
         """Each member's flags, without leading dashes."""
-        return [settings.from_arguments(m.flags) for m in self.cluster.members]
+        return [parse_flags(m.flags) for m in self.cluster.members]
 
     @property
     def connectors(self) -> dict[str, list[Connector]]:

@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Iterable, Mapping, Sequence
 
 from labtool.etcd import settings
+from labtool.model.flags import parse_flags
 
 _MAX_EXPANDED = 1 << 20
 # $$, $NAME, ${NAME}, or ${NAME} with a default (:-, -) or an error message (:?, ?).
@@ -128,7 +129,7 @@ def flags(command: Sequence[str], variables: Mapping[str, str]) -> dict[str, str
     }
     # Flags take precedence over ETCD_* variables.
     environment = settings.from_environment({**variables, **inline})
-    return environment | settings.from_arguments(arguments[start + 1 :]) | unknown
+    return environment | parse_flags(arguments[start + 1 :]) | unknown
 
 
 def _takes_value(argument: str) -> bool:

@@ -10,10 +10,11 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from packaging.version import Version
 
-from labtool.etcd import known_bugs, settings
+from labtool.etcd import known_bugs
 from labtool.etcd.health.checks.on_nodes import NEEDS_NODES
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level, skipped
+from labtool.model.flags import parse_flags
 
 
 def unsafe_flags(evidence: Evidence) -> Iterator[Finding]:
@@ -27,7 +28,7 @@ def unsafe_flags(evidence: Evidence) -> Iterator[Finding]:
     if evidence.machines:
         return
     for name, arguments in evidence.command_lines.items():
-        flags = settings.from_arguments(arguments)
+        flags = parse_flags(arguments)
         # With a configuration file, etcd ignores its other flags.
         yield from () if "config-file" in flags else _flag_warnings(name, flags)
     unread = [s.name for s in evidence.cluster.responding if s.name not in evidence.command_lines]

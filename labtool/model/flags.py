@@ -1,0 +1,35 @@
+"""Parses the command line of a Kubernetes component or etcd, as Go's pflag and flag packages do.
+
+Go knows which flags are Boolean, and labtool does not. A flag therefore takes the next argument as
+its value unless that is a flag too. The result is the same for the command lines that these
+programs accept, except for a separate value that looks like a flag. They accept no positional
+arguments, so `--` can only end the options of a wrapper, and parsing continues after it.
+"""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Iterable, Iterator
+
+# A single dash and a negative number are values.
+_FLAG = re.compile(r"-\D")
+# These comma-separated lists accumulate if they are repeated (pflag's StringSlice).
+_LISTS = {"controllers", "disable-admission-plugins", "enable-admission-plugins", "etcd-servers"}
+
+
+def flag_occurrences(arguments: Iterable[str]) -> Iterator[tuple[str, str]]:
+    """Yield each flag's name, without dashes, and its value. A flag without a value is `true`."""
+    for argument, following in itertools.pairwise([*arguments, "--"]):
+        name, equals, value = argument.lstrip("-").partition("=")
+        if name and _FLAG.match(argument):
+            yield name, value if equals else "true" if _FLAG.match(following) else following
+
+
+def parse_flags(arguments: Iterable[str]) -> dict[str, str]:
+    """Return the value of each flag by name. The last occurrence wins, unless it is a list."""
+    flags: dict[str, str] = {}
+    for name, value in flag_occurrences(arguments):
+        earlier = flags.get(name) if name in _LISTS else None
+        flags[name] = ",".join(filter(None, (earlier, value)))
+    return flags
