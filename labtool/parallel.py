@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from concurrent.futures import FIRST_COMPLETED, Future, wait
 from typing import Any, TypeVar
 
 _T = TypeVar("_T")
@@ -13,23 +13,16 @@ WORKERS = 8
 
 
 def each(action: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:
-    """Call `action` on all items concurrently. Raise the first error after all have finished."""
-    todo = list(items)
-    if not todo:
-        return []
-    pool = ThreadPoolExecutor(max_workers=min(WORKERS, len(todo)))
-    try:
-        futures = [pool.submit(action, item) for item in todo]
-        wait(futures)
-    except BaseException:  # after Ctrl-C, start no more actions
-        pool.shutdown(wait=False, cancel_futures=True)
-        raise
-    pool.shutdown()
-    return [future.result() for future in futures]
+    """Call `action` on all items concurrently. Raise the first error after all have finished.
+
+    After Ctrl-C, no more actions start, and the program waits for the running ones before it exits.
+    """
+    futures = dict(_finished(action, items, daemon=False))
+    return [futures[index].result() for index in sorted(futures)]
 
 
-def start(action: Callable[..., _R], *arguments: Any) -> Future[_R]:
-    """Call `action` in a daemon thread, which does not delay the program's exit if it hangs."""
+def start(action: Callable[..., _R], *arguments: Any, daemon: bool = True) -> Future[_R]:
+    """Call `action` in a thread. A daemon thread does not delay the program's exit if it hangs."""
     future: Future[_R] = Future()
 
     def run() -> None:
@@ -38,7 +31,7 @@ def start(action: Callable[..., _R], *arguments: Any) -> Future[_R]:
         except BaseException as error:  # noqa: BLE001 - `Future.result` raises it again
             future.set_exception(error)
 
-    threading.Thread(target=run, daemon=True).start()
+    threading.Thread(target=run, daemon=daemon).start()
     return future
 
 
@@ -51,17 +44,25 @@ def completed(action: Callable[[_T], object], items: Sequence[_T]) -> Iterator[_
         action(items[0])
         yield items[0]
         return
-    queued, errors = [*reversed(items)], []
-    running: dict[Future[object], _T] = {}
-    while queued or running:
-        while queued and len(running) < WORKERS:
-            item = queued.pop()
-            running[start(action, item)] = item
-        for future in wait(running, return_when=FIRST_COMPLETED).done:
-            item = running.pop(future)
-            if error := future.exception():
-                errors.append(error)
-            else:
-                yield item
+    errors = []
+    for index, future in _finished(action, items, daemon=True):
+        if error := future.exception():
+            errors.append(error)
+        else:
+            yield items[index]
     if errors:
         raise errors[0]
+
+
+def _finished(
+    action: Callable[[_T], _R], items: Iterable[_T], *, daemon: bool
+) -> Iterator[tuple[int, Future[_R]]]:
+    """Run up to `WORKERS` actions at a time, and yield each index and future as it finishes."""
+    queued = [*enumerate(items)][::-1]
+    running: dict[Future[_R], int] = {}
+    while queued or running:
+        while queued and len(running) < WORKERS:
+            index, item = queued.pop()
+            running[start(action, item, daemon=daemon)] = index
+        for future in wait(running, return_when=FIRST_COMPLETED).done:
+            yield running.pop(future), future

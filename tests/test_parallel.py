@@ -19,6 +19,23 @@ def test_each_finishes_all_actions_before_it_raises_the_first_error():
     assert sorted(done) == [*range(20)]
 
 
+def test_each_returns_results_in_the_order_of_the_items(monkeypatch):
+    monkeypatch.setattr(parallel, "WORKERS", 2)
+    last_started = threading.Event()
+
+    def action(number):
+        if number == 3:
+            last_started.set()
+        assert number or last_started.wait(60)
+        return number
+
+    assert parallel.each(action, iter(range(4))) == [0, 1, 2, 3]
+
+
+def test_each_uses_threads_that_finish_before_the_program_exits():
+    assert parallel.each(lambda _: threading.current_thread().daemon, [0]) == [False]
+
+
 def test_each_starts_no_queued_action_after_ctrl_c(monkeypatch):
     monkeypatch.setattr(parallel, "WORKERS", 1)
     interrupted, threads = threading.Event(), []
@@ -27,7 +44,7 @@ def test_each_starts_no_queued_action_after_ctrl_c(monkeypatch):
         threads.append(threading.current_thread())
         interrupted.wait(60)
 
-    def interrupt(_futures):
+    def interrupt(_futures, **_options):
         while not threads:
             interrupted.wait(0.01)
         signal.default_int_handler(signal.SIGINT, None)

@@ -23,7 +23,7 @@ from labtool.operations.saves import catalog
 from labtool.provision import artifacts
 from labtool.provision.artifacts import older_releases, patch_releases
 from labtool.provision.artifacts.addons import addon_images
-from labtool.provision.artifacts.cache.store import format_duration
+from labtool.provision.artifacts.cache.store import format_minutes
 from labtool.provision.artifacts.cni import cni_crds, cni_images
 from labtool.provision.artifacts.container_images import imported_images
 
@@ -66,7 +66,7 @@ def list_(console: Console, kubernetes: str, as_json: bool) -> None:  # noqa: FB
         return
     cells = []
     for row in rows:
-        duration = f"{format_duration(row.seconds)} min"
+        duration = format_minutes(row.seconds)
         missing = f"to be built, about {duration}"
         if row.released:
             missing = f"to be fetched, or built in {duration}" if row.seconds else "to be fetched"

@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
+from labtool.console import format_duration
 from labtool.diagnosis.root_cause.attribution import Explanation, Fit
 from labtool.diagnosis.root_cause.localization import Finding
 from labtool.diagnosis.root_cause.model import (
@@ -42,7 +43,6 @@ _SLOWED_BY_LOAD = {*CONTROL_PLANE, ETCD, KUBELET, *runtimes.UNITS}
 # The load average per CPU above which health checks of a working lab can time out.
 _BUSY_LOAD = 8
 _MAX_CLUES, _MAX_EFFECTS = 3, 3
-_MINUTE, _HOUR, _DAY = 60, 3600, 86400
 
 
 def to_causes(
@@ -268,17 +268,6 @@ def _describe_nodes(topology: Topology, nodes: Sequence[str], facts: Facts) -> s
 def state_label(node: UnavailableNode) -> str:
     """Return a node's state as shown to users, such as `off` or `paused`."""
     return _STATE_LABELS.get(node.state, node.state)
-
-
-def format_duration(seconds: float) -> str:
-    """Format a duration, such as `40 s`, `5 min`, `3 h` or `2 days`."""
-    if seconds < 2 * _MINUTE:
-        return f"{seconds:.0f} s"
-    if seconds < 2 * _HOUR:
-        return f"{seconds / _MINUTE:.0f} min"
-    if seconds < 2 * _DAY:
-        return f"{seconds / _HOUR:.0f} h"
-    return f"{seconds / _DAY:.0f} days"
 
 
 def _example(explanation: Explanation) -> Symptom:

@@ -13,11 +13,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from labtool import junit
 from labtool.clients.etcd.quorum import quorum
 from labtool.etcd import reporting
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Check, Finding, Level
-from labtool.etcd.reporting import Case
 
 _WORST_FIRST = (Level.FAILED, Level.WARNING, Level.OK, Level.SKIPPED)
 _CLASS = "labtool.etcd.check"
@@ -90,19 +90,19 @@ class Report:
     def write(self, directory: Path) -> tuple[Path, ...]:
         """Write the report files and return their paths."""
         unobserved = "" if self.observed else "etcd could not be observed; its state is unknown"
-        cases = [Case(_CLASS, "connection", unobserved), *map(_case, self.results)]
+        cases = [junit.Case(_CLASS, "connection", unobserved), *map(_case, self.results)]
         files = {
             "check.json": json.dumps(self.as_dict(), indent=2) + "\n",
-            "check.xml": reporting.junit(f"labtool etcd check {self.target}", cases),
+            "check.xml": junit.render(junit.suite(f"labtool etcd check {self.target}", cases)),
             "check.html": reporting.html("health/check.html.j2", report=self, levels=_WORST_FIRST),
         }
         return reporting.write(directory, files)
 
 
-def _case(result: Result) -> Case:
+def _case(result: Result) -> junit.Case:
     summary = "; ".join(result.worst)
     lines = (f"{f.level}: {f.what}{f.cure and f'; next: {f.cure}'}" for f in result.findings)
-    return Case(
+    return junit.Case(
         _CLASS,
         f"{result.check.id}: {result.check.title}",
         failure=summary if result.level is Level.FAILED else "",

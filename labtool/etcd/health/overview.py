@@ -9,7 +9,7 @@ from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus
 from labtool.clients.etcd.metrics import Metrics
 from labtool.clients.etcd.quorum import describe, quorum
 from labtool.etcd.health.checks.performance import LIMITS, P99, ROUND_TRIP
-from labtool.operations.etcd.quantities import format_duration, format_size
+from labtool.operations.etcd.quantities import format_size, format_timing
 
 # The role of an endpoint that is not part of the cluster with the highest revision.
 FOREIGN_ROLE = "another cluster"
@@ -49,7 +49,7 @@ class MemberRow:
         """Return the row's cells. A member's error is printed below the table instead."""
         if self.error:
             return (self.member, "no response")
-        trips = " ".join(f"{name} {format_duration(s)}" for name, s in self.round_trips.items())
+        trips = " ".join(f"{name} {format_timing(s)}" for name, s in self.round_trips.items())
         return (
             self.member,
             self.role,
@@ -58,9 +58,9 @@ class MemberRow:
             f"{self.size / self.quota:.0%} of {format_size(self.quota)}" if self.quota else "-",
             str(self.index),
             str(self.applied),
-            "failed" if self.read is None else format_duration(self.read),
-            format_duration(self.fsync),
-            format_duration(self.commit),
+            "failed" if self.read is None else format_timing(self.read),
+            format_timing(self.fsync),
+            format_timing(self.commit),
             trips,
         )
 

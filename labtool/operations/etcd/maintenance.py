@@ -12,7 +12,7 @@ from labtool.clients.etcd.responses import Alarm
 from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
-from labtool.operations.etcd.quantities import format_duration, format_size
+from labtool.operations.etcd.quantities import format_size, format_timing
 from labtool.wait import poll
 
 HEALTHY_SECONDS = 60.0
@@ -92,8 +92,7 @@ def _defrag_one(target: Target, member: MemberStatus, console: Console) -> Defra
             client.defragment()
             took, after = time.monotonic() - start_time, client.status().size
         step.update(
-            f"{format_size(before)} to {format_size(after)}, "
-            f"unavailable for {format_duration(took)}"
+            f"{format_size(before)} to {format_size(after)}, unavailable for {format_timing(took)}"
         )
     return DefragResult(member.name, before, after, took)
 

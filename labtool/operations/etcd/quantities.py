@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-_MINUTE, _HOUR, _DAY = 60, 3600, 86400
+from labtool.console import format_duration
+
+# Shorter durations are shown with a decimal place.
+_PRECISE_SECONDS = 120
 _KIB = 1024
 
 
@@ -17,13 +20,10 @@ def format_size(count: float) -> str:
     )
 
 
-def format_duration(seconds: float | None) -> str:
-    """Format a duration in a unit from milliseconds to days. None becomes `-`."""
+def format_timing(seconds: float | None) -> str:
+    """Format a measured duration, such as `1.2 ms`, `3.0 s` or `5 min`. None becomes `-`."""
     if seconds is None:
         return "-"
     if seconds < 1:
         return f"{seconds * 1000:.1f} ms"
-    for unit, length in (("days", _DAY), ("h", _HOUR), ("min", _MINUTE)):
-        if seconds >= 2 * length:
-            return f"{seconds / length:.0f} {unit}"
-    return f"{seconds:.1f} s"
+    return f"{seconds:.1f} s" if seconds < _PRECISE_SECONDS else format_duration(seconds)

@@ -18,7 +18,7 @@ from labtool.provision.artifacts.binaries import builder, prefetch, toolchain
 from labtool.provision.artifacts.binaries.build_time import BuildTime
 from labtool.provision.artifacts.binaries.parts import Part, cri_o_part, kubernetes_part, parts
 from labtool.provision.artifacts.cache import store
-from labtool.provision.artifacts.cache.store import Entry, format_duration
+from labtool.provision.artifacts.cache.store import Entry, format_minutes
 from labtool.provision.artifacts.container_images import engine_images as engines
 from labtool.provision.artifacts.digests import current_rootfs, node_image_tag, rootfs_entry
 from labtool.provision.artifacts.node import debian
@@ -171,9 +171,7 @@ def _build(to_build: Mapping[Part, str], console: Console, on_start: Callable[[s
     ordered = sorted(to_build, key=lambda part: part.seconds)
     times = BuildTime()
     subject = f"{len(ordered)} artifacts" if len(ordered) > 1 else ordered[0].name
-    console.info(
-        f"Building {subject} from source, about {format_duration(times.estimate(ordered))} min"
-    )
+    console.info(f"Building {subject} from source, about {format_minutes(times.estimate(ordered))}")
 
     def build(part: Part) -> None:
         on_start(f"{part.name} {part.version}")

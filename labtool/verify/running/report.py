@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import itertools
 import json
-import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -20,12 +19,11 @@ from rich.text import Text
 from labtool.console import Console
 from labtool.diagnosis.root_cause import display
 from labtool.diagnosis.root_cause.model import Cause
+from labtool.junit import Case, render, suite
 from labtool.provision.providers import join_names
 from labtool.verify.results import Failure, Report, Result
 
 _TEMPLATE = Path(__file__).with_name("report.html.j2")
-# XML 1.0, section 2.2, forbids other control characters, even if they are escaped.
-_NOT_XML = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 _INDENT = "     "
 _MAX_LISTED_IDS = 5
 # How many causes are shown with an example, and how many log lines each example has.
@@ -60,34 +58,17 @@ def junit(report: Report) -> str:
         time=f"{report.seconds:.3f}",
     )
     for area, results in by_area(report.results):
-        suite = ET.SubElement(
-            root,
-            "testsuite",
-            name=area,
-            timestamp=report.started,
-            tests=str(len(results)),
-            failures=str(sum(bool(r.failure) for r in results)),
-            errors="0",
-            skipped=str(sum(bool(r.skipped) for r in results)),
-            time=f"{sum(r.seconds for r in results):.3f}",
-        )
-        for result in results:
-            case = ET.SubElement(
-                suite,
-                "testcase",
-                classname=_class_name(results[0]),
-                name=result.id,
-                time=f"{result.seconds:.3f}",
-            )
-            if result.failure:
-                failure = ET.SubElement(
-                    case, "failure", message=_clean(result.failure.what), type="CheckFailed"
-                )
-                failure.text = _clean("\n".join(details(result.failure, result.claim)))
-            if result.skipped:
-                ET.SubElement(case, "skipped", message=_clean(result.skipped))
-    ET.indent(root)
-    return '<?xml version="1.0" encoding="utf-8"?>\n' + ET.tostring(root, "unicode") + "\n"
+        cases = [_case(result, _class_name(results[0])) for result in results]
+        seconds = sum(result.seconds for result in results)
+        root.append(suite(area, cases, seconds, timestamp=report.started, errors="0"))
+    return render(root)
+
+
+def _case(result: Result, class_name: str) -> Case:
+    failure = result.failure
+    message = (failure.what or "failed") if failure else ""
+    detail = "\n".join(details(failure, result.claim)) if failure else ""
+    return Case(class_name, result.id, message, detail, result.skipped, result.seconds)
 
 
 def _class_name(result: Result) -> str:
@@ -95,10 +76,6 @@ def _class_name(result: Result) -> str:
     if result.by_user:
         return result.area.removesuffix(".py").replace("/", ".")
     return f"labtool.verify.{result.area}"
-
-
-def _clean(text: str) -> str:
-    return _NOT_XML.sub("?", text)
 
 
 def html(report: Report) -> str:

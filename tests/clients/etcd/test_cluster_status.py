@@ -26,7 +26,7 @@ from labtool.etcd.health import overview
 from labtool.model.flags import parse_flags
 from labtool.model.state import lab
 from labtool.operations.etcd.backup import recover, restore, restore_proof, restore_state, snapshot
-from labtool.operations.etcd.quantities import format_duration, format_size
+from labtool.operations.etcd.quantities import format_size, format_timing
 from labtool.provision.ansible import inventory
 
 TIMED_OUT_READ = ReadProbe(3.0, "timed out")
@@ -256,7 +256,7 @@ def test_etcd_status_formats_sizes_and_durations_in_readable_units() -> None:
     assert [format_size(n) for n in (0, 512, 2048, 1.5 * 1024**2, 2 * 1024**3, 5 * 1024**4)] == [
         "0 B", "512 B", "2 KiB", "1.5 MiB", "2 GiB", "5120 GiB",
     ]  # fmt: skip
-    assert [format_duration(s) for s in (None, 0.0012, 3, 150, 8000, 200_000)] == [
+    assert [format_timing(s) for s in (None, 0.0012, 3, 150, 8000, 200_000)] == [
         "-", "1.2 ms", "3.0 s", "2 min", "2 h", "2 days",
     ]  # fmt: skip
 

@@ -19,7 +19,8 @@ from labtool.etcd.drill.checkers.violations import Guarantee
 from labtool.etcd.drill.comparison import Rehearsal
 from labtool.etcd.drill.reports.drill_result import DrillResult
 from labtool.etcd.drill.workloads.ledger import DataLossError
-from labtool.operations.etcd.quantities import format_duration
+from labtool.junit import Case, render, suite
+from labtool.operations.etcd.quantities import format_timing
 
 COLUMNS = ("fault", "result", "client", "outage", "limit", "write p99", "no leader", "elections")
 # CI tools track a test case by its name, so these keep the names they were released with.
@@ -126,7 +127,7 @@ def rows(result: DrillResult) -> Iterator[tuple[str, ...]]:
                 client_kind,
                 f"{stats.without_writes:.1f} s",
                 f"{fault.limits[client_kind]:g} s" if fault.limits else "-",
-                format_duration(stats.write_p99),
+                format_timing(stats.write_p99),
                 *trailing_cells,
             )
             leading_cells = trailing_cells = ("", "")  # print these only in a fault's first row
@@ -156,7 +157,7 @@ def facts(rehearsal: Rehearsal) -> Iterator[tuple[str, str]]:
 
 def _write_p99(result: DrillResult) -> str:
     return ", ".join(
-        f"{format_duration(stats.write_p99)} ({client_kind})"
+        f"{format_timing(stats.write_p99)} ({client_kind})"
         for client_kind, stats in result.baseline.items()
     )
 
@@ -266,19 +267,19 @@ def junit(result: DrillResult) -> str:
             ("data", _DURABILITY_CASE, 0.0, result.data_loss.what if result.data_loss else "")
         )
     detail = "\n".join(line for lines in problems.values() for line in lines)
-    suite = [
-        reporting.Case(f"labtool.etcd.drill.{kind}", name, error, error and detail, seconds=seconds)
+    reported = [
+        Case(f"labtool.etcd.drill.{kind}", name, error, error and detail, seconds=seconds)
         for kind, name, seconds, error in cases
     ]
-    suite += [
-        reporting.Case("labtool.etcd.drill.fault", f"{w.fault}: {w.title}", skipped=w.no_effect)
+    reported += [
+        Case("labtool.etcd.drill.fault", f"{w.fault}: {w.title}", skipped=w.no_effect)
         for w in result.windows
         if w.no_effect and not w.error
     ]
     if not result.durability_tested:
         reason = "; ".join(result.caveats)
-        suite.append(reporting.Case("labtool.etcd.drill.data", _DURABILITY_CASE, skipped=reason))
-    return reporting.junit(f"labtool etcd drill {result.name}", suite, result.ended - result.began)
+        reported.append(Case("labtool.etcd.drill.data", _DURABILITY_CASE, skipped=reason))
+    return render(suite(f"labtool etcd drill {result.name}", reported, result.ended - result.began))
 
 
 def _lane(result: DrillResult, client_kind: str, operations: Sequence[Operation]) -> Lane:

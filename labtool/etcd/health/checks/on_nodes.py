@@ -19,7 +19,7 @@ from labtool.etcd.health.node_facts import NodeFacts
 from labtool.model.pki.x509_info import days_left, missing_names, signed_by
 from labtool.model.plan.node import ETCD_DATA
 from labtool.model.plan.topology import Topology
-from labtool.operations.etcd.quantities import format_duration, format_size
+from labtool.operations.etcd.quantities import format_size, format_timing
 
 _FEATURE = "etcd_server_feature_enabled"
 NEEDS_NODES = "requires access to the nodes: a lab, or --inventory"
@@ -235,7 +235,7 @@ def snapshot_restore(evidence: Evidence) -> Iterator[Finding]:
         yield Finding(Level.FAILED, f"the test restore failed: {result.error}", result.member)
     else:
         comparison = result.compared
-        size, took = format_size(comparison.status.size), format_duration(comparison.seconds)
+        size, took = format_size(comparison.status.size), format_timing(comparison.seconds)
         yield finding_for(
             comparison.same,
             Level.FAILED,

@@ -16,7 +16,7 @@ from labtool.clients.etcd.error_messages import NO_USER
 from labtool.clients.etcd.metrics import START_TIME, Metrics
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import Finding, Level, finding_for, skipped
-from labtool.operations.etcd.quantities import format_duration, format_size
+from labtool.operations.etcd.quantities import format_size, format_timing
 
 # Fractions of the quota: etcd-diagnosis warns at the first, and the mixin alerts at the second.
 FULL_WARNING, FULL_FAILED = 0.80, 0.95
@@ -86,7 +86,7 @@ def reads(evidence: Evidence) -> Iterator[Finding]:
         for kind, read in (("serializable", member.serial), ("linearizable", member.linear)):
             if kind == "linearizable" and member.status and member.status.learner:
                 continue
-            took = format_duration(read.seconds)
+            took = format_timing(read.seconds)
             if NO_USER in read.error:
                 yield skipped(f"{member.name} requires --user for a {kind} read")
                 continue
@@ -105,7 +105,7 @@ def reads(evidence: Evidence) -> Iterator[Finding]:
                 f"{member.name} served a {kind} read in {took}",
                 member=member.name,
                 value=took,
-                limit=f"< {format_duration(SLOW_READ)}",
+                limit=f"< {format_timing(SLOW_READ)}",
                 cure="see S10; the node may be overloaded",
             )
 
@@ -119,7 +119,7 @@ def _period(evidence: Evidence, member: MemberStatus, now: Metrics) -> tuple[Met
     earlier = evidence.before.responding if evidence.before else ()
     if before := next((s.metrics for s in earlier if s.name == member.name), None):
         return now.since(before), evidence.window, f"in the last {evidence.window:g} s"
-    return now, _uptime(member), f"since it started {format_duration(_uptime(member))} ago"
+    return now, _uptime(member), f"since it started {format_timing(_uptime(member))} ago"
 
 
 def latency(evidence: Evidence) -> Iterator[Finding]:
@@ -157,10 +157,10 @@ def _rate_latency(
     return finding_for(
         took <= good,
         Level.FAILED if took > alert and _uptime(member) >= SUSTAINED_SECONDS else Level.WARNING,
-        f"{member.name}: {label} {format_duration(took)} {period}",
+        f"{member.name}: {label} {format_timing(took)} {period}",
         member=member.name,
-        value=format_duration(took),
-        limit=f"<= {format_duration(good)}",
+        value=format_timing(took),
+        limit=f"<= {format_timing(good)}",
         cure="the network is slow or busy" if "trip" in label
         else "the disk is slow or busy: give etcd a faster or dedicated disk",
     )  # fmt: skip

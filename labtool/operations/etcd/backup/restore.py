@@ -43,7 +43,7 @@ from labtool.operations.etcd.backup import (
 from labtool.operations.etcd.backup import restore_state as plans
 from labtool.operations.etcd.backup.restore_state import RestoreState
 from labtool.operations.etcd.backup.restore_steps import RestoreSteps
-from labtool.operations.etcd.quantities import format_duration
+from labtool.operations.etcd.quantities import format_timing
 from labtool.operations.manual_changes.keys import probe_control_plane, read_encryption_configs
 from labtool.provision.ansible import inventory
 from labtool.provision.ansible.playbook import Playbook
@@ -263,7 +263,7 @@ def execute(etcd: Target, plan: RestoreState, console: Console) -> RestoreResult
         since = Restarted.now([n.name for n in topology.cluster_nodes])
         is_foreign = _start_control_plane(steps, plan, since, step.update)
         downtime = time.monotonic() - start_time
-        step.update(f"unavailable for {format_duration(downtime)}")
+        step.update(f"unavailable for {format_timing(downtime)}")
     if is_foreign:
         with console.step("Reapply this lab's objects and restart system pods") as step:
             _reapply_objects(topology, since, step.update)

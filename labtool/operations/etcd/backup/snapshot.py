@@ -18,7 +18,7 @@ from labtool.errors import LabtoolError, UsageError
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup import snapshot_check, snapshot_keys
 from labtool.operations.etcd.backup.snapshot_check import Comparison, WrongSnapshotError
-from labtool.operations.etcd.quantities import format_duration, format_size
+from labtool.operations.etcd.quantities import format_size, format_timing
 from labtool.operations.manual_changes.keys import probe_control_plane, read_encryption_configs
 
 
@@ -167,7 +167,7 @@ def _verify(
     try:
         with console.step("Test-restore the snapshot and compare hashes") as step:
             comparison = snapshot_check.compare(binaries, target, member, file)
-            step.update(f"{comparison.status.keys} keys, {format_duration(comparison.seconds)}")
+            step.update(f"{comparison.status.keys} keys, {format_timing(comparison.seconds)}")
         _require_same_hash(target, member, comparison)
     except LabtoolError as error:
         if reason := snapshot_check.inconclusive_reason(error, member, binaries):

@@ -20,7 +20,7 @@ from labtool.errors import ArtifactError, LabtoolError
 from labtool.provision.artifacts.binaries import toolchain
 from labtool.provision.artifacts.binaries.parts import Part
 from labtool.provision.artifacts.cache import store
-from labtool.provision.artifacts.cache.store import Entry, format_duration
+from labtool.provision.artifacts.cache.store import Entry, format_minutes
 from labtool.provision.artifacts.digests import part_digest
 from labtool.provision.host import packages
 
@@ -92,7 +92,7 @@ def build(part: Part, console: Console, title: str, seconds: float) -> None:
         ArtifactError: the build failed. The error includes the end of the compiler's output.
     """
     with console.step(title) as step:
-        step.update(f"about {format_duration(seconds)} min with an empty Go cache")
+        step.update(f"about {format_minutes(seconds)} with an empty Go cache")
         if part.compiler == "cc":
             entry(part).create(lambda directory: _build_c(part, directory))
         elif part.compiler == "copy":
@@ -241,7 +241,7 @@ class _GoBuild:
             # Every package comes from the compiler's cache; the estimate is for an empty one.
             return "linking cached packages"
         estimate = (
-            f"about {format_duration(seconds_left)} min left"
+            f"about {format_minutes(seconds_left)} left"
             if seconds_left > 0
             else "taking longer than usual"
         )

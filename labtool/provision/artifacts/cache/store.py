@@ -199,9 +199,9 @@ def _read_status(status_file: Path) -> str:
         return "starting"
 
 
-def format_duration(seconds: float) -> str:
-    """Format a duration as minutes and seconds, such as `3:05`."""
-    return f"{int(seconds) // 60}:{int(seconds) % 60:02d}"
+def format_minutes(seconds: float) -> str:
+    """Format a duration as minutes and seconds, such as `3:05 min`."""
+    return f"{int(seconds) // 60}:{int(seconds) % 60:02d} min"
 
 
 def now() -> str:

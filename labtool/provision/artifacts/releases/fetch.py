@@ -13,7 +13,7 @@ from pathlib import Path
 import httpx2
 
 from labtool.errors import ArtifactError
-from labtool.provision.artifacts.cache.store import file_sha256, format_duration
+from labtool.provision.artifacts.cache.store import file_sha256, format_minutes
 from labtool.provision.artifacts.releases.http_client import explain, redact
 
 # The delays after consecutive attempts that received no data. Any progress resets the sequence.
@@ -264,4 +264,4 @@ class Meter:
         if speed < 1:
             return f"{done}, stalled"
         seconds_left = (size - downloaded) / speed
-        return f"{done}, {speed / 1e6:.1f} MB/s, about {format_duration(seconds_left)} min left"
+        return f"{done}, {speed / 1e6:.1f} MB/s, about {format_minutes(seconds_left)} left"
