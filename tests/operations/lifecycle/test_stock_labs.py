@@ -5,7 +5,6 @@ import subprocess
 import pytest
 import yaml
 from plans import plan
-from test_render import SECRETS
 
 from labtool.console import Console
 from labtool.errors import SpecError
@@ -14,6 +13,7 @@ from labtool.model.spec import lab_yaml
 from labtool.model.state import lab
 from labtool.preflight import proxy_mode
 from labtool.provision.ansible import inventory
+from tests.model.test_render import SECRETS
 
 CONFIG = "/var/lib/labtool/kubeadm.yaml"
 
