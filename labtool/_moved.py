@@ -112,6 +112,7 @@ MOVED = {
     "nodes.etcd_members": "clients.etcd.etcd_members",
     "observe": "diagnosis",
     "observe.agent": "clients.nodes.agent",
+    "observe.api": "clients.kube.json_client",
     "observe.diagram_svg": "diagnosis.diagram.diagram_svg",
     "observe.diagram_text": "diagnosis.diagram.diagram_text",
     "observe.explain": "diagnosis.diagram.explain",

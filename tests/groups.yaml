@@ -18,7 +18,7 @@ ha:
 verify:
   tests: the verify command, and the faults that its checks must detect
   labtool:
-    [cli/commands/verify, clients/nodes, diagnosis/root_cause, model/flags, node_scripts,
+    [cli/commands/verify, clients/kube/json_client, clients/nodes, diagnosis/root_cause, model/flags, node_scripts,
      node_scripts/components, node_scripts/files, node_scripts/network, node_scripts/probe, verify]
 nodes:
   tests: creating, adding and removing nodes, including interruptions and status
@@ -125,7 +125,8 @@ observe:
   tests: trace, diagram, explain, classes and the web UI
   labtool:
     [cli/commands/class, cli/commands/diagram, cli/commands/explain, cli/commands/trace, cli/commands/ui,
-     clients/nodes/agent, diagnosis, node_scripts, node_scripts/node_agent, training/classroom, training/ui]
+     clients/kube/json_client, clients/nodes/agent, diagnosis, node_scripts, node_scripts/node_agent,
+     training/classroom, training/ui]
 engines:
   tests: Podman, a Docker daemon in a simulated VM, published ports and host mounts
   labtool: [cli/dispatch, model/spec/host_access, provision/host/location, provision/in_container]

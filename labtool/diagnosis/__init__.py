@@ -8,6 +8,5 @@ diagram/         components and their connections, for `diagram`, `explain` and 
 trace/           the timeline of one pod
 workloads/       why one of the user's own objects does not work
 logs.py          where a component logs; log_export.py collects all logs
-api.py           Kubernetes objects of any kind, as JSON
 translations.py  the labels of `labtool explain` and the web UI
 """

@@ -11,7 +11,7 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from labtool.diagnosis.api import resource_path
+from labtool.clients.kube.json_client import resource_path
 from labtool.diagnosis.trace import manifest
 from labtool.diagnosis.trace.follow import Progress
 from labtool.diagnosis.trace.recorder import Evidence

@@ -17,7 +17,7 @@ import pytest
 from harness import until
 
 from labtool.cli.commands import _labs
-from labtool.diagnosis.api import Api
+from labtool.clients.kube.json_client import Api
 from labtool.diagnosis.workloads import chain
 from labtool.diagnosis.workloads.reader import LabReader
 from labtool.wait import poll

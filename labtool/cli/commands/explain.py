@@ -13,8 +13,8 @@ from rich.text import Text
 
 from labtool.cli.commands import _causes, _labs
 from labtool.cli.commands.scenario import language_option
+from labtool.clients.kube.json_client import Api
 from labtool.console import Console, table
-from labtool.diagnosis.api import Api
 from labtool.diagnosis.diagram import explain
 from labtool.diagnosis.diagram.diagram_text import route_table, watch_list
 from labtool.diagnosis.diagram.monitor import observe

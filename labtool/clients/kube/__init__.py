@@ -1,6 +1,7 @@
 """The Kubernetes API client, and the queries and actions that are built on it.
 
 api_client.py         creates clients; retries.py decides which requests they retry
+json_client.py        reads and writes objects of any kind as plain JSON
 node_kubectl.py       runs kubectl on a control-plane node
 readiness.py          checks and waits until a cluster is ready
 stale_state.py        detects status that predates a restart of nodes

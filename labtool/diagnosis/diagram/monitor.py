@@ -18,8 +18,8 @@ from cryptography import x509
 
 from labtool import parallel
 from labtool.clients.etcd.responses import Status
+from labtool.clients.kube.json_client import Api
 from labtool.clients.nodes.agent import Agent
-from labtool.diagnosis.api import Api
 from labtool.diagnosis.diagram.snapshot import RUNNING, Snapshot
 from labtool.diagnosis.diagram.survey import (
     API_SERVER,

@@ -10,7 +10,7 @@ import ipaddress
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.diagram.snapshot import (
     LEADER,
     RUNNING,

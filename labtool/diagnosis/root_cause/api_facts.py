@@ -15,6 +15,7 @@ import httpx2
 
 from labtool import parallel
 from labtool.clients.kube import api_client
+from labtool.clients.kube.json_client import message_of
 from labtool.diagnosis.drift import objects
 from labtool.diagnosis.drift.managed_objects import managed_objects
 from labtool.diagnosis.root_cause.observation import ApiFacts, Json
@@ -91,9 +92,7 @@ def collect(
 
 
 def _error(response: httpx2.Response) -> str:
-    with suppress(ValueError, KeyError, TypeError):
-        return str(response.json()["message"])
-    return response.text.strip()[:600] or f"status {response.status_code}"
+    return message_of(response, response.text.strip()[:600] or f"status {response.status_code}")
 
 
 def _items(http: httpx2.Client, path: str) -> list[Json]:

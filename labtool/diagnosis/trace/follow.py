@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 
-from labtool.diagnosis.api import Api, Json, message_of, resource_path
+from labtool.clients.kube.json_client import Api, Json, message_of, resource_path
 from labtool.diagnosis.trace.recorder import Recorder
 from labtool.diagnosis.workloads import controllers, pods, services
 from labtool.diagnosis.workloads.facts import Facts, Reader

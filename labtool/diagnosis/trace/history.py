@@ -5,7 +5,7 @@ The etcd watch shows when the pod was written. These versions show what each wri
 
 from __future__ import annotations
 
-from labtool.diagnosis.api import Api, Json, resource_path
+from labtool.clients.kube.json_client import Api, Json, resource_path
 from labtool.diagnosis.trace.recorder import etcd_key
 
 # A pod that waits for a node can be written many times.

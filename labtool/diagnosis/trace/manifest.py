@@ -6,7 +6,7 @@ import json
 import secrets
 from typing import IO, Any
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import versions, yaml_file

@@ -10,8 +10,8 @@ from collections.abc import Callable
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
 
+from labtool.clients.kube.json_client import Api, Json, resource_path
 from labtool.console import Console
-from labtool.diagnosis.api import Api, Json, resource_path
 from labtool.diagnosis.diagram.monitor import lease_holders
 from labtool.diagnosis.trace import history
 from labtool.diagnosis.trace.follow import Follower, Obstacle, Progress

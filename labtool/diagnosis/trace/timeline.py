@@ -14,7 +14,7 @@ from enum import StrEnum
 from http import HTTPStatus
 
 from labtool.clients.etcd.metrics import Metrics
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.trace import cri_calls
 from labtool.diagnosis.trace.follow import Obstacle, Progress
 from labtool.diagnosis.trace.recorder import ATTEMPT_METRIC, Evidence, etcd_key, timestamp

@@ -7,7 +7,7 @@ import time
 from dataclasses import dataclass
 from http import HTTPStatus
 
-from labtool.diagnosis.api import Api, Json, message_of, resource_path
+from labtool.clients.kube.json_client import Api, Json, message_of, resource_path
 from labtool.errors import LabtoolError, UsageError
 
 ANNOTATION = "labtool/trace"

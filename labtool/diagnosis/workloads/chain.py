@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import claims, controllers, ingresses, network, pods, services
 from labtool.diagnosis.workloads.facts import Facts, Reader
 from labtool.diagnosis.workloads.link import Link, Links, follow

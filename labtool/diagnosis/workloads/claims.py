@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from lightkube.utils.quantity import parse_quantity
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads.facts import Facts
 from labtool.diagnosis.workloads.labels import format_selector, labels_of, selects
 from labtool.diagnosis.workloads.link import (

@@ -7,7 +7,7 @@ import signal
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import network
 from labtool.diagnosis.workloads.facts import Facts, seconds
 from labtool.diagnosis.workloads.link import (

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
+from labtool.clients.kube.json_client import Json
 from labtool.console import counted
-from labtool.diagnosis.api import Json
 from labtool.diagnosis.workloads import pods, scheduling
 from labtool.diagnosis.workloads.facts import Facts
 from labtool.diagnosis.workloads.link import (

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Any
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads.link import name_of, namespace_of
 
 # Runs a query, given the name and the arguments of a method of `reader.LabReader`.

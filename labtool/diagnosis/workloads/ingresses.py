@@ -8,7 +8,7 @@ from fnmatch import fnmatchcase
 from http import HTTPStatus
 from urllib.parse import quote
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import network, pods, services
 from labtool.diagnosis.workloads.facts import Facts, node_of
 from labtool.diagnosis.workloads.labels import labels_of

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 
 _LINE_LENGTH = 1000
 # Color codes and control characters, which a container must not send to the user's terminal.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import policies
 from labtool.diagnosis.workloads.facts import Facts
 from labtool.diagnosis.workloads.labels import format_labels, labels_of

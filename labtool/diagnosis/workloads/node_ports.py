@@ -6,7 +6,7 @@ Each request comes from another node, if there is one. kube-proxy exempts a node
 
 from __future__ import annotations
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import network, policies
 from labtool.diagnosis.workloads.facts import Facts, on_node
 from labtool.diagnosis.workloads.link import (

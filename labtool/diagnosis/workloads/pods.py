@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import containers, references, scheduling
 from labtool.diagnosis.workloads.facts import Facts
 from labtool.diagnosis.workloads.link import (

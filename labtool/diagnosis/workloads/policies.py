@@ -6,7 +6,7 @@ import ipaddress
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads.facts import Facts
 from labtool.diagnosis.workloads.labels import format_selector, labels_of, selects
 from labtool.diagnosis.workloads.link import name_of, namespace_of

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import claims, containers
 from labtool.diagnosis.workloads.facts import Facts
 from labtool.diagnosis.workloads.link import (

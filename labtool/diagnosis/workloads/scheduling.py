@@ -7,7 +7,7 @@ from decimal import Decimal
 
 from lightkube.utils.quantity import parse_quantity
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import claims, references
 from labtool.diagnosis.workloads.facts import Facts
 from labtool.diagnosis.workloads.labels import format_labels, format_selector, labels_of, selects

@@ -7,8 +7,8 @@ import ipaddress
 from contextlib import suppress
 from dataclasses import replace
 
+from labtool.clients.kube.json_client import Json
 from labtool.console import counted
-from labtool.diagnosis.api import Json
 from labtool.diagnosis.workloads import controllers, network, node_ports, pods, policies
 from labtool.diagnosis.workloads.facts import Facts, node_of
 from labtool.diagnosis.workloads.labels import format_labels, labels_of

@@ -19,8 +19,8 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from labtool import paths
+from labtool.clients.kube.json_client import Api, message_of, resource_path
 from labtool.console import Console
-from labtool.diagnosis.api import Api, message_of, resource_path
 from labtool.errors import ProviderError, UsageError
 from labtool.model.pki import Store
 from labtool.model.plan.node import Node

@@ -21,7 +21,7 @@ from tornado.routing import Router
 from tornado.web import Application
 
 from labtool import parallel
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.errors import UsageError
 from labtool.model.state import lab
 from labtool.provision.providers import Provider

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.etcd.drill import faults
 from labtool.etcd.drill.faults import vm_faults
 from labtool.training.scenarios import aliases, library

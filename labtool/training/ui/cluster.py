@@ -11,8 +11,8 @@ from dataclasses import asdict
 from functools import partial
 
 from labtool import parallel
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis import logs
-from labtool.diagnosis.api import Json
 from labtool.diagnosis.diagram import explain
 from labtool.diagnosis.diagram.diagram_svg import as_svg
 from labtool.errors import ProviderError, UsageError

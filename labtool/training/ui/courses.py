@@ -16,7 +16,7 @@ from pathlib import Path, PurePosixPath
 
 from tornado.web import HTTPError
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.errors import UsageError
 from labtool.training.courses import (
     attempts,

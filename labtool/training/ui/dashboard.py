@@ -10,7 +10,7 @@ from contextlib import closing
 import yaml
 
 from labtool.clients.kube import blank
-from labtool.diagnosis.api import Api, Json, message_of, resource_path
+from labtool.clients.kube.json_client import Api, Json, message_of, resource_path
 from labtool.errors import UsageError
 from labtool.training.ui.session import Parameters, Session
 

@@ -14,7 +14,7 @@ from concurrent.futures import Future
 from dataclasses import asdict
 
 from labtool import parallel
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.diagram.snapshot import LinkState, Snapshot
 from labtool.diagnosis.root_cause import examine
 from labtool.errors import LabtoolError

@@ -21,7 +21,7 @@ from urllib.parse import unquote, urlsplit
 
 import nh3
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.errors import UsageError
 from labtool.model.plan.node import Node
 from labtool.training.ui import markdown

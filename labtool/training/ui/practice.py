@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from labtool.diagnosis.api import Json
+from labtool.clients.kube.json_client import Json
 from labtool.errors import LabtoolError
 from labtool.training.scenarios import attempts, exam, library, phrases, progress, score_history
 from labtool.training.scenarios.aliases import current_id

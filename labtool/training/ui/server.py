@@ -25,8 +25,8 @@ from tornado.iostream import IOStream
 from tornado.routing import Router
 from tornado.web import Application, HTTPError, StaticFileHandler, stream_request_body
 
+from labtool.clients.kube.json_client import Json
 from labtool.console import Console
-from labtool.diagnosis.api import Json
 from labtool.diagnosis.translations import RUSSIAN
 from labtool.errors import LabtoolError, UsageError
 from labtool.training.ui import actions, cluster, courses, dashboard, practice

@@ -11,13 +11,14 @@ import contextlib
 import json
 import ssl
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from http import HTTPStatus
 from typing import Any, cast
 
 import httpx2
 
 from labtool.clients.kube import api_client, retries
+from labtool.clients.kube.json_client import message_of
 from labtool.diagnosis.root_cause.model import API, KUBELET, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import error_kind, status_kind
 from labtool.errors import LabtoolError
@@ -154,11 +155,17 @@ class Api:
         if body is not None:
             kwargs["content"] = json.dumps(body)
             kwargs.setdefault("headers", {"Content-Type": "application/json"})
+        return cast("Json", self._accepted(method, path, **kwargs).json())
+
+    def _accepted(
+        self, method: str, path: str, allowed: Collection[int] = (), **kwargs: Any
+    ) -> httpx2.Response:
+        """Send a request, and raise `ApiRejected` for an error status that is not allowed."""
         reply = self.response(method, path, **kwargs)
-        if reply.is_error:
-            retried = bool(reply.extensions.get(retries.RETRIED))
-            raise ApiRejected(method, path, reply.status_code, _message(reply), retried=retried)
-        return cast("Json", reply.json())
+        if reply.is_error and reply.status_code not in allowed:
+            message, retried = message_of(reply, reply.text), reply.extensions.get(retries.RETRIED)
+            raise ApiRejected(method, path, reply.status_code, message, retried=bool(retried))
+        return reply
 
     def get(self, path: str) -> Json:
         """Read one object or a list."""
@@ -166,12 +173,8 @@ class Api:
 
     def find(self, path: str) -> Json | None:
         """Read one object, or return None if it does not exist."""
-        try:
-            return self.call("GET", path)
-        except ApiRejected as error:
-            if error.status == 404:  # noqa: PLR2004
-                return None
-            raise
+        reply = self._accepted("GET", path, {HTTPStatus.NOT_FOUND})
+        return None if reply.is_error else cast("Json", reply.json())
 
     def items(self, path: str) -> list[Json]:
         """Read a list's items."""
@@ -208,16 +211,11 @@ class Api:
 
     def delete(self, path: str) -> None:
         """Delete an object if it exists."""
-        reply = self.response("DELETE", path)
-        if reply.is_error and reply.status_code not in {404, 409}:
-            raise ApiRejected("DELETE", path, reply.status_code, _message(reply))
+        self._accepted("DELETE", path, {HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT})
 
     def text(self, path: str) -> str:
         """Read a plain-text response, such as a log or a response proxied from a pod."""
-        reply = self.response("GET", path)
-        if reply.is_error:
-            raise ApiRejected("GET", path, reply.status_code, _message(reply))
-        return str(reply.text)
+        return self._accepted("GET", path).text
 
     def log(self, pod: Json, query: str = "") -> str:
         """Read a pod's log, which the API server gets from the kubelet."""
@@ -305,9 +303,3 @@ def _tolerating(body: Json, tolerations: Sequence[Json]) -> Json:
     if "containers" in body:
         return {**body, "tolerations": [*body.get("tolerations", ()), *tolerations]}
     return {k: _tolerating(v, tolerations) if isinstance(v, dict) else v for k, v in body.items()}
-
-
-def _message(reply: httpx2.Response) -> str:
-    with contextlib.suppress(ValueError, AttributeError):
-        return str(reply.json().get("message") or reply.text)
-    return str(reply.text)

@@ -1,4 +1,4 @@
-"""A minimal HTTP client for a lab's API server, used by `labtool trace` and the web UI.
+"""A plain-JSON client for a lab's API server, and helpers for API paths and error responses.
 
 Unlike lightkube, which the rest of labtool uses, it returns objects of any kind as plain JSON and
 exposes the response headers, such as the audit ID.
@@ -6,14 +6,14 @@ exposes the response headers, such as the audit ID.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any
 from urllib.parse import quote
 
 import httpx2
-from lightkube import KubeConfig
-from lightkube.config.client_adapter import verify_cluster
 
 from labtool import __version__
+from labtool.clients.kube import api_client
 from labtool.errors import LabtoolError
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
@@ -30,12 +30,15 @@ def resource_path(api_version: str, plural: str = "", namespace: str = "", name:
     return "".join(f"/{part}" for part in encoded if part)
 
 
-def message_of(response: httpx2.Response) -> str:
-    """Return the API server's reason for rejecting a request."""
-    try:
-        return str(response.json()["message"])
-    except (ValueError, KeyError, TypeError):
-        return f"{response.status_code} {response.reason_phrase}"
+def message_of(response: httpx2.Response, default: str | None = None) -> str:
+    """Return the API server's reason for rejecting a request.
+
+    If the body has no message, return `default`, or else the HTTP status.
+    """
+    with suppress(ValueError, KeyError, TypeError):
+        if message := response.json()["message"]:
+            return str(message)
+    return f"{response.status_code} {response.reason_phrase}" if default is None else default
 
 
 class Api:
@@ -44,17 +47,9 @@ class Api:
     def __init__(self, topology: Topology, timeout: float = 10) -> None:
         lab.require_keys(topology)
         self._lab = topology.name
-        config = KubeConfig.from_file(str(lab.kubeconfig(topology))).get(topology.context)
-        if config is None or config.user is None:
-            raise LabtoolError(f"{lab.kubeconfig(topology)} has no context {topology.context}")
-        self._http = httpx2.Client(
-            base_url=config.cluster.server,
-            verify=verify_cluster(config.cluster, config.user, config.abs_file, trust_env=False),
-            headers={"User-Agent": f"labtool/{__version__}"},
-            # `patience` is the lab's timeout multiplier.
-            timeout=timeout * topology.patience,
-            trust_env=False,
-        )
+        self._http = api_client.raw(topology, retry_seconds=0)
+        self._http.headers["User-Agent"] = f"labtool/{__version__}"
+        self._http.timeout = httpx2.Timeout(timeout * topology.patience)
 
     def send(self, method: str, path: str, **options: Any) -> httpx2.Response:
         """Send a request and return the response, whatever its status.
