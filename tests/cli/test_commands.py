@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 import recordings
 from plans import HOST, plan
+from provider_fakes import FakeProvider
 
 from labtool import cli
 from labtool.cli.commands import create, kubectl, logs, shell
@@ -33,33 +34,12 @@ from labtool.operations.saves import catalog
 from labtool.provision import artifacts
 from labtool.provision.host import container_exec, owners
 from labtool.provision.host.owners import Owner
-from labtool.provision.providers.removed import Removed
 
 
-class FakeProvider:
-    """A fake Docker provider. Nodes are running unless `state` overrides that."""
+class DiskProvider(FakeProvider):
+    """A fake provider whose nodes' files are in local directories."""
 
-    own_labs: list[Topology]
-    foreign_labs: dict[str, tuple[Owner, Topology]]
-    state: dict[str, str]
     disks: dict[str, Path]
-
-    def labs(self) -> list[Topology]:
-        return self.own_labs
-
-    def other_users_labs(self) -> dict[str, tuple[Owner, Topology]]:
-        """Return the labs of other users."""
-        return self.foreign_labs
-
-    def names(self) -> list[str]:
-        return [t.name for t in self.own_labs]
-
-    def states(self, planned: Topology) -> dict[str, str]:
-        return {n.name: self.state.get(n.name, "running") for n in planned.nodes}
-
-    def removed(self, planned: Topology) -> Removed:
-        """Report the nodes whose state is `missing`."""
-        return Removed(tuple(n for n, state in self.states(planned).items() if state == "missing"))
 
     def argv(self, planned: Topology, node: Node, argv: Sequence[str]) -> list[str]:
         """Redirect the command's path to the node's directory in `disks`."""
@@ -68,12 +48,12 @@ class FakeProvider:
 
 
 @pytest.fixture
-def engine(monkeypatch: pytest.MonkeyPatch) -> type[FakeProvider]:
+def engine(monkeypatch: pytest.MonkeyPatch) -> DiskProvider:
     """Replace the Docker provider for every command."""
-    FakeProvider.own_labs, FakeProvider.foreign_labs, FakeProvider.state = [], {}, {}
-    FakeProvider.disks = {}
-    monkeypatch.setattr(lookup, "DockerProvider", FakeProvider)
-    return FakeProvider
+    provider = DiskProvider()
+    provider.disks = {}
+    monkeypatch.setattr(lookup, "DockerProvider", lambda: provider)
+    return provider
 
 
 @pytest.fixture
@@ -208,7 +188,7 @@ def test_dotted_set_option_key_creates_nested_fields() -> None:
 def test_list_reports_running_degraded_stopped_or_partial_labs(
     states: dict[str, str],
     expected: str,
-    engine: type[FakeProvider],
+    engine: DiskProvider,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -240,7 +220,7 @@ def test_list_reports_running_degraded_stopped_or_partial_labs(
 
 
 def test_list_and_delete_succeed_without_labs(
-    engine: type[FakeProvider],
+    engine: DiskProvider,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -252,7 +232,7 @@ def test_list_and_delete_succeed_without_labs(
 
 
 def test_lab_delete_without_a_terminal_requires_yes(
-    engine: type[FakeProvider],
+    engine: DiskProvider,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -278,7 +258,7 @@ BOB = Owner("bob@desk", "/home/bob/labs/1-node")
 @pytest.mark.parametrize("owner", [BOB, Owner()])
 def test_another_users_lab_is_listed_but_deleted_only_with_the_others_option(
     owner: Owner,
-    engine: type[FakeProvider],
+    engine: DiskProvider,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -313,7 +293,7 @@ def test_another_users_lab_is_listed_but_deleted_only_with_the_others_option(
 
 
 def test_deleting_another_users_lab_keeps_own_saves_of_that_name(
-    engine: type[FakeProvider], monkeypatch: pytest.MonkeyPatch
+    engine: DiskProvider, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The saves belong to an earlier lab that was deleted with --keep-saves."""
     save_file = catalog.save_dir("1-node", "whole") / catalog.METADATA_FILE
@@ -329,7 +309,7 @@ def test_deleting_another_users_lab_keeps_own_saves_of_that_name(
 
 
 def test_another_users_lab_is_never_the_default_lab(
-    engine: type[FakeProvider], monkeypatch: pytest.MonkeyPatch
+    engine: DiskProvider, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     engine.foreign_labs = {"1-node": (BOB, plan("1-node"))}
     monkeypatch.setattr(lifecycle, "delete", None)
@@ -338,7 +318,7 @@ def test_another_users_lab_is_never_the_default_lab(
 
 
 def test_deleting_an_ssh_lab_spares_another_users_docker_lab_of_that_name(
-    engine: type[FakeProvider], monkeypatch: pytest.MonkeyPatch
+    engine: DiskProvider, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     topology = plan("1-node")
     lab.save(replace(topology, spec=topology.spec | {"provider": "ssh"}))
@@ -354,7 +334,7 @@ def test_deleting_an_ssh_lab_spares_another_users_docker_lab_of_that_name(
 
 
 def test_status_exits_1_while_a_node_or_etcd_member_is_down(
-    engine: type[FakeProvider],
+    engine: DiskProvider,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -386,7 +366,7 @@ def test_status_exits_1_while_a_node_or_etcd_member_is_down(
 
 
 def test_status_of_a_stopped_lab_does_not_query_the_api(
-    engine: type[FakeProvider],
+    engine: DiskProvider,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -396,7 +376,7 @@ def test_status_of_a_stopped_lab_does_not_query_the_api(
 
 
 def test_restart_stops_and_then_starts_the_lab(
-    engine: type[FakeProvider], monkeypatch: pytest.MonkeyPatch
+    engine: DiskProvider, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     calls: list[str] = []
     for verb in ("stop", "start"):
@@ -491,9 +471,7 @@ def test_kubectl_bypasses_the_http_proxy_for_the_lab(monkeypatch: pytest.MonkeyP
     )
 
 
-def run_kubectl_with_empty_cache(
-    monkeypatch: pytest.MonkeyPatch, engine: type[FakeProvider]
-) -> int:
+def run_kubectl_with_empty_cache(monkeypatch: pytest.MonkeyPatch, engine: DiskProvider) -> int:
     """Run `labtool kubectl` as a user who reused a node image and so built no binaries."""
     topology = plan()
     store = pki.Store(lab.save(topology) / "pki")
@@ -503,7 +481,7 @@ def run_kubectl_with_empty_cache(
 
 
 def test_kubectl_is_copied_once_from_a_running_node_if_not_cached(
-    engine: type[FakeProvider], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+    engine: DiskProvider, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     """The copy is preferred to a kubectl on PATH, which may have another version."""
     ran: list[str] = []
@@ -520,7 +498,7 @@ def test_kubectl_is_copied_once_from_a_running_node_if_not_cached(
 
 
 def test_missing_kubectl_on_a_stopped_lab_suggests_starting_it(
-    engine: type[FakeProvider], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    engine: DiskProvider, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(kubectl.shutil, "which", lambda _: None)
     assert run_kubectl_with_empty_cache(monkeypatch, engine) == 1

@@ -9,6 +9,7 @@ from typing import Any, ClassVar, cast
 
 import pytest
 from click.testing import CliRunner
+from provider_fakes import FakeProvider
 
 from labtool.cli.commands import _labs, addon
 from labtool.clients.kube import readiness
@@ -51,18 +52,13 @@ class Playbook:
         return Outcome()
 
 
-class FakeProvider:
+class CommandRecorder(FakeProvider):
     """A fake provider that records commands instead of running them."""
 
     code = 0
     get_output = ""
     get_code = 0
     output = "refused"
-    stopped: Sequence[str] = ()
-
-    def states(self, _: Topology) -> dict[str, str]:
-        """Report only the stopped nodes."""
-        return dict.fromkeys(self.stopped, "exited")
 
     def execute(self, _: Topology, node: Node, argv: Sequence[str]) -> ExecResult:
         """Return the configured result for `kubectl get`, or record any other command."""
@@ -88,7 +84,7 @@ def actions(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 def change(topology: Topology, wanted: Sequence[str], provider: Any = None) -> tuple[Topology, int]:
     """Call `addon_change.change` with a fake provider."""
     return addon_change.change(
-        topology, cast("Provider", provider or FakeProvider()), QUIET, wanted
+        topology, cast("Provider", provider or CommandRecorder()), QUIET, wanted
     )
 
 
@@ -130,7 +126,7 @@ def test_addon_stays_recorded_if_deleting_its_objects_fails(
     """The same command can then find its manifests again."""
     lab.save(three_masters)
     installed, _ = change(three_masters, ["metrics"])
-    failing = FakeProvider()
+    failing = CommandRecorder()
     failing.code = 1
     with pytest.raises(LabtoolError, match="metrics could not be deleted"):
         change(installed, [], failing)
@@ -184,7 +180,7 @@ def test_storage_addon_is_removed_only_if_no_volumes_use_it(
     lab.save(three_masters)
     installed, _ = change(three_masters, ["storage"])
     actions.clear()
-    provider = FakeProvider()
+    provider = CommandRecorder()
     provider.get_output = "pvc-1 of default/data\n"
     with pytest.raises(LabtoolError, match="storage is in use") as caught:
         change(installed, [], provider)
@@ -206,8 +202,8 @@ def test_addon_change_is_rejected_while_a_node_is_stopped(
     lab.save(three_masters)
     installed, _ = change(three_masters, ["metrics"])
     actions.clear()
-    provider = FakeProvider()
-    provider.stopped = ["m2"]
+    provider = CommandRecorder()
+    provider.state["m2"] = "exited"
     for wanted in ([], ["metrics", "storage"]):
         with pytest.raises(UsageError, match="cannot reach m2 in lab 3-master") as caught:
             change(installed, wanted, provider)
@@ -223,7 +219,7 @@ def test_no_addon_is_removed_if_one_of_them_is_in_use(
     lab.save(three_masters)
     installed, _ = change(three_masters, ["metrics", "gateway"])
     actions.clear()
-    provider = FakeProvider()
+    provider = CommandRecorder()
     provider.get_output = "HTTPRoute default/shop\n"
     with pytest.raises(LabtoolError, match="gateway is in use") as caught:
         change(installed, ["monitoring"], provider)
@@ -238,7 +234,7 @@ def test_addon_usage_check_ignores_kubectl_log_lines(
     """While metrics-server is unavailable, every kubectl command logs errors about it."""
     lab.save(three_masters)
     installed, _ = change(three_masters, ["storage"])
-    provider = FakeProvider()
+    provider = CommandRecorder()
     provider.get_output = (
         'E1223 23:11:15.321016 28836 memcache.go:133] "Couldn\'t get" gv="metrics"\n' * 2
     )
@@ -260,7 +256,7 @@ def test_addon_usage_check_passes_if_crds_are_already_deleted(
     """This happens when an earlier removal was interrupted after deleting the CRDs."""
     lab.save(three_masters)
     installed, _ = change(three_masters, ["gateway"])
-    interrupted = FakeProvider()
+    interrupted = CommandRecorder()
     interrupted.get_code, interrupted.get_output = 1, output
     assert change(installed, [], interrupted)[0].addons == ()
     assert "m1 kubectl delete" in actions
@@ -272,7 +268,7 @@ def test_addon_removal_ignores_objects_whose_crd_is_deleted(
     """This happens when an earlier removal was interrupted."""
     lab.save(three_masters)
     installed, _ = change(three_masters, ["metrics"])
-    interrupted = FakeProvider()
+    interrupted = CommandRecorder()
     interrupted.code, interrupted.output = 1, DELETED_CRD_OUTPUT
     assert change(installed, [], interrupted)[0].addons == ()
     assert "m1 rmdir /etc/kubernetes/addons/metrics" in actions
@@ -283,19 +279,19 @@ def test_addon_removal_resumes_after_interruption_before_images_are_removed(
 ) -> None:
     lab.save(three_masters)
     installed, _ = change(three_masters, ["metrics"])
-    interrupted = FakeProvider()
+    interrupted = CommandRecorder()
 
     def execute(topology: Topology, node: Node, argv: Sequence[str]) -> ExecResult:
         if "rmi" in argv:
             raise KeyboardInterrupt
-        return FakeProvider.execute(interrupted, topology, node, argv)
+        return CommandRecorder.execute(interrupted, topology, node, argv)
 
     interrupted.execute = execute  # type: ignore[method-assign]
     with pytest.raises(KeyboardInterrupt):
         change(installed, [], interrupted)
     assert lab.current(installed).addons == installed.addons
     actions.clear()
-    again = FakeProvider()
+    again = CommandRecorder()
     again.output = ""
     assert change(installed, [], again)[0].addons == ()
     assert f"{installed.cluster_nodes[-1].name} crictl rmi" in actions
@@ -319,7 +315,7 @@ def test_interrupted_addon_install_can_be_removed_or_resumed(
     def interrupted(*_: object) -> Outcome:
         raise KeyboardInterrupt
 
-    provider = cast("Provider", FakeProvider())
+    provider = cast("Provider", CommandRecorder())
     for _ in range(2):
         with monkeypatch.context() as broken:
             broken.setattr(Playbook, "follow", interrupted)
@@ -358,7 +354,7 @@ def test_addon_command_accepts_several_names_and_sets(
     lab.save(three_masters)
     monkeypatch.setattr(lookup, "labs", lambda: {three_masters.name: lab.current(three_masters)})
     monkeypatch.setattr(_labs, "prepare", lambda _: None)
-    monkeypatch.setattr(lookup, "provider_for", lambda _: FakeProvider())
+    monkeypatch.setattr(lookup, "provider_for", lambda _: CommandRecorder())
     monkeypatch.setattr(addon_images, "ensure_binaries", lambda *_: [])
     monkeypatch.setattr(binaries, "are_installed", lambda *_: True)
 
@@ -378,7 +374,7 @@ def test_addon_add_keeps_addon_installed_by_concurrent_process(
 ) -> None:
     """The second process read the lab before the first one finished."""
     lab.save(three_masters)
-    monkeypatch.setattr(lookup, "provider_for", lambda _: FakeProvider())
+    monkeypatch.setattr(lookup, "provider_for", lambda _: CommandRecorder())
     monkeypatch.setattr(addon, "split_lab", lambda args, _: (three_masters, args))
     for name in ("metrics", "storage"):
         CliRunner().invoke(addon.command, ["add", name], obj=QUIET, catch_exceptions=False)

@@ -6,6 +6,7 @@ from typing import Any, cast
 
 import etcd_fakes
 import pytest
+from provider_fakes import FakeProvider
 
 from labtool.console import Console
 from labtool.errors import LabtoolError
@@ -17,13 +18,13 @@ from labtool.process import ExecResult
 from labtool.provision.providers import Provider
 
 
-class FakeProvider:
+class ScriptRecorder(FakeProvider):
     """A provider that records the scripts run on each node."""
 
     def __init__(self) -> None:
+        super().__init__()
         self.ran: list[tuple[str, str]] = []
         self.broken = ""
-        self.off = ""
         self.ended: set[str] = set()
 
     def execute(self, _: object, node: Any, argv: list[str]) -> ExecResult:
@@ -33,23 +34,19 @@ class FakeProvider:
         bad = node.name == self.broken and "harm" in argv[-1]
         return ExecResult(int(bad), "", "no such kernel module" if bad else "")
 
-    def states(self, topology: Any) -> dict[str, str]:
-        """Report every node as running, except the one named in `off`."""
-        return {n.name: "exited" if n.name == self.off else "running" for n in topology.nodes}
-
 
 @pytest.fixture
-def fake_provider() -> FakeProvider:
-    return FakeProvider()
+def fake_provider() -> ScriptRecorder:
+    return ScriptRecorder()
 
 
-def as_provider(machines: FakeProvider) -> Provider:
+def as_provider(machines: ScriptRecorder) -> Provider:
     """Cast the fake to a Provider."""
     return cast("Provider", cast("Any", machines))
 
 
 def test_drill_fault_is_reverted_on_exit_even_if_injection_fails(
-    fake_provider: FakeProvider,
+    fake_provider: ScriptRecorder,
 ) -> None:
     """The revert script must be in place before the fault is injected."""
     fault = NodeFault("do harm", "undo it")
@@ -76,7 +73,7 @@ def test_drill_fault_is_reverted_on_exit_even_if_injection_fails(
 
 
 def test_next_command_reverts_faults_of_a_killed_drill(
-    fake_provider: FakeProvider, monkeypatch: pytest.MonkeyPatch
+    fake_provider: ScriptRecorder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It does so once, only on running nodes, and not while the drill is still running."""
     monkeypatch.setattr(operations, "lock_holder", lambda _: {"pid": 1})
@@ -90,7 +87,7 @@ def test_next_command_reverts_faults_of_a_killed_drill(
         assert not fake_provider.ran
     assert not marker.exists()
     marker.touch()
-    fake_provider.off = "m3"
+    fake_provider.state["m3"] = "exited"
     monkeypatch.setattr(operations, "lock_holder", lambda _: None)
     for _ in range(2):
         timed_faults.revert_leftover_faults(
@@ -108,7 +105,7 @@ def test_next_command_reverts_faults_of_a_killed_drill(
 
 
 def test_drill_kill_fault_stops_kubelet_if_stacked_and_unit_if_external(
-    fake_provider: FakeProvider, monkeypatch: pytest.MonkeyPatch
+    fake_provider: ScriptRecorder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(lab_injector.target, "of_lab", lambda *_: etcd_fakes.target())
     for preset, expected in (("3-master", "stop kubelet"), ("1-master-3-etcd", "stop etcd")):

@@ -17,6 +17,7 @@ import click
 import pytest
 from filelock import FileLock
 from plans import plan
+from provider_fakes import FakeProvider
 
 from labtool import cli, paths, verify
 from labtool.cli.commands import load
@@ -35,8 +36,6 @@ from labtool.operations.etcd.backup import restore_state
 from labtool.operations.nodes import journal
 from labtool.operations.upgrade.record import Record
 from labtool.paths import asset
-from labtool.process import ExecResult
-from labtool.provision.providers.removed import Removed
 from labtool.training.scenarios import exam
 
 LOAD, RESTORE, REBUILD = Kind.LOAD, Kind.RESTORE, Kind.REBUILD
@@ -199,31 +198,8 @@ class CommandAllowedError(LabtoolError):
     exit_code = 99
 
 
-class FakeProvider:
-    """A fake provider with one running lab."""
-
-    topology: Topology
-
-    def labs(self) -> list[Topology]:
-        return [self.topology]
-
-    def other_users_labs(self) -> dict[str, Any]:
-        return {}
-
-    def names(self) -> list[str]:
-        return [self.topology.name]
-
-    def states(self, planned: Topology) -> dict[str, str]:
-        """Report every node as running."""
-        return {n.name: "running" for n in planned.nodes}
-
-    def removed(self, _: Topology) -> Removed:
-        """Report that nothing was removed."""
-        return Removed()
-
-    def execute(self, *_: object) -> ExecResult:
-        """Succeed without running anything, such as the command that reverts a drill's fault."""
-        return ExecResult(0, "")
+class SilentProvider(FakeProvider):
+    """A fake provider whose interactive commands do nothing."""
 
     def argv(
         self, _: Topology, node: Node, argv: Sequence[str], *, terminal: bool = False
@@ -245,7 +221,7 @@ def ready_lab(monkeypatch: pytest.MonkeyPatch) -> Topology:
     )
     (pki_dir / "admin.conf").write_bytes(kubeconfig)
     lab.mark_ready(topology)
-    FakeProvider.topology = topology
+    provider = SilentProvider([topology])
 
     def allow(*_: object, **__: object) -> Any:
         raise CommandAllowedError("command allowed")
@@ -259,8 +235,10 @@ def ready_lab(monkeypatch: pytest.MonkeyPatch) -> Topology:
             yield
 
     monkeypatch.setattr(operations, "lock", lock)
-    monkeypatch.setattr(lookup, "DockerProvider", FakeProvider)
-    monkeypatch.setattr(collect, "observe", lambda *_, states, **__: states)
+    monkeypatch.setattr(lookup, "DockerProvider", lambda: provider)
+    monkeypatch.setattr(
+        collect.Observer, "health", lambda _: collect.node_states(topology, provider)
+    )
     for module, name in ((verify, "run"), (show, "show"), (target, "of_lab")):
         monkeypatch.setattr(module, name, allow)
     for name in ("execvp", "execvpe"):

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, cast
 
 import pytest
+from provider_fakes import FakeProvider
 
 from labtool.clients.kube import readiness
 from labtool.model.plan.topology import Topology
@@ -23,17 +24,14 @@ def test_etcd_startup_firewall_is_applied_on_each_node_before_its_member_starts(
     """A node on which etcd-begin fails still starts its member."""
     calls: list[tuple[str, str]] = []
 
-    class FakeProvider:
-        """A provider that records commands, and fails on m2."""
-
-        def execute(self, _: Topology, node: Any, argv: list[str]) -> ExecResult:
-            calls.append((node.name, " ".join(argv)))
-            return ExecResult(int(node.name == "m2"), "")
+    def fail_on_m2(node: Any, argv: list[str]) -> ExecResult:
+        calls.append((node.name, " ".join(argv)))
+        return ExecResult(int(node.name == "m2"), "")
 
     monkeypatch.setattr(
         readiness, "wait_for_member", lambda _, n: calls.append((n.name, "wait until ready"))
     )
-    provider = cast("Provider", cast("Any", FakeProvider()))
+    provider = cast("Provider", FakeProvider(respond=fail_on_m2))
     masters = three_masters.masters
     start.together(three_masters, provider, masters, lambda n: calls.append((n.name, "start")))
     for node in masters:

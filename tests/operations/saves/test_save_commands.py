@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from provider_fakes import FakeProvider
 
 from labtool import cli, paths
 from labtool.model.kubeconfig import user_config
@@ -18,19 +19,6 @@ from labtool.operations.saves import catalog, create, restore
 from labtool.operations.saves.catalog import Save
 from labtool.operations.saves.restore import Loaded
 from labtool.training.scenarios import exam, score_history
-
-
-class FakeProvider:
-    """A fake provider whose labs are those with a state directory."""
-
-    def labs(self) -> list[Topology]:
-        return lab.known()
-
-    def other_users_labs(self) -> dict[str, Any]:
-        return {}
-
-    def names(self) -> list[str]:
-        return [t.name for t in self.labs()]
 
 
 @pytest.fixture
@@ -46,7 +34,7 @@ def calls(monkeypatch: pytest.MonkeyPatch, make_save: Callable[..., Save]) -> li
         recorded.append((save.lab, save.name))
         return Loaded(save.topology, waited=not save.lacks)
 
-    monkeypatch.setattr(lookup, "DockerProvider", FakeProvider)
+    monkeypatch.setattr(lookup, "DockerProvider", lambda: FakeProvider(lab.known()))
     monkeypatch.setattr(create, "save_lab", fake_save)
     monkeypatch.setattr(restore, "load", fake_load)
     monkeypatch.setattr(user_config, "refresh", lambda *_: None)

@@ -8,6 +8,7 @@ from typing import cast
 
 import pytest
 from plans import plan
+from provider_fakes import FakeProvider
 
 from labtool.console import Console
 from labtool.errors import UsageError
@@ -27,26 +28,18 @@ LISTEN 0      511             [::]:80           [::]:*
 """
 
 
-class FakeProvider:
-    """A fake provider whose node m2 runs a web server."""
-
-    def states(self, _: Topology) -> dict[str, str]:
-        """Report no stopped nodes."""
-        return {}
-
-    def execute(self, _: Topology, node: Node, argv: Sequence[str]) -> ExecResult:
-        """Return the output of `ss`."""
-        assert argv == ["ss", "-Hltn", "sport = :80 or sport = :443"]
-        return ExecResult(0, WEB_SERVER if node.name == "m2" else "")
+def web_server_on_m2(node: Node, argv: Sequence[str]) -> ExecResult:
+    """Return the output of `ss`."""
+    assert argv == ["ss", "-Hltn", "sport = :80 or sport = :443"]
+    return ExecResult(0, WEB_SERVER if node.name == "m2" else "")
 
 
 def test_gateway_addon_is_rejected_if_ssh_host_uses_port_80(three_masters: Topology) -> None:
     ssh_lab = replace(three_masters, spec={**three_masters.spec, "provider": "ssh"})
     lab.save(ssh_lab)
+    provider = cast("Provider", FakeProvider(respond=web_server_on_m2))
     with pytest.raises(UsageError, match="gateway needs host ports") as raised:
-        addon_change.change(
-            ssh_lab, cast("Provider", FakeProvider()), Console(quiet=True), ["metrics", "gateway"]
-        )
+        addon_change.change(ssh_lab, provider, Console(quiet=True), ["metrics", "gateway"])
     assert raised.value.cause == f"{ssh_lab.node('m2').machine}: 80"
     assert lab.current(ssh_lab).addons == ()
 
