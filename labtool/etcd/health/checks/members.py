@@ -15,9 +15,8 @@ from labtool.clients.etcd.quorum import describe, quorum
 from labtool.clients.etcd.responses import Hash, Member
 from labtool.etcd.health.evidence import TRIES, Evidence
 from labtool.etcd.health.finding import Finding, Level, finding_for, skipped
+from labtool.model.plan.node import peer_url
 from labtool.model.spec.quorum import failure_tolerance
-
-_PEER_PORT = 2380
 
 
 def member_lists(evidence: Evidence) -> Iterator[Finding]:
@@ -86,7 +85,7 @@ def _check_lab_members(evidence: Evidence, members: Iterable[Member]) -> Iterato
     topology = evidence.target.topology
     if topology is None or not members:
         return
-    expected = {n.name: f"https://{n.url_host}:{_PEER_PORT}" for n in topology.etcd_members}
+    expected = {n.name: peer_url(n) for n in topology.etcd_members}
     actual = {m.name: ",".join(m.peer_urls) for m in members}
     for name in sorted({*expected, *actual}):
         if expected.get(name) != actual.get(name):
