@@ -20,7 +20,16 @@ from labtool.model.plan.cni import NETWORKS
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.verify import configuration
-from labtool.verify.model import PREFIX, Check, Row, RowSelector, Subject, once
+from labtool.verify.model import (
+    PREFIX,
+    Check,
+    ProbeJobs,
+    ProbeTarget,
+    Row,
+    RowSelector,
+    Subject,
+    once,
+)
 
 # The order of areas in reports. Unlisted areas come last. Checks that need test objects run after
 # all others, so that the pods start while files and ports are being checked.
@@ -75,7 +84,8 @@ def check(  # noqa: PLR0913 - one parameter per attribute of a check
     component: str,
     on: RowSelector = once,
     uses: Sequence[str] = (),
-    probe_jobs: Jobs | None = None,
+    probe_jobs: ProbeJobs | None = None,
+    probe_on: RowSelector | None = None,
     subject: Subject = "",
     health: bool = False,
     presence: bool = False,
@@ -89,8 +99,9 @@ def check(  # noqa: PLR0913 - one parameter per attribute of a check
         component: the component whose log is shown if the check fails.
         on: returns the labels of the check's rows. The function receives each as `where`.
         uses: the named sets of Kubernetes objects to create for the check.
-        probe_jobs: commands and requests, by key, that the probe script runs on the node only for
-            this check. It reads the results as `node[key]`.
+        probe_jobs: the commands and requests whose results the check reads as `node[key]`, or a
+            function that returns them for a node. Checks that declare the same key share one job.
+        probe_on: selects the nodes that run `probe_jobs`, if they are not those of `on`.
         subject: the part that the check tests, if it is not `component`.
         health: any failure means that the component is down.
         presence: an absent or unresponsive component is down, but a wrong value does not mean that.
@@ -107,6 +118,7 @@ def check(  # noqa: PLR0913 - one parameter per attribute of a check
             tuple(uses),
             *location,
             probe_jobs or {},
+            probe_on,
             subject=subject,
             health=health,
             presence=presence,
@@ -146,16 +158,22 @@ def rows(topology: Topology) -> tuple[Row, ...]:
     )
 
 
-def declared_jobs(topology: Topology, node: Node) -> Jobs:
-    """Return the probe jobs that individual checks declare for a node."""
+def declared_jobs(topology: Topology, node: Node, running: Topology | None = None) -> Jobs:
+    """Return the probe jobs that the imported checks declare for a node.
+
+    Args:
+        topology: the lab, which decides which checks apply.
+        node: the node that runs the jobs.
+        running: the lab with the node's actual settings, from which to build the jobs instead.
+    """
+    disabled, target = configuration.inapplicable(topology), ProbeTarget(running or topology, node)
     jobs: Jobs = {}
-    for registered in (registered for registered in _CHECKS.values() if registered.probe_jobs):
+    for registered in (c for c in _CHECKS.values() if c.probe_jobs and c.name not in disabled):
+        labels = (registered.probe_on or registered.where)(topology)
+        declared = registered.probe_jobs
         # A cluster-wide check names no node, so its jobs run on every node.
-        if any(
-            not label or node.name in Row(registered, label).nodes
-            for label in registered.where(topology)
-        ):
-            jobs |= registered.probe_jobs
+        if any(not label or node.name in Row(registered, label).nodes for label in labels):
+            jobs |= declared(target) if callable(declared) else declared
     return jobs
 
 

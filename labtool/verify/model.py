@@ -14,11 +14,13 @@ from dataclasses import dataclass, field, replace
 from labtool.clients.nodes.probe_job import Jobs
 from labtool.diagnosis.root_cause.model import Kind, Part
 from labtool.errors import LabtoolError
+from labtool.model.plan import urls
 from labtool.model.plan.addons import AddOn
 from labtool.model.plan.cni import PodNetwork
 from labtool.model.plan.components import Role
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
+from labtool.model.spec.networks import in_url
 
 # The start of every built-in check's ID.
 PREFIX = "V-"
@@ -212,6 +214,26 @@ def has_pod_network(topology: Topology) -> bool:
     return bool(topology.pod_network)
 
 
+class ProbeTarget:
+    """A node's name and addresses, from which a check builds its probe jobs."""
+
+    def __init__(self, topology: Topology, node: Node) -> None:
+        self.topology = topology
+        self.node = node
+        self.name = node.name
+        self.address = node.address
+        self.url_host = node.url_host
+        self.loopback = in_url(topology.loopback)
+
+    def url(self, default: int) -> str:
+        """Return the base URL of the port with this default number."""
+        return urls.url(self.topology, self.node, default)
+
+
+# A check's probe jobs by key, or a function that returns them for a node.
+ProbeJobs = Jobs | Callable[[ProbeTarget], Jobs]
+
+
 @dataclass(frozen=True, slots=True)
 class Check:
     """A registered check.
@@ -224,7 +246,8 @@ class Check:
         uses: the sets of test objects (`labtool.verify.resources.manifests`) that it needs.
         module: the module that defines the test function.
         function: the name of the test function.
-        probe_jobs: commands and requests that only this check needs, to run on its rows' nodes.
+        probe_jobs: the commands and requests whose results the check reads.
+        probe_on: selects the nodes that run `probe_jobs`, if they are not those of the rows.
         subject: the part that the check tests, if it is not `component`.
         health: any failure means that the component is down.
         presence: an absent or unresponsive component is down, but a wrong value does not mean that.
@@ -238,7 +261,8 @@ class Check:
     uses: tuple[str, ...]
     module: str
     function: str
-    probe_jobs: Jobs = field(default_factory=dict, repr=False, compare=False)
+    probe_jobs: ProbeJobs = field(default_factory=dict, repr=False, compare=False)
+    probe_on: RowSelector | None = field(default=None, repr=False)
     subject: Subject = ""
     health: bool = False
     presence: bool = False

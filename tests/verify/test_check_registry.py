@@ -75,6 +75,33 @@ def test_probe_jobs_of_a_verify_check_run_only_on_nodes_that_it_targets(
         assert [n for n in lab.nodes if "runc" in check_registry.declared_jobs(lab, n)] == [*nodes]
 
 
+def test_probe_on_selects_the_nodes_that_run_the_jobs_of_a_cluster_wide_check() -> None:
+    lab = plan("3-master-3-etcd")
+    assert "V-ETCD-ALARM" in ids(lab)
+    nodes = [n.name for n in lab.nodes if "etcd_alarms" in check_registry.declared_jobs(lab, n)]
+    assert nodes == ["e1", "e2", "e3"]
+
+
+def test_probe_jobs_of_a_check_that_does_not_apply_do_not_run() -> None:
+    for mode, runs in (("iptables", True), ("none", False)):
+        lab = plan("1-node", cni="none", proxy_mode=mode)
+        assert ("V-PROXY-MODE[m1]" in ids(lab)) == runs
+        assert ("proxy_mode" in check_registry.declared_jobs(lab, lab.node("m1"))) == runs
+
+
+def test_checks_that_declare_the_same_key_declare_the_same_probe_job(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Otherwise one check would silently read the result of another check's request."""
+    lab = plan("3-master", lb=2, addons=["tools"])
+    jobs: dict[tuple[str, str], object] = {}
+    for check in check_registry.checks():
+        monkeypatch.setattr(check_registry, "_CHECKS", {check.name: check})
+        for node in lab.nodes:
+            for key, job in check_registry.declared_jobs(lab, node).items():
+                assert jobs.setdefault((node.name, key), job) == job, f"{check.name}: {key}"
+
+
 def test_verify_check_ids_are_unique_per_target(three_masters: Topology) -> None:
     rows = check_registry.rows(three_masters)
     assert len({row.id for row in rows}) == len(rows)

@@ -18,8 +18,8 @@ from plans import plan
 from labtool.model.plan.planning import with_addons
 from labtool.model.plan.topology import Topology
 from labtool.verify import check_registry
+from labtool.verify.check_registry import declared_jobs
 from labtool.verify.model import CheckFailed, node_of
-from labtool.verify.node.node_jobs import jobs
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.resources.webhook import self_signed
 from labtool.verify.suite import (
@@ -370,9 +370,9 @@ def test_external_etcd_tls_check_sends_foreign_certificates_from_first_master_on
 ) -> None:
     """External etcd nodes have no certificates of other CAs to test with."""
     keys = {f"etcd_2379_{who}:e{n}" for who in ("front_proxy", "kubernetes") for n in (1, 2, 3)}
-    assert keys <= set(jobs(external_etcd_lab, external_etcd_lab.node("m1")))
+    assert keys <= set(declared_jobs(external_etcd_lab, external_etcd_lab.node("m1")))
     for name in ("m2", "m3", "e1"):
-        assert not keys & set(jobs(external_etcd_lab, external_etcd_lab.node(name)))
+        assert not keys & set(declared_jobs(external_etcd_lab, external_etcd_lab.node(name)))
     rejected = {"error": "SSLError: certificate required", "tls": "TLSv1.3"}
     good = {
         "etcd_client": {"status": 200},

@@ -6,9 +6,9 @@ from plans import plan
 
 from labtool.errors import UsageError
 from labtool.verify import check_registry, configuration
+from labtool.verify.check_registry import declared_jobs
 from labtool.verify.cluster import discovery
 from labtool.verify.node import inspection
-from labtool.verify.node.node_jobs import jobs
 from labtool.verify.node.node_view import Lab
 from labtool.verify.suite import test_ports
 
@@ -92,7 +92,7 @@ def test_verify_checks_of_a_blank_lab_use_the_users_kubeadm_configuration():
     )
     assert lab.api_server == plan("3-master", blank=True).api_server
     assert lab.spec["proxy_mode"] == "iptables"
-    assert ":11259/" in jobs(lab, lab.node("m1"))["scheduler_healthz"]["url"]
+    assert ":11259/" in declared_jobs(lab, lab.node("m1"))["scheduler_healthz"]["url"]
     extras = ("NETPOL", "APISERVER-AUDIT", "APISERVER-ENCRYPTION", "KUBELET-SERVING")
     assert names(lab) == {name for name in names(plan("3-master")) if not name.startswith(extras)}
 

@@ -11,12 +11,11 @@ import pytest
 import yaml
 
 from labtool.verify import check_registry, configuration
+from labtool.verify.check_registry import declared_jobs
 from labtool.verify.model import CheckFailed
 from labtool.verify.node import node_view
 from labtool.verify.node.audit_policy import records_test_request
-from labtool.verify.node.balancer_jobs import HAPROXY
 from labtool.verify.node.inspection import KUBELET_CONFIG
-from labtool.verify.node.node_jobs import jobs
 from labtool.verify.node.node_view import Lab
 from labtool.verify.running.session import Order, Session
 from labtool.verify.suite import (
@@ -27,6 +26,7 @@ from labtool.verify.suite import (
     test_metrics,
     test_scheduler,
 )
+from labtool.verify.suite.test_load_balancer import HAPROXY
 
 MASTERS = ("m1", "m2", "m3")
 
@@ -148,7 +148,9 @@ def test_an_unchanged_node_needs_no_second_probe(three_masters, fake_node):
         processes=[["kubelet", "--v=0"], *([name[:15], *flags] for name, *flags in commands)],
         text={KUBELET_CONFIG: (root / KUBELET_CONFIG[1:]).read_text()},
     )
-    assert jobs(view.running, view.node) == jobs(three_masters, view.node)
+    assert declared_jobs(three_masters, view.node, view.running) == declared_jobs(
+        three_masters, view.node
+    )
     assert not configuration.inapplicable(view.running)
 
 

@@ -22,13 +22,13 @@ from labtool.model.plan.topology import Topology
 from labtool.provision.host import container_exec
 from labtool.provision.host.endpoint import EngineError
 from labtool.verify import check_registry
+from labtool.verify.check_registry import declared_jobs
 from labtool.verify.cluster.api import Api
 from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.cluster.leftovers import NAMESPACE_PATHS
 from labtool.verify.model import CheckFailed, Row
 from labtool.verify.node import node_view
 from labtool.verify.node.connect import background
-from labtool.verify.node.node_jobs import jobs
 from labtool.verify.node.node_view import RecordingView
 from labtool.verify.running import logs
 from labtool.verify.running import session as session_module
@@ -67,17 +67,23 @@ def session_with(topology: Topology, rows: Sequence[Row]) -> Session:
     return session
 
 
-def test_verify_node_checks_read_only_declared_probe_jobs(three_masters: Topology) -> None:
-    """The session finds a check's jobs with a dry run on nodes that do not respond."""
+def test_verify_node_checks_read_only_declared_probe_jobs(
+    three_masters: Topology, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A check must declare its own jobs, because a run imports only the selected modules.
+
+    The session finds a check's first job with a dry run on nodes that do not respond.
+    """
     rows = check_registry.rows(three_masters)
     session = session_with(three_masters, rows)
-    known = {key for node in three_masters.nodes for key in jobs(three_masters, node)}
     for row in rows:
         if not session.uses_api(row):
+            monkeypatch.setattr(check_registry, "_CHECKS", {row.check.name: row.check})
             read: set[str] = set()
             recorders = {n.name: RecordingView(three_masters, n, read) for n in three_masters.nodes}
             with pytest.raises(CheckFailed, match="did not respond"):
                 session.run(row, recorders)
+            known = {key for n in three_masters.nodes for key in declared_jobs(three_masters, n)}
             assert read <= known, f"{row.id} reads a probe job that is not declared"
 
 
@@ -92,6 +98,7 @@ def test_small_verify_selection_runs_only_needed_probe_jobs(
         return {key: {"status": 200, "body": "ok"} for key in requested}
 
     monkeypatch.setattr(node_view, "run_probe", fake_probe)
+    monkeypatch.setattr(node_view, "running_topology", lambda view: view.topology)
     rows = check_registry.select(
         check_registry.rows(three_masters), ["SCHEDULER-HEALTHZ", "PROXY-HEALTHZ"]
     )
@@ -242,7 +249,7 @@ def test_verify_probe_is_rerun_once_if_output_is_truncated(
     three_masters: Topology, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """`docker exec` occasionally loses the end of its output without reporting an error."""
-    outputs = iter(["", '{"clock"', '{"files": 1}'])
+    outputs = iter(["", '{"clock"', '{"files": 1}\n'])
 
     def run(_: str) -> SimpleNamespace:
         return SimpleNamespace(rc=0, stdout=next(outputs), stderr="")

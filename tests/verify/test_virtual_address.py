@@ -12,9 +12,9 @@ from plans import plan
 from labtool.model.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.model import CheckFailed
-from labtool.verify.node.balancer_jobs import KEEPALIVED, TRACK_SCRIPT, TRACK_SCRIPT_USER
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.suite import test_virtual_address as suite
+from labtool.verify.suite.test_virtual_address import KEEPALIVED, TRACK_SCRIPT, TRACK_SCRIPT_USER
 
 CONFIG = (
     "enable_script_security\n"

@@ -17,7 +17,7 @@ import threading
 import time
 from collections.abc import Iterable, Mapping
 from contextlib import nullcontext, suppress
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, cast
 
 from testinfra.backend.base import CommandResult
@@ -30,12 +30,11 @@ from labtool.diagnosis.root_cause.upstream_errors import command_kind
 from labtool.model.plan import urls
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
-from labtool.model.spec.networks import in_url
 from labtool.node_scripts import loader, probe
-from labtool.verify.model import CheckFailed
+from labtool.verify.check_registry import declared_jobs
+from labtool.verify.model import CheckFailed, ProbeTarget
 from labtool.verify.node.connect import PYTEST_HOSTS, background, host_of, run
 from labtool.verify.node.effective import running_topology
-from labtool.verify.node.node_jobs import jobs
 from labtool.verify.node.shell import CachingBackend, Shell, node_pipe, unreachable
 
 RESPONSE_SECONDS = 40.0
@@ -96,7 +95,7 @@ class ProbeRun:
             raise unreachable(self._node, f"timed out after {self._seconds:.0f} s") from error
 
 
-class NodeView:
+class NodeView(ProbeTarget):
     """A node and its cached probe results: the `node` fixture.
 
     Args:
@@ -114,12 +113,7 @@ class NodeView:
         results: Mapping[str, Any] | None = None,
         peers: Mapping[str, NodeView] | None = None,
     ) -> None:
-        self.topology = topology
-        self.node = node
-        self.name = node.name
-        self.address = node.address
-        self.url_host = node.url_host
-        self.loopback = in_url(topology.loopback)
+        super().__init__(topology, node)
         self._results = results or {}
         self._peers = peers or {}
         self._probe_runs: dict[str, ProbeRun] = {}
@@ -141,6 +135,11 @@ class NodeView:
         """The node as a testinfra host. Each command runs once per view."""
         return self._host
 
+    @cached_property
+    def _jobs(self) -> Jobs:
+        """The node's jobs, with the planned settings."""
+        return declared_jobs(self.topology, self.node)
+
     @property
     def running(self) -> Topology:
         """The lab, with the flags that this node's components really run with as `extra_args`.
@@ -151,8 +150,7 @@ class NodeView:
         with self._running_lock:
             if self._running is None:
                 self._running = running_topology(self)
-                planned = jobs(self.topology, self.node)
-                actual = jobs(self._running, self.node)
+                planned, actual = self._jobs, declared_jobs(self.topology, self.node, self._running)
                 self._adjusted_jobs = {k: job for k, job in actual.items() if job != planned.get(k)}
             return self._running
 
@@ -171,7 +169,7 @@ class NodeView:
 
     def start_probe(self, keys: Iterable[str] | None = None) -> None:
         """Start a probe for these jobs, or for all jobs. No job runs twice."""
-        all_jobs = jobs(self.topology, self.node)
+        all_jobs = self._jobs
         with self._lock:
             requested = set(all_jobs) if keys is None else all_jobs.keys() & set(keys)
             new = requested - self._probe_runs.keys()
@@ -247,7 +245,7 @@ class NodeView:
         """
         result = self[key]
         if result["code"] != 0:
-            argv = jobs(self.topology, self.node)[key]["argv"]
+            argv = self._jobs[key]["argv"]
             raise CheckFailed(
                 f"{argv[0]} failed on {self.name} with exit code {result['code']}",
                 tried=" ".join(argv),
@@ -262,7 +260,7 @@ class NodeView:
         return json.loads(self.output(key))
 
     def device(self) -> tuple[str, int]:
-        """Return the name and MTU of the interface that has the node's address."""
+        """Return the name and MTU of the interface with the node's address. See `device_job`."""
         interface = next(device for device in self.json("device") if device)
         return str(interface["ifname"]), int(interface["mtu"])
 

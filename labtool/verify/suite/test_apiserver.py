@@ -6,9 +6,18 @@ In a blank lab, the user runs kubeadm.
 from __future__ import annotations
 
 import json
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from labtool.clients.nodes.probe_job import KUBELET_CA
+from labtool.clients.nodes.probe_job import (
+    KUBELET_CA,
+    PKI,
+    RETRY_UNTIL_OK,
+    RETRY_UNTIL_REACHED,
+    Jobs,
+    command,
+    web,
+)
 from labtool.diagnosis.root_cause.model import ETCD, KUBELET, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.model.plan.skew import is_patch
@@ -16,8 +25,8 @@ from labtool.model.plan.urls import port_number
 from labtool.model.spec.networks import in_url
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
+from labtool.verify.model import ProbeTarget, expect, masters, with_pods
 from labtool.verify.model import cluster as cluster_nodes
-from labtool.verify.model import expect, masters, with_pods
 from labtool.verify.node import cert_checks
 from labtool.verify.node.http_assertions import (
     expect_ok,
@@ -30,7 +39,13 @@ from labtool.verify.node.http_assertions import (
 from labtool.verify.node.inspection import (
     flags,
 )
-from labtool.verify.node.node_jobs import etcd_filter
+from labtool.verify.node.node_jobs import (
+    AS_ADMIN,
+    AS_KUBELET,
+    api_url,
+    api_version_job,
+    own_node_job,
+)
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import HTTP, pod_on
 
@@ -47,14 +62,13 @@ _DECRYPTION_ERRORS = (
 )
 
 
-def base_url(node: NodeView) -> str:
-    """Return the URL of a node's API server, bypassing the load balancer."""
-    return f"https://{node.url_host}:6443"
+def _health_job(node: ProbeTarget, endpoint: str) -> Jobs:
+    return {endpoint: web(f"{api_url(node)}/{endpoint}?verbose", **AS_ADMIN, **RETRY_UNTIL_OK)}
 
 
 def _expect_healthy(node: NodeView, endpoint: str) -> None:
     response = node[endpoint]
-    url = f"{base_url(node)}/{endpoint}?verbose"
+    url = f"{api_url(node)}/{endpoint}?verbose"
     failing = failed_health_checks(response.get("body", ""))
     expect(
         is_ok(response) and not failing,
@@ -78,6 +92,7 @@ def _expect_healthy(node: NodeView, endpoint: str) -> None:
     component="kube-apiserver",
     on=masters,
     health=True,
+    probe_jobs=lambda node: _health_job(node, "readyz"),
 )
 def test_readyz(node: NodeView) -> None:
     if "[-]informer-sync" in node["readyz"].get("body", ""):
@@ -100,6 +115,7 @@ def test_readyz(node: NodeView) -> None:
     component="kube-apiserver",
     on=masters,
     health=True,
+    probe_jobs=lambda node: _health_job(node, "livez"),
 )
 def test_livez(node: NodeView) -> None:
     _expect_healthy(node, "livez")
@@ -110,10 +126,11 @@ def test_livez(node: NodeView) -> None:
     "the API server runs the configured Kubernetes version",
     component="kube-apiserver",
     on=masters,
+    probe_jobs=api_version_job,
 )
 def test_version(node: NodeView) -> None:
     response = node["api_version"]
-    expect_ok(response, f"{base_url(node)}/version", f"kube-apiserver on {node.name}")
+    expect_ok(response, f"{api_url(node)}/version", f"kube-apiserver on {node.name}")
     actual = json.loads(response["body"])["gitVersion"]
     expected = node.topology.versions.kubernetes
     expect(
@@ -128,9 +145,20 @@ def test_version(node: NodeView) -> None:
     "/metrics is served to authorized clients and denied to anonymous clients",
     component="kube-apiserver",
     on=masters,
+    probe_jobs=lambda node: {
+        # The metrics are several megabytes, and grow with each resource type.
+        "metrics": web(
+            f"{api_url(node)}/metrics",
+            lines="apiserver_request_total",
+            limit=50_000_000,
+            timeout=6,
+            **AS_ADMIN,
+        ),
+        "metrics_anonymous": web(f"{api_url(node)}/metrics", ca=KUBELET_CA),
+    },
 )
 def test_metrics(node: NodeView) -> None:
-    url, server = f"{base_url(node)}/metrics", f"kube-apiserver on {node.name}"
+    url, server = f"{api_url(node)}/metrics", f"kube-apiserver on {node.name}"
     expect_ok(node["metrics"], url, server)
     expect(
         "apiserver_request_total" in node["metrics"]["body"],
@@ -145,15 +173,23 @@ def test_metrics(node: NodeView) -> None:
     "anonymous clients cannot read Secrets, but can read the health endpoints if configured to",
     component="kube-apiserver",
     on=masters,
+    probe_jobs=lambda node: {
+        "api_anonymous": web(
+            f"{api_url(node)}/api/v1/namespaces/kube-system/secrets", ca=KUBELET_CA
+        ),
+        "api_anonymous_readyz": web(
+            f"{api_url(node)}/readyz", ca=KUBELET_CA, **RETRY_UNTIL_REACHED
+        ),
+    },
 )
 def test_anonymous(node: NodeView) -> None:
     server = f"kube-apiserver on {node.name}"
     # 401 means that anonymous authentication is off for this path, and 403 that RBAC denies it.
-    url = f"{base_url(node)}/api/v1/namespaces/kube-system/secrets"
+    url = f"{api_url(node)}/api/v1/namespaces/kube-system/secrets"
     expect_status(node["api_anonymous"], {401, 403}, url, "an anonymous client", server)
     is_public = configuration.allows_anonymous(node.running, "/readyz")
     expect_health = expect_ok if is_public else expect_reached
-    expect_health(node["api_anonymous_readyz"], f"{base_url(node)}/readyz", server)
+    expect_health(node["api_anonymous_readyz"], f"{api_url(node)}/readyz", server)
     modes, planned = (
         configuration.flag(topology, "apiserver", "authorization-mode")
         for topology in (node.running, node.topology)
@@ -170,6 +206,9 @@ def test_anonymous(node: NodeView) -> None:
     "the API server is connected to etcd, and lists only the lab's members",
     component="kube-apiserver",
     on=masters,
+    probe_jobs=lambda node: {
+        "api_to_etcd": command("ss", "-Hntp", "state", "established", _etcd_filter(node.topology))
+    },
 )
 def test_etcd(node: NodeView) -> None:
     expected = set(node.topology.etcd_servers)
@@ -187,10 +226,16 @@ def test_etcd(node: NodeView) -> None:
     expect(
         '"kube-apiserver"' in connected,
         f"kube-apiserver on {node.name} has no connection to etcd",
-        tried=f"ss -ntp state established {etcd_filter(node.running)}",
+        tried=f"ss -ntp state established {_etcd_filter(node.running)}",
         got=connected,
         peer=Part(ETCD, node.name),
     )
+
+
+def _etcd_filter(topology: Topology) -> str:
+    """Return the `ss` filter for connections to the etcd servers of an API server."""
+    ports = {server.rstrip("/").rpartition(":")[2] for server in topology.etcd_servers}
+    return " or ".join(f"dport = :{port}" for port in sorted(ports))
 
 
 def _etcd_urls(node: NodeView, settings: Callable[[Node], Topology]) -> set[str]:
@@ -208,6 +253,7 @@ def _etcd_urls(node: NodeView, settings: Callable[[Node], Topology]) -> set[str]
     "the serving certificate is signed by the cluster CA and has all required SANs",
     component="kube-apiserver",
     on=masters,
+    probe_jobs=lambda node: _health_job(node, "readyz"),
 )
 def test_cert(node: NodeView) -> None:
     response = node["readyz"]
@@ -248,6 +294,12 @@ def _required_names(node: NodeView) -> list[str]:
     "the API server uses TLS 1.2 or later on the node IP and, if it listens there, on loopback",
     component="kube-apiserver",
     on=masters,
+    probe_jobs=lambda node: {
+        **_health_job(node, "readyz"),
+        "api_loopback": web(
+            f"https://{node.loopback}:6443/readyz", ca=KUBELET_CA, name="kubernetes"
+        ),
+    },
 )
 def test_tls(node: NodeView) -> None:
     addresses = {"readyz": node.url_host, "api_loopback": node.loopback}
@@ -269,6 +321,14 @@ def test_tls(node: NodeView) -> None:
     "the API is reachable through its ClusterIP as kubernetes.default.svc",
     component="kube-proxy",
     on=cluster_nodes,
+    probe_jobs=lambda node: {
+        "service_address": web(
+            f"https://{in_url(node.topology.api_service_address)}:443/readyz",
+            ca=KUBELET_CA,
+            name="kubernetes.default.svc",
+            **RETRY_UNTIL_REACHED,
+        )
+    },
 )
 def test_service(node: NodeView) -> None:
     url = f"https://{in_url(node.topology.api_service_address)}:443/readyz"
@@ -293,15 +353,33 @@ def test_pod_proxy(node: NodeView, cluster: Cluster) -> None:
     )
 
 
+def _front_proxy_jobs(node: ProbeTarget) -> Jobs:
+    """Send the same X-Remote-User header as the front proxy, and as an ordinary client."""
+    review = partial(
+        web,
+        f"{api_url(node)}/apis/authentication.k8s.io/v1/selfsubjectreviews",
+        method="POST",
+        body=json.dumps({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}),
+        headers={"Content-Type": "application/json", "X-Remote-User": "labtool-verify"},
+    )
+    return {
+        "front_proxy": review(
+            ca=KUBELET_CA, cert=f"{PKI}/front-proxy-client.crt", key=f"{PKI}/front-proxy-client.key"
+        ),
+        "front_proxy_imposter": review(**AS_ADMIN),
+    }
+
+
 @check(
     "APISERVER-FRONT-PROXY",
     "the API server trusts user headers only with the front-proxy client certificate",
     component="kube-apiserver",
     on=masters,
+    probe_jobs=_front_proxy_jobs,
 )
 def test_front_proxy(node: NodeView) -> None:
     server = f"kube-apiserver on {node.name}"
-    url = f"{base_url(node)}/apis/authentication.k8s.io/v1/selfsubjectreviews"
+    url = f"{api_url(node)}/apis/authentication.k8s.io/v1/selfsubjectreviews"
     for key, trusted in (("front_proxy", True), ("front_proxy_imposter", False)):
         response = node[key]
         user = _user(response)
@@ -321,11 +399,30 @@ def _user(response: dict[str, Any]) -> str:
     return str(json.loads(response["body"])["status"]["userInfo"]["username"])
 
 
+def _restricted_jobs(node: ProbeTarget) -> Jobs:
+    """As the kubelet, try to set a reserved label on its own Node, and any label on another."""
+    other = next((n.name for n in node.topology.cluster_nodes if n.name != node.name), "nobody")
+    return {
+        key: web(
+            f"{api_url(node)}/api/v1/nodes/{name}?dryRun=All",
+            method="PATCH",
+            body=json.dumps({"metadata": {"labels": {label: "x"}}}),
+            headers={"Content-Type": "application/merge-patch+json"},
+            **AS_KUBELET,
+        )
+        for key, name, label in (
+            ("restricted_own", node.name, "node-restriction.kubernetes.io/labtool"),
+            ("restricted_other", other, "labtool"),
+        )
+    }
+
+
 @check(
     "APISERVER-ADMISSION-NODE",
     "NodeRestriction prevents a kubelet from modifying other Nodes and reserved labels",
     component="kube-apiserver",
     on=cluster_nodes,
+    probe_jobs=lambda node: own_node_job(node) | _restricted_jobs(node),
 )
 def test_node_restriction(node: NodeView) -> None:
     # First show that the certificate works. Otherwise the rejections would prove nothing.

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
+import uuid
 
+from labtool.clients.nodes.probe_job import Jobs, command, web
 from labtool.diagnosis.root_cause.model import API, Kind
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
-from labtool.verify.model import expect, masters
+from labtool.verify.model import ProbeTarget, expect, masters
 from labtool.verify.node.audit_policy import records_test_request
 from labtool.verify.node.http_assertions import summarise_response
 from labtool.verify.node.inspection import (
@@ -18,9 +20,28 @@ from labtool.verify.node.inspection import (
     locate,
     read_yaml,
 )
-from labtool.verify.node.node_jobs import AUDIT_MARK
+from labtool.verify.node.node_jobs import AS_ADMIN, api_url
 from labtool.verify.node.node_view import NodeView
-from labtool.verify.suite.test_apiserver import base_url
+
+# A unique object name that identifies this run's request in the audit log.
+_MARK = f"labtool-verify-{uuid.uuid4().hex[:12]}"
+# Searches the audit log ($1) for a string ($0). It reads the log through the API server's own root
+# directory, because the file may have a different path on the node.
+_GREP_LOG = 'grep -F "$0" "/proc/$(pidof -s kube-apiserver)/root$1"'
+
+
+def _own_call_job(node: ProbeTarget) -> Jobs:
+    """Send a request, then search the audit log for it."""
+    mark, path = f"{_MARK}-{node.name}", configuration.audit_log(node.topology)
+    steps = [
+        web(
+            f"{api_url(node)}/api/v1/namespaces/default/configmaps/{mark}",
+            method="DELETE",
+            **AS_ADMIN,
+        ),
+        command("sh", "-c", _GREP_LOG, mark, path, until_ok=4),
+    ]
+    return {"own_call": {"kind": "steps", "steps": steps}} if path else {}
 
 
 @check(
@@ -28,12 +49,11 @@ from labtool.verify.suite.test_apiserver import base_url
     "the audit log records a request and its user",
     component="kube-apiserver",
     on=masters,
+    probe_jobs=_own_call_job,
 )
 def test_audit_log(node: NodeView) -> None:
-    # The results of a test request, and of a search for it in the audit log.
     call, search = node["own_call"]["answers"]
-    mark = f"{AUDIT_MARK}-{node.name}"
-    tried = f"DELETE configmaps/{mark} at {base_url(node)}, then search the audit log"
+    tried = f"DELETE configmaps/{_MARK}-{node.name} at {api_url(node)}, then search the audit log"
     expect(
         call.get("status") == 404,  # noqa: PLR2004
         f"kube-apiserver on {node.name} did not respond to the test request",

@@ -20,6 +20,7 @@ from labtool.verify.model import (
     with_network,
 )
 from labtool.verify.node.http_assertions import expect_ok
+from labtool.verify.node.node_jobs import cni_ready_jobs, device_job, vxlan_jobs
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.resources.objects import pod_on
 
@@ -59,6 +60,7 @@ def with_bgp(where: RowSelector) -> RowSelector:
     component="calico-node",
     on=with_calico(cluster),
     health=True,
+    probe_jobs=cni_ready_jobs,
 )
 def test_ready(node: NodeView) -> None:
     url = f"http://{node.loopback}:9099/readiness"
@@ -114,6 +116,7 @@ def test_pool(where: str, lab: Lab, api: Api) -> None:
     "the VXLAN device is up with Calico's VNI and port, and its MTU leaves room for the header",
     component="calico-node",
     on=with_calico(with_tunnel(per_family(cluster))),
+    probe_jobs=lambda node: vxlan_jobs(node) | device_job(node),
 )
 def test_vxlan(node: NodeView, where: str) -> None:
     family = family_of(node.topology, where)
@@ -142,6 +145,7 @@ def test_vxlan(node: NodeView, where: str) -> None:
     component="calico-node",
     on=with_calico(cluster),
     uses=["probes"],
+    probe_jobs=device_job,
 )
 def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     topology = node.topology

@@ -20,6 +20,7 @@ from labtool.verify.model import (
     with_network,
 )
 from labtool.verify.node.http_assertions import expect_ok
+from labtool.verify.node.node_jobs import cni_ready_jobs, device_job, vxlan_jobs
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.resources.objects import NAMESPACE, pod_on
 from labtool.verify.suite.test_scheduler import expect_holder
@@ -45,6 +46,7 @@ def with_cilium(where: RowSelector) -> RowSelector:
     component="cilium-agent",
     on=with_cilium(cluster),
     health=True,
+    probe_jobs=cni_ready_jobs,
 )
 def test_ready(node: NodeView) -> None:
     url = f"http://{node.loopback}:9879/healthz"
@@ -75,6 +77,7 @@ def test_node_address(node: NodeView, where: str, api: Api) -> None:
     "the VXLAN device is up on port 8472 in external mode",
     component="cilium-agent",
     on=with_cilium(cluster),
+    probe_jobs=vxlan_jobs,
 )
 def test_vxlan(node: NodeView) -> None:
     family = node.topology.families[0]
@@ -95,6 +98,7 @@ def test_vxlan(node: NodeView) -> None:
     component="cilium-agent",
     on=with_cilium(cluster),
     uses=["probes"],
+    probe_jobs=device_job,
 )
 def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     _, device_mtu = node.device()

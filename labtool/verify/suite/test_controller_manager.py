@@ -10,6 +10,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
+from labtool.clients.nodes.probe_job import RETRY_UNTIL_OK, web
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.pod_state import is_terminating
 from labtool.verify.model import CheckFailed, expect, masters, once, with_pods
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
     component="kube-controller-manager",
     on=masters,
     health=True,
+    probe_jobs=lambda node: {"kcm_healthz": web(f"{node.url(10257)}/healthz", **RETRY_UNTIL_OK)},
 )
 def test_healthz(node: NodeView) -> None:
     server = f"kube-controller-manager on {node.name}"
@@ -42,6 +44,7 @@ def test_healthz(node: NodeView) -> None:
     "/metrics is denied to anonymous clients",
     component="kube-controller-manager",
     on=masters,
+    probe_jobs=lambda node: {"kcm_metrics": web(f"{node.url(10257)}/metrics")},
 )
 def test_metrics(node: NodeView) -> None:
     server, url = f"kube-controller-manager on {node.name}", f"{node.url(10257)}/metrics"

@@ -9,14 +9,21 @@ import json
 from typing import TYPE_CHECKING, Any
 
 from labtool.clients.etcd import responses
-from labtool.clients.nodes.probe_job import etcdctl
+from labtool.clients.nodes.probe_job import (
+    ETCD_CLIENT,
+    ETCD_PKI,
+    RETRY_UNTIL_OK,
+    Jobs,
+    etcdctl,
+    web,
+)
 from labtool.diagnosis.root_cause.model import NODE, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import command_kind, response_kind
 from labtool.model.plan.components import ETCD_READY
 from labtool.model.plan.skew import is_patch
 from labtool.model.plan.urls import node_url
 from labtool.verify.check_registry import check
-from labtool.verify.model import etcd_members, expect, once
+from labtool.verify.model import ProbeTarget, etcd_members, expect, once
 from labtool.verify.node.http_assertions import is_ok, summarise_response
 from labtool.verify.node.node_view import Lab, NodeView
 
@@ -26,10 +33,23 @@ if TYPE_CHECKING:
     from labtool.verify.cluster.fixtures import Cluster
 
 
+def _query(node: ProbeTarget, *argv: str) -> dict[str, Any]:
+    """Return a job that runs etcdctl against the node's member, with JSON output."""
+    return etcdctl(node.topology, node.node, "etcdctl", *argv, "-w", "json", seconds=3)
+
+
+def _members_job(node: ProbeTarget) -> Jobs:
+    return {"etcd_members": _query(node, "member", "list")}
+
+
 def members(node: NodeView) -> dict[str, tuple[str, ...]]:
     """Return the peer and client URLs of each member, as this member lists them."""
     listed = responses.members_of(node.json("etcd_members"))
     return {m.name: (*m.peer_urls, *m.client_urls) for m in listed}
+
+
+def _status_job(node: ProbeTarget) -> Jobs:
+    return {"etcd_status": _query(node, "endpoint", "status")}
 
 
 def status(node: NodeView) -> responses.Status:
@@ -43,6 +63,14 @@ def status(node: NodeView) -> responses.Status:
     component="etcd",
     on=etcd_members,
     health=True,
+    probe_jobs=lambda node: {
+        "etcd_health": web(
+            f"{node.url(2379)}{ETCD_READY}",
+            ca=f"{ETCD_PKI}/ca.crt",
+            **ETCD_CLIENT,
+            **RETRY_UNTIL_OK,
+        )
+    },
 )
 def test_health(node: NodeView) -> None:
     response = node["etcd_health"]
@@ -60,6 +88,7 @@ def test_health(node: NodeView) -> None:
     "the member list contains exactly the expected voting members and URLs",
     component="etcd",
     on=etcd_members,
+    probe_jobs=_members_job,
 )
 def test_members(node: NodeView) -> None:
     actual = members(node)
@@ -102,6 +131,8 @@ def _urls(topology: Topology, member: Node) -> tuple[str, ...]:
     "ETCD-ODD",
     "the number of etcd members is odd, or matches the lab's topology",
     component="etcd",
+    probe_jobs=_members_job,
+    probe_on=etcd_members,
 )
 def test_odd(lab: Lab) -> None:
     listed = members(lab.etcd_members[0])
@@ -118,6 +149,8 @@ def test_odd(lab: Lab) -> None:
     "ETCD-LEADER",
     "all etcd members agree on the leader and the Raft term",
     component="etcd",
+    probe_jobs=_status_job,
+    probe_on=etcd_members,
 )
 def test_leader(lab: Lab) -> None:
     statuses = {node.name: status(node) for node in lab.etcd_members}
@@ -143,6 +176,7 @@ def test_leader(lab: Lab) -> None:
     "the etcd member runs the expected version",
     component="etcd",
     on=etcd_members,
+    probe_jobs=_status_job,
 )
 def test_version(node: NodeView) -> None:
     actual, expected = status(node).version, node.topology.versions.etcd.lstrip("v")
@@ -158,6 +192,8 @@ def test_version(node: NodeView) -> None:
     "ETCD-ALARM",
     "etcd has no active alarms (NOSPACE, CORRUPT)",
     component="etcd",
+    probe_jobs=lambda node: {"etcd_alarms": _query(node, "alarm", "list")},
+    probe_on=etcd_members,
 )
 def test_alarm(lab: Lab) -> None:
     # Alarms are cluster-wide, so any member that responds lists all of them.

@@ -2,14 +2,25 @@
 
 from __future__ import annotations
 
-from labtool.clients.nodes.probe_job import ETCD_PKI
+from typing import Any
+
+from labtool.clients.nodes.probe_job import (
+    ADMIN,
+    ETCD_CLIENT,
+    ETCD_PKI,
+    PKI,
+    RETRY_UNTIL_OK,
+    Jobs,
+    web,
+)
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.model.plan import urls
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
-from labtool.verify.model import etcd_members, etcd_nodes, expect
+from labtool.verify.model import ProbeTarget, all_nodes, etcd_members, etcd_nodes, expect
 from labtool.verify.node import cert_checks
-from labtool.verify.node.etcd_jobs import members_tested_from
 from labtool.verify.node.http_assertions import (
     expect_ok,
     expect_rejected,
@@ -23,10 +34,53 @@ from labtool.verify.node.inspection import (
 from labtool.verify.node.node_view import Lab, NodeView
 
 DATA = "/var/lib/etcd"
-FOREIGN_CLIENTS = {
-    "front_proxy": "a client certificate from the front-proxy CA",
-    "kubernetes": "a client certificate from the Kubernetes CA",
+# The path that the checks request on the client port and on the peer port.
+_PATHS = {2379: "/version", 2380: "/members"}
+# The job key and the options of the request that each port must accept.
+_TRUSTED_CLIENTS: dict[int, tuple[str, dict[str, Any]]] = {
+    2379: ("etcd_client", {**ETCD_CLIENT, **RETRY_UNTIL_OK}),
+    2380: ("etcd_peer", {"cert": f"{ETCD_PKI}/peer.crt", "key": f"{ETCD_PKI}/peer.key"}),
 }
+# The description and the credentials of each client that etcd must reject.
+FOREIGN_CLIENTS = {
+    "front_proxy": (
+        "a client certificate from the front-proxy CA",
+        {"cert": f"{PKI}/front-proxy-client.crt", "key": f"{PKI}/front-proxy-client.key"},
+    ),
+    "kubernetes": ("a client certificate from the Kubernetes CA", ADMIN),
+}
+
+
+def _port_jobs(node: ProbeTarget, port: int) -> Jobs:
+    """Connect to the node's member with a trusted certificate, without one, and without TLS."""
+    url = urls.node_url(node.topology, node.node, port) + _PATHS[port]
+    key, options = _TRUSTED_CLIENTS[port]
+    return {
+        key: web(url, ca=f"{ETCD_PKI}/ca.crt", **options),
+        f"etcd_{port}_nobody": web(url),
+        f"etcd_{port}_plain": web(url.replace("https:", "http:")),
+    }
+
+
+def _tester(topology: Topology, member: Node) -> Node:
+    """Return the node that tests a member with certificates of other CAs.
+
+    External etcd nodes have no such certificates, so the first control-plane node tests them all.
+    """
+    return topology.masters[0] if topology.etcd_external else member
+
+
+def _mutual_tls_jobs(node: ProbeTarget, port: int) -> Jobs:
+    """Return the node's requests to its own member, and to the members that it tests."""
+    topology = node.topology
+    return (_port_jobs(node, port) if node.node in topology.etcd_members else {}) | {
+        f"etcd_{port}_{ca}:{member.name}": web(
+            urls.node_url(topology, member, port) + _PATHS[port], **credentials
+        )
+        for member in topology.etcd_members
+        if _tester(topology, member) == node.node
+        for ca, (_, credentials) in FOREIGN_CLIENTS.items()
+    }
 
 
 @check(
@@ -34,9 +88,11 @@ FOREIGN_CLIENTS = {
     "the client port requires a certificate signed by the etcd CA",
     component="etcd",
     on=etcd_members,
+    probe_jobs=lambda node: _mutual_tls_jobs(node, 2379),
+    probe_on=all_nodes,
 )
 def test_client_tls(node: NodeView, lab: Lab) -> None:
-    _expect_mutual_tls(node, lab, 2379, "etcd_client", "/version")
+    _expect_mutual_tls(node, lab, 2379)
 
 
 @check(
@@ -44,18 +100,20 @@ def test_client_tls(node: NodeView, lab: Lab) -> None:
     "the peer port requires a certificate signed by the etcd CA",
     component="etcd",
     on=etcd_members,
+    probe_jobs=lambda node: _mutual_tls_jobs(node, 2380),
+    probe_on=all_nodes,
 )
 def test_peer_tls(node: NodeView, lab: Lab) -> None:
-    _expect_mutual_tls(node, lab, 2380, "etcd_peer", "/members")
+    _expect_mutual_tls(node, lab, 2380)
 
 
-def _expect_mutual_tls(node: NodeView, lab: Lab, port: int, key: str, path: str) -> None:
-    url = urls.node_url(node.running, node.node, port) + path
-    server = f"etcd on {node.name}"
+def _expect_mutual_tls(node: NodeView, lab: Lab, port: int) -> None:
+    url = urls.node_url(node.running, node.node, port) + _PATHS[port]
+    server, key = f"etcd on {node.name}", _TRUSTED_CLIENTS[port][0]
     expect_ok(node[key], url, server)
     expect_rejected(node[f"etcd_{port}_nobody"], url, "a client without a certificate", server)
-    tester = next(m for m in lab.masters if node.node in members_tested_from(lab.topology, m.node))
-    for ca, description in FOREIGN_CLIENTS.items():
+    tester = lab.nodes[_tester(lab.topology, node.node).name]
+    for ca, (description, _) in FOREIGN_CLIENTS.items():
         expect_rejected(tester[f"etcd_{port}_{ca}:{node.name}"], url, description, server)
     plain = url.replace("https:", "http:")
     expect_rejected(node[f"etcd_{port}_plain"], plain, "plain HTTP", server)
@@ -66,6 +124,7 @@ def _expect_mutual_tls(node: NodeView, lab: Lab, port: int, key: str, path: str)
     "the server certificate is signed by the etcd CA and covers the node name, IP and loopback",
     component="etcd",
     on=etcd_members,
+    probe_jobs=lambda node: _port_jobs(node, 2379),
 )
 def test_server_cert(node: NodeView) -> None:
     names = (node.name, "localhost", *node.node.addresses, node.topology.loopback)
@@ -77,6 +136,7 @@ def test_server_cert(node: NodeView) -> None:
     "the peer certificate is signed by the etcd CA and covers the node name and IP",
     component="etcd",
     on=etcd_members,
+    probe_jobs=lambda node: _port_jobs(node, 2380),
 )
 def test_peer_cert(node: NodeView) -> None:
     _expect_certificate(node, "etcd_2380_nobody", 2380, (node.name, *node.node.addresses))
@@ -115,6 +175,9 @@ def _expect_certificate(node: NodeView, key: str, default: int, names: tuple[str
     "etcd serves metrics, which show that it has a leader",
     component="etcd",
     on=etcd_members,
+    probe_jobs=lambda node: {
+        "etcd_metrics": web(f"{node.url(2381)}/metrics", **ETCD_CLIENT, limit=400_000)
+    },
 )
 def test_metrics(node: NodeView) -> None:
     url = f"{node.url(2381)}/metrics"

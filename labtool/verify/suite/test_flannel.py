@@ -13,6 +13,7 @@ from labtool.model.spec.networks import IPV4, IPV6
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.pod_cidrs import pod_cidr_of
 from labtool.verify.model import RowSelector, cluster, expect, family_of, per_family, with_network
+from labtool.verify.node.node_jobs import device_job, vxlan_jobs
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import pod_on
 
@@ -81,6 +82,7 @@ def test_cidr(node: NodeView, where: str, api: Api) -> None:
     "the VXLAN device is up with VNI 1 on port 8472, and its MTU leaves room for the header",
     component="flannel",
     on=with_flannel(per_family(cluster)),
+    probe_jobs=lambda node: vxlan_jobs(node) | device_job(node),
 )
 def test_vxlan(node: NodeView, where: str) -> None:
     family = family_of(node.topology, where)
@@ -112,6 +114,7 @@ def test_vxlan(node: NodeView, where: str) -> None:
     component="flannel",
     on=with_flannel(cluster),
     uses=["probes"],
+    probe_jobs=vxlan_jobs,
 )
 def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     out, error = cluster.shell(pod_on("probe", node.name), "cat /sys/class/net/eth0/mtu")

@@ -92,6 +92,7 @@ def test_machine_id(lab: Lab) -> None:
     component="etcd",
     on=all_nodes,
     subject=NODE,
+    probe_jobs={"clock": {"kind": "clock"}},
 )
 def test_time(node: NodeView) -> None:
     # The node read its clock after the probe was sent and before the result was received, so only a

@@ -13,7 +13,14 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from labtool.clients.nodes.probe_job import KUBELET_CA, PKI, REACHED, RETRY_UNTIL_REACHED, web
+from labtool.clients.nodes.probe_job import (
+    KUBELET_CA,
+    PKI,
+    REACHED,
+    RETRY_UNTIL_REACHED,
+    command,
+    web,
+)
 from labtool.diagnosis.root_cause.model import CERTIFICATES, KUBEADM, Kind
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.model.plan.node import API_PORT
@@ -27,6 +34,7 @@ from labtool.verify.node.inspection import (
     KUBELET_CONFIG,
     read_yaml,
 )
+from labtool.verify.node.node_jobs import KUBECONFIGS_JOB
 from labtool.verify.node.node_view import Lab, NodeView, run_probe
 from labtool.verify.resources.objects import meta
 from labtool.verify.waits import wait
@@ -55,6 +63,10 @@ _SWITCHED_CONTEXT = re.compile(r"file (\S*admin\.conf) does not have an embedded
     component="kube-apiserver",
     on=masters,
     subject=CERTIFICATES,
+    probe_jobs={
+        "kubeadm_certs": command("kubeadm", "certs", "check-expiration", timeout=20),
+        **KUBECONFIGS_JOB,
+    },
 )
 def test_certs(node: NodeView) -> None:
     names = (

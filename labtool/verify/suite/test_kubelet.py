@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from testinfra.host import Host
 
-from labtool.clients.nodes.probe_job import KUBELET_CA
+from labtool.clients.nodes.probe_job import KUBELET_CA, RETRY_UNTIL_OK, command, web
 from labtool.diagnosis.root_cause.model import Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import NO_NETWORK, response_kind
 from labtool.model.plan.components import KUBELET_PORT, RunsAs
@@ -28,7 +28,7 @@ from labtool.verify.node.inspection import (
     flags,
     kubelet_config,
 )
-from labtool.verify.node.node_jobs import KUBELET_CERT
+from labtool.verify.node.node_jobs import CLIENT_CERT_JOB, KUBELET_CERT, own_node_job
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.waits import wait
 
@@ -82,6 +82,9 @@ def test_flags(node: NodeView) -> None:
     component="kubelet",
     on=cluster,
     health=True,
+    probe_jobs=lambda node: {
+        "kubelet_healthz": web(f"{node.url(10248)}/healthz", **RETRY_UNTIL_OK)
+    },
 )
 def test_healthz(node: NodeView) -> None:
     expect_ok(node["kubelet_healthz"], f"{node.url(10248)}/healthz", f"kubelet on {node.name}")
@@ -92,6 +95,7 @@ def test_healthz(node: NodeView) -> None:
     "the kubelet API returns 401 to anonymous clients",
     component="kubelet",
     on=cluster,
+    probe_jobs=lambda node: {"kubelet_anonymous": web(f"{node.url(KUBELET_PORT)}/pods")},
 )
 def test_anonymous(node: NodeView) -> None:
     expect_status(
@@ -105,6 +109,10 @@ def test_anonymous(node: NodeView) -> None:
     "the kubelet serving certificate is signed by the cluster CA and covers the node name and IP",
     component="kubelet",
     on=cluster,
+    probe_jobs=lambda node: {
+        "kubelet_by_address": web(f"{node.url(KUBELET_PORT)}/healthz", ca=KUBELET_CA),
+        "kubelet_by_name": web(f"{node.url(KUBELET_PORT)}/healthz", ca=KUBELET_CA, name=node.name),
+    },
 )
 def test_serving_cert(node: NodeView) -> None:
     for key, name in (("kubelet_by_address", node.address), ("kubelet_by_name", node.name)):
@@ -123,6 +131,7 @@ def test_serving_cert(node: NodeView) -> None:
     "kubelet client certificate rotation is enabled",
     component="kubelet",
     on=cluster,
+    probe_jobs=lambda node: CLIENT_CERT_JOB | own_node_job(node),
 )
 def test_rotation(node: NodeView) -> None:
     config = kubelet_config(node)
@@ -267,6 +276,7 @@ def test_lease(node: NodeView, api: Api) -> None:
     "every control-plane static pod is running and its mirror pod is Ready",
     component="kubelet",
     on=masters,
+    probe_jobs={"cri_containers": command("crictl", "ps", "-o", "json")},
 )
 def test_static_pods(node: NodeView, api: Api) -> None:
     running = {

@@ -7,13 +7,13 @@ import io
 import re
 from typing import TYPE_CHECKING
 
+from labtool.clients.nodes.probe_job import Jobs, web
 from labtool.diagnosis.root_cause.model import API, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.model.plan.components import STATS_PORT
 from labtool.verify.check_registry import check
 from labtool.verify.configuration import allows_anonymous
-from labtool.verify.model import balancers, expect
-from labtool.verify.node.balancer_jobs import HAPROXY, frontend_port
+from labtool.verify.model import ProbeTarget, balancers, expect
 from labtool.verify.node.http_assertions import is_ok, summarise_response
 from labtool.verify.node.inspection import (
     expect_service,
@@ -23,6 +23,7 @@ from labtool.verify.node.node_view import Lab, NodeView
 if TYPE_CHECKING:
     from labtool.verify.cluster.api import Api
 
+HAPROXY = "/etc/haproxy/haproxy.cfg"
 _API_SERVERS = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
 HOUR = 3600.0
 _UNITS = {"us": 1e-6, "ms": 1e-3, "": 1e-3, "s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -96,11 +97,27 @@ def _is_this_cluster(api: Api, lab: Lab) -> bool:
     return any(addresses.intersection(node.addresses) for node in lab.topology.masters)
 
 
+def _frontend_port(node: ProbeTarget) -> str:
+    """Return the port on which HAProxy accepts API requests."""
+    return node.topology.endpoint.rpartition(":")[2]
+
+
+def _spread_job(node: ProbeTarget) -> Jobs:
+    """Read the statistics before and after some API requests, to see which backends got them."""
+    stats = web(f"http://{node.loopback}:{STATS_PORT}/stats;csv", limit=100_000)
+    requests = web(
+        f"https://{node.loopback}:{_frontend_port(node)}/livez",
+        times=3 * len(node.topology.masters),
+    )
+    return {"spread": {"kind": "steps", "steps": [stats, requests, stats]}}
+
+
 @check(
     "LB-BACKENDS",
     "every control-plane node is an HAProxy backend and passes its health check",
     component="haproxy",
     on=balancers,
+    probe_jobs=_spread_job,
 )
 def test_backends(node: NodeView) -> None:
     backends = servers(_statistics(node, 0))
@@ -143,10 +160,11 @@ def _has_public_health(node: NodeView) -> bool:
     "new connections are balanced across all control-plane nodes",
     component="haproxy",
     on=balancers,
+    probe_jobs=_spread_job,
 )
 def test_spread(node: NodeView) -> None:
     before, after = servers(_statistics(node, 0)), servers(_statistics(node, -1))
-    port = frontend_port(node.topology)
+    port = _frontend_port(node)
     # The first and last results are the statistics. `stot` is a server's total sessions.
     sent = len(node["spread"]["answers"]) - 2
     received = {name: int(row["stot"]) - int(before[name]["stot"]) for name, row in after.items()}
@@ -188,6 +206,7 @@ def _statistics(node: NodeView, index: int) -> str:
     "the HAProxy stats page is served on loopback",
     component="haproxy",
     on=balancers,
+    probe_jobs=_spread_job,
 )
 def test_statistics(node: NodeView) -> None:
     _statistics(node, 0)

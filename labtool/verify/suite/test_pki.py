@@ -27,7 +27,7 @@ from labtool.verify.model import (
 )
 from labtool.verify.node import cert_checks
 from labtool.verify.node.inspection import is_private
-from labtool.verify.node.node_jobs import KUBECONFIG_FILES
+from labtool.verify.node.node_jobs import CLIENT_CERT_JOB, KUBECONFIG_FILES, KUBECONFIGS_JOB
 from labtool.verify.node.node_view import Lab, NodeView
 
 # A certificate must be renewed in the last twelfth of its lifetime, within these bounds in days.
@@ -145,6 +145,9 @@ def test_chain(node: NodeView) -> None:
     component="kube-apiserver",
     on=key_holders,
     subject=CERTIFICATES,
+    probe_jobs={
+        "key_pairs": {"kind": "key_pairs", "paths": [f"{PKI}/**/*.crt", f"{KUBELET_PKI}/*.crt"]}
+    },
 )
 def test_pairs(node: NodeView) -> None:
     pairs = node["key_pairs"]
@@ -169,6 +172,9 @@ def test_pairs(node: NodeView) -> None:
     component="kube-apiserver",
     on=key_holders,
     subject=CERTIFICATES,
+    probe_jobs=lambda node: (
+        KUBECONFIGS_JOB | (CLIENT_CERT_JOB if node.node in node.topology.cluster_nodes else {})
+    ),
 )
 def test_expiry(node: NodeView) -> None:
     configs = node["kubeconfigs"]
@@ -203,6 +209,7 @@ def test_expiry(node: NodeView) -> None:
     component="kube-controller-manager",
     on=masters,
     subject=CERTIFICATES,
+    probe_jobs=KUBECONFIGS_JOB,
 )
 def test_kubeconfigs(node: NodeView) -> None:
     ca = cert_checks.load(node.text(f"{PKI}/ca.crt"))

@@ -20,6 +20,7 @@ from labtool.model.plan.components import KUBELET_PORT, Component, Port
 from labtool.model.plan.listeners import WILDCARDS
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
+from labtool.model.plan.urls import url_host
 from labtool.verify.check_registry import check
 from labtool.verify.model import CheckFailed, all_nodes, expect, node_of
 from labtool.verify.node.http_assertions import FIRST_ERROR_STATUS
@@ -148,6 +149,15 @@ def _listing(listeners: Iterable[Listener]) -> str:
     on=each_port,
     subject=_port_owner,
     presence=True,
+    probe_jobs=lambda node: {
+        f"port:{port.number}": {
+            "kind": "port",
+            "address": url_host(node.topology, node.node, port),
+            "port": port.number,
+        }
+        for _, port in expected_ports(node.topology, node.node)
+        if port.protocol == "tcp"
+    },
 )
 def test_open(where: str, lab: Lab) -> None:
     name, _, number = where.partition(":")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from labtool.clients.nodes.probe_job import RETRY_UNTIL_OK, web
 from labtool.diagnosis.root_cause.model import Part
 from labtool.model.spec.networks import host_port
 from labtool.verify.check_registry import check
@@ -26,6 +27,7 @@ BALANCE_TRIES = 8
     "kube-proxy runs in a supported mode",
     component="kube-proxy",
     on=cluster,
+    probe_jobs=lambda node: {"proxy_mode": web(f"{node.url(10249)}/proxyMode", **RETRY_UNTIL_OK)},
 )
 def test_mode(node: NodeView) -> None:
     url, server = f"{node.url(10249)}/proxyMode", f"kube-proxy on {node.name}"
@@ -45,6 +47,7 @@ def test_mode(node: NodeView) -> None:
     component="kube-proxy",
     on=cluster,
     health=True,
+    probe_jobs=lambda node: {"proxy_healthz": web(f"{node.url(10256)}/healthz", **RETRY_UNTIL_OK)},
 )
 def test_healthz(node: NodeView) -> None:
     expect_ok(node["proxy_healthz"], f"{node.url(10256)}/healthz", f"kube-proxy on {node.name}")

@@ -20,6 +20,7 @@ from labtool.verify.resources.objects import CORE, pause, pod_on
 if TYPE_CHECKING:
     from labtool.verify.cluster.fixtures import Cluster
 
+_INFO_JOB = {"cri_info": command("crictl", "info")}
 _SANDBOX = re.compile(r"""^\s*sandbox(?:_image)?\s*=\s*["']([^"']+)""", re.MULTILINE)
 _POD_CGROUPS = "find /sys/fs/cgroup -maxdepth 3 -type d -name 'kubepods*' | head -3"
 
@@ -30,6 +31,7 @@ _POD_CGROUPS = "find /sys/fs/cgroup -maxdepth 3 -type d -name 'kubepods*' | head
     component=RUNTIME,
     on=cluster,
     health=True,
+    probe_jobs=_INFO_JOB,
 )
 def test_cri(node: NodeView) -> None:
     runtime = node.topology.runtime(node.name)
@@ -58,6 +60,7 @@ def test_cri(node: NodeView) -> None:
     "the runtime has the expected version",
     component=RUNTIME,
     on=cluster,
+    probe_jobs={"cri_version": command("crictl", "version")},
 )
 def test_version(node: NodeView) -> None:
     text = node.output("cri_version")
@@ -82,6 +85,7 @@ def test_version(node: NodeView) -> None:
     "the runtime, the kubelet and the pod cgroups use the same cgroup driver",
     component=RUNTIME,
     on=cluster,
+    probe_jobs=_INFO_JOB,
 )
 def test_cgroup_driver(node: NodeView) -> None:
     kubelet_driver = kubelet_config(node).get("cgroupDriver")
@@ -128,7 +132,7 @@ def test_runc(node: NodeView) -> None:
     "the runtime's sandbox image is present",
     component=RUNTIME,
     on=cluster,
-    probe_jobs={"cri_images": command("crictl", "images", "-o", "json")},
+    probe_jobs={"cri_images": command("crictl", "images", "-o", "json"), **_INFO_JOB},
 )
 def test_sandbox(node: NodeView) -> None:
     runtime = node.topology.runtime(node.name)

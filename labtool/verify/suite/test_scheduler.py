@@ -9,6 +9,7 @@ import datetime as dt
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from labtool.clients.nodes.probe_job import RETRY_UNTIL_OK, web
 from labtool.verify.check_registry import check
 from labtool.verify.configuration import leader_lease
 from labtool.verify.model import CheckFailed, expect, masters, once, with_pods
@@ -88,6 +89,9 @@ def _age(stamp: str) -> float:
     component="kube-scheduler",
     on=masters,
     health=True,
+    probe_jobs=lambda node: {
+        "scheduler_healthz": web(f"{node.url(10259)}/healthz", **RETRY_UNTIL_OK)
+    },
 )
 def test_healthz(node: NodeView) -> None:
     server = f"kube-scheduler on {node.name}"
@@ -99,6 +103,7 @@ def test_healthz(node: NodeView) -> None:
     "/metrics is denied to anonymous clients",
     component="kube-scheduler",
     on=masters,
+    probe_jobs=lambda node: {"scheduler_metrics": web(f"{node.url(10259)}/metrics")},
 )
 def test_metrics(node: NodeView) -> None:
     server, url = f"kube-scheduler on {node.name}", f"{node.url(10259)}/metrics"

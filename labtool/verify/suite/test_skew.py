@@ -9,14 +9,19 @@ from __future__ import annotations
 import re
 from collections import Counter
 
+from labtool.clients.nodes.probe_job import ADMIN, BUILD_INFO, command, web
 from labtool.diagnosis.root_cause.model import API, Part
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.model.plan import skew
 from labtool.model.spec.versions import minor
 from labtool.verify.check_registry import check
 from labtool.verify.model import CheckFailed, cluster, expect, is_master, masters
+from labtool.verify.node.node_jobs import api_version_job
 from labtool.verify.node.node_view import Lab, NodeView
 
+_KUBELET_VERSION_JOB = {
+    "kubelet_version": command("sh", "-c", 'exec "/proc/$(pidof -s kubelet)/exe" --version')
+}
 _KUBELET_TRIED = "--version of the running kubelet, GET /version of the API servers"
 
 
@@ -85,6 +90,7 @@ def _kubelet_version(node: NodeView) -> str:
     "SKEW-APISERVERS",
     "the API servers are within one minor version of each other",
     component="kube-apiserver",
+    probe_jobs=api_version_job,
 )
 def test_api_servers(lab: Lab) -> None:
     servers = _api_server_versions(lab)
@@ -103,6 +109,7 @@ def test_api_servers(lab: Lab) -> None:
     "the kubelet is no newer than the API servers and at most three minor versions older",
     component="kubelet",
     on=cluster,
+    probe_jobs=lambda node: api_version_job(node) | _KUBELET_VERSION_JOB,
 )
 def test_kubelet(node: NodeView, lab: Lab) -> None:
     version = _kubelet_version(node)
@@ -123,6 +130,11 @@ def test_kubelet(node: NodeView, lab: Lab) -> None:
     "kube-proxy is within the supported version skew of the API servers and the kubelet",
     component="kube-proxy",
     on=cluster,
+    probe_jobs=lambda node: {
+        "proxy_build": web(f"{node.url(10249)}/metrics", **BUILD_INFO),
+        **_KUBELET_VERSION_JOB,
+        **api_version_job(node),
+    },
 )
 def test_proxy(node: NodeView, lab: Lab) -> None:
     version = _build_info_version(node, "proxy_build", "kube-proxy")
@@ -143,6 +155,10 @@ def test_proxy(node: NodeView, lab: Lab) -> None:
     "the controller manager matches its API server or is one minor version older",
     component="kube-controller-manager",
     on=masters,
+    probe_jobs=lambda node: {
+        "kcm_build": web(f"{node.url(10257)}/metrics", **ADMIN, **BUILD_INFO),
+        **api_version_job(node),
+    },
 )
 def test_controller_manager(node: NodeView) -> None:
     _expect_controller(node, "kube-controller-manager", "kcm_build")
@@ -153,6 +169,10 @@ def test_controller_manager(node: NodeView) -> None:
     "the scheduler matches its API server or is one minor version older",
     component="kube-scheduler",
     on=masters,
+    probe_jobs=lambda node: {
+        "scheduler_build": web(f"{node.url(10259)}/metrics", **ADMIN, **BUILD_INFO),
+        **api_version_job(node),
+    },
 )
 def test_scheduler(node: NodeView) -> None:
     _expect_controller(node, "kube-scheduler", "scheduler_build")
@@ -175,6 +195,12 @@ def _expect_controller(node: NodeView, name: str, key: str) -> None:
     "kubectl on the node is within one minor version of every API server",
     component="kube-apiserver",
     on=masters,
+    probe_jobs=lambda node: {
+        "kubectl_version": command(
+            "kubectl", "version", "--client", "-o", "json", env={"KUBECONFIG": "/dev/null"}
+        ),
+        **api_version_job(node),
+    },
 )
 def test_kubectl(node: NodeView, lab: Lab) -> None:
     version = skew.parse_release(node.json("kubectl_version")["clientVersion"]["gitVersion"])

@@ -6,16 +6,21 @@ import json
 import re
 from collections.abc import Sequence
 
+from labtool.clients.nodes.probe_job import KUBELET_CA, RETRY_UNTIL_REACHED, command, web
 from labtool.diagnosis.root_cause.model import Kind
+from labtool.model.plan.components import STATS_PORT
 from labtool.verify.check_registry import check
 from labtool.verify.model import balancers, cluster, expect, once, with_virtual_ip
-from labtool.verify.node.balancer_jobs import KEEPALIVED, TRACK_SCRIPT, TRACK_SCRIPT_USER
 from labtool.verify.node.http_assertions import expect_reached
 from labtool.verify.node.inspection import (
     expect_service,
 )
 from labtool.verify.node.node_view import Lab, NodeView
 
+KEEPALIVED = "/etc/keepalived/keepalived.conf"
+# The command with which keepalived checks haproxy's health, and the user that runs it.
+TRACK_SCRIPT = f"/usr/bin/curl -sf -m 2 -o /dev/null http://127.0.0.1:{STATS_PORT}/healthz"
+TRACK_SCRIPT_USER = "haproxy"
 # `IP 172.30.0.6 > 172.30.0.7: VRRPv3, Advertisement, vrid 51, prio 101, ...`
 _ADVERTISEMENT = re.compile(r"^\S+ IP (\S+) > (\S+): VRRPv3, Advertisement", re.MULTILINE)
 
@@ -56,6 +61,8 @@ def test_keepalived(node: NodeView) -> None:
     "exactly one load balancer has the virtual IP",
     component="keepalived",
     on=with_virtual_ip(once),
+    probe_jobs={"addresses": command("ip", "-j", "-4", "address", "show", "scope", "global")},
+    probe_on=with_virtual_ip(balancers),
 )
 def test_address(lab: Lab) -> None:
     holders = _holders(lab)
@@ -76,6 +83,11 @@ def test_address(lab: Lab) -> None:
     "the load balancer sees VRRP advertisements only from the owner of the virtual IP",
     component="keepalived",
     on=with_virtual_ip(balancers),
+    # The holder of the virtual IP captures the packets it sends, the backup those it receives.
+    # IP protocol 112 is VRRP.
+    probe_jobs={
+        "advertisements": command("timeout", "5", "tcpdump", "-nn", "-c", "4", "ip proto 112")
+    },
 )
 def test_vrrp(where: str, lab: Lab) -> None:
     capture = lab.nodes[where]["advertisements"]
@@ -105,6 +117,9 @@ def test_vrrp(where: str, lab: Lab) -> None:
     "keepalived's HAProxy health check succeeds and runs as a non-root user",
     component="keepalived",
     on=with_virtual_ip(balancers),
+    probe_jobs={
+        "tracked": command("runuser", "-u", TRACK_SCRIPT_USER, "--", *TRACK_SCRIPT.split())
+    },
 )
 def test_track(node: NodeView) -> None:
     config = node.text(KEEPALIVED)
@@ -129,6 +144,11 @@ def test_track(node: NodeView) -> None:
     "the node reaches the API through the virtual IP",
     component="keepalived",
     on=with_virtual_ip(cluster),
+    probe_jobs=lambda node: {
+        "endpoint": web(
+            f"https://{node.topology.endpoint}/readyz", ca=KUBELET_CA, **RETRY_UNTIL_REACHED
+        )
+    },
 )
 def test_endpoint(node: NodeView) -> None:
     url = f"https://{node.topology.endpoint}/readyz"
