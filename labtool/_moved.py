@@ -133,10 +133,10 @@ MOVED = {
     "ui": "training.ui",
     "upgrade": "operations.upgrade",
     "verify.probing": "clients.nodes",
-    "verify.probing.balancer_jobs": "verify.node.balancer_jobs",
-    "verify.probing.etcd_jobs": "verify.node.etcd_jobs",
+    "verify.probing.balancer_jobs": "verify.node.node_jobs",
+    "verify.probing.etcd_jobs": "verify.node.node_jobs",
     "verify.probing.probe": "node_scripts.probe",
-    "verify.probing.tools_jobs": "verify.node.tools_jobs",
+    "verify.probing.tools_jobs": "verify.node.node_jobs",
 }
 
 

@@ -10,7 +10,6 @@ from labtool.console import Console
 from labtool.model.kubeconfig import user_config
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
-from labtool.operations import lookup
 
 
 @click.command()
@@ -37,7 +36,8 @@ def find_cluster(name: str | None) -> Topology:
     """
     topology = lab.find(name)
     if topology.by_kubeadm:
-        from labtool.clients.kube import blank  # noqa: PLC0415
+        from labtool.clients.kube import blank  # noqa: PLC0415 - the Docker SDK is slow to import
+        from labtool.operations import lookup  # noqa: PLC0415
 
         blank.require_cluster(topology, lookup.provider_for(topology))
     return topology

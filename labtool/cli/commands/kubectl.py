@@ -20,7 +20,6 @@ from labtool.errors import LabtoolError
 from labtool.model.kubeconfig import namespace, user_config
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
-from labtool.operations import lookup
 from labtool.process import clean_environment
 
 _PART, _NAME = "kubernetes", "kubectl"
@@ -101,6 +100,7 @@ def _find_kubectl(topology: Topology, console: Console) -> Path:
 
 def _copy_from_node(topology: Topology, file: Path) -> dict[str, object]:
     """Copy kubectl from the first reachable control-plane node, and return its origin."""
+    from labtool.operations import lookup
     from labtool.provision.providers import start_hint
     from labtool.provision.providers.files import get_output
 

@@ -178,6 +178,7 @@ BLOCKED_BY = {
 LAB_INDEPENDENT = (
     *("artifacts ", "bundle ", "doctor ", "etcd judge ", "saves "),
     *("scenario list ", "scenario new ", "scenario lint ", "scenario sheet ", "exam table "),
+    "exam scores ",
     # This acts through `scenario start` and `reset`, and only on a terminal.
     "learn ",
     # A class replaces or deletes a whole lab, whatever is unfinished on it.
