@@ -78,8 +78,9 @@ def scan(topology: Topology, provider: Provider, *, wait_for_quorum: bool = True
             result.unchecked.append(f"node {node.name} is not running or has not been deployed")
     if topology.by_kubeadm:
         return result
-    observer = collect.Observer(topology, provider)
-    members = observer.etcd_members(_with_etcd_data(topology, result.reports))
+    members = Observation({})
+    if with_data := _with_etcd_data(topology, result.reports):
+        members = collect.Observer(topology, provider).etcd_members(with_data)
     roles = {member["role"] for member in summary.members(topology, members).values()}
     if summary.NO_LEADER in roles and "leader" not in roles and not wait_for_quorum:
         result.unchecked.append(

@@ -16,23 +16,23 @@ from labtool.model.spec.versions import RELEASES
 PACKAGE = Path(__file__).resolve().parents[3] / "labtool"
 # The modules that may name a CNI plugin, with the reason. Directories end in a slash.
 ALLOWED = {
-    "plan/cni/": "the plugin definitions",
-    "spec/cni_names.py": "valid user input",
-    "spec/lab_spec.py": "valid user input",
-    "spec/settings.py": "valid user input",
-    "spec/versions.py": "the table of versions",
-    "artifacts/container_images/images.py": "build recipes",
-    "artifacts/cni/cni_parts.py": "on-demand build recipes",
-    "artifacts/binaries/parts.py": "build recipes",
-    "artifacts/releases/sources.py": "upstream release URLs",
+    "model/plan/cni/": "the plugin definitions",
+    "model/spec/cni_names.py": "valid user input",
+    "model/spec/lab_spec.py": "valid user input",
+    "model/spec/settings.py": "valid user input",
+    "model/spec/versions.py": "the table of versions",
+    "provision/artifacts/container_images/images.py": "build recipes",
+    "provision/artifacts/cni/cni_parts.py": "on-demand build recipes",
+    "provision/artifacts/binaries/parts.py": "build recipes",
+    "provision/artifacts/releases/sources.py": "upstream release URLs",
     "verify/suite/test_calico.py": "its own checks",
     "verify/suite/test_cilium.py": "its own checks",
     "verify/suite/test_flannel.py": "its own checks",
     "collections/": "reset cleans up after any plugin",
-    "machines/remote/facts.py": "recognizes the interfaces of any plugin",
-    "machines/remote/cluster_variables.py": "recognizes other installers' variables",
-    "scenarios/model.py": "valid user input",
-    "scenarios/stage.py": "scenarios can target a plugin",
+    "provision/providers/remote/facts.py": "recognizes the interfaces of any plugin",
+    "provision/providers/remote/cluster_variables.py": "recognizes other installers' variables",
+    "training/scenarios/model.py": "valid user input",
+    "training/scenarios/script_runner.py": "scenarios can target a plugin",
 }
 NAMES = re.compile("calico|cilium|flannel", re.IGNORECASE)
 
