@@ -11,3 +11,8 @@ render.py    renders the templates of the Ansible roles
 flags.py     parses the command lines of Kubernetes components and etcd
 merge.py     three-way merges of text, YAML and kubeconfigs
 """
+
+from typing import Any
+
+# A JSON object, such as a Kubernetes manifest.
+Json = dict[str, Any]

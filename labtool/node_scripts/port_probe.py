@@ -20,10 +20,7 @@ _REQUESTS = {
 
 
 def inspect(url: str, patience: float = 1) -> dict[str, Any]:
-    """Probe a port, and return the fields of tls.PortProbe with the certificate as PEM.
-
-    `patience` is a timeout multiplier.
-    """
+    """Probe a port, and return the fields of tls.PortProbe with the certificate as PEM."""
     parts = urlsplit(url)
     address, seconds = (parts.hostname or "", parts.port or 0), SECONDS * patience
     try:

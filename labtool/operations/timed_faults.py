@@ -20,7 +20,7 @@ from labtool.errors import LabtoolError
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations.etcd import start
 from labtool.provision.providers import Provider, guest_faults
 
@@ -110,9 +110,9 @@ def injected(
 @contextmanager
 def record_drill(topology: Topology) -> Iterator[None]:
     """Record that a drill is running, so that a later command can detect an interrupted one."""
-    operations.record(topology.name, Kind.DRILL, "")
+    operations.record(topology.name, OperationKind.DRILL, "")
     yield
-    operations.finish(topology.name, Kind.DRILL)
+    operations.finish(topology.name, OperationKind.DRILL)
 
 
 @contextmanager
@@ -123,18 +123,18 @@ def on_machines(
 
     The drill's record names the VMs in the meantime. It is empty otherwise.
     """
-    operations.record(topology.name, Kind.DRILL, " ".join(node.name for node in nodes))
+    operations.record(topology.name, OperationKind.DRILL, " ".join(node.name for node in nodes))
     try:
         inject()
         yield
     finally:
         guest_faults.restore(topology, nodes)
-        operations.record(topology.name, Kind.DRILL, "")
+        operations.record(topology.name, OperationKind.DRILL, "")
 
 
 def revert_leftover_faults(topology: Topology, provider: Provider, console: Console) -> None:
     """Revert the faults left by an interrupted drill, if there was one."""
-    if (drill := operations.find(topology.name, Kind.DRILL)) is None:
+    if (drill := operations.find(topology.name, OperationKind.DRILL)) is None:
         return
     lock_holder = operations.lock_holder(topology.name)
     if lock_holder and lock_holder["pid"] != os.getpid():
@@ -153,7 +153,7 @@ def revert_leftover_faults(topology: Topology, provider: Provider, console: Cons
         down = start.stopped_members(topology, provider, running)
         parallel.each(undo, [n for n in running if n not in down])
         start.together(topology, provider, down, undo)
-    operations.finish(topology.name, Kind.DRILL)
+    operations.finish(topology.name, OperationKind.DRILL)
 
 
 def _run(topology: Topology, provider: Provider, node: Node, script: str) -> None:

@@ -1,6 +1,6 @@
 """Lets the checks of `labtool verify` poll for a condition, within a time budget that they share.
 
-The budget keeps a run on a broken lab short. `patience` is the lab's timeout multiplier.
+The budget keeps a run on a broken lab short.
 """
 
 from __future__ import annotations

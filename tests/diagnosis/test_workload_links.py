@@ -12,7 +12,7 @@ from labtool import cli
 from labtool.cli.commands import explain
 from labtool.console import Console
 from labtool.diagnosis.workloads import chain, policies
-from labtool.diagnosis.workloads.facts import Facts, seconds
+from labtool.diagnosis.workloads.facts import ObjectFacts, seconds
 from labtool.errors import UsageError
 from tests.diagnosis.workload_cases import CASES, LOCKED, RECORDING, SHOP, Case
 
@@ -284,7 +284,7 @@ def test_network_policy_rule_follows_the_api_semantics(data, rule, allowed):
     data[f"objects namespaces metadata.name={LOCKED}"] = [{"metadata": {"labels": OWN}}]
     copies(data, "networkpolicies", "service-port", LOCKED)[0]["spec"]["ingress"] = [rule]
     client, server = (copies(data, "pods", name, LOCKED)[0] for name in ("front", "db"))
-    direction, _ = policies.denying(Facts(data), policies.Flow(client, server, 8080, "TCP"))
+    direction, _ = policies.denying(ObjectFacts(data), policies.Flow(client, server, 8080, "TCP"))
     assert direction == ("" if allowed else "Ingress")
 
 

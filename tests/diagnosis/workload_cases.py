@@ -31,9 +31,9 @@ class Case:
         return f"{self.namespace}:{self.target}{self.client and '<'}{self.client}"
 
     @property
-    def parsed(self) -> chain.Target:
+    def parsed(self) -> chain.ObjectTarget:
         kind, name = self.target.split("/")
-        return chain.Target(chain.plural_of(kind), self.namespace, name, self.client)
+        return chain.ObjectTarget(chain.plural_of(kind), self.namespace, name, self.client)
 
     def check(self, links: list[dict]) -> None:
         """Assert that the chain has the expected link, and stops only there."""

@@ -30,7 +30,7 @@ from labtool.etcd.drill.injectors.local import LocalCluster
 from labtool.etcd.drill.workloads import registers, workload
 from labtool.etcd.health.checks import members
 from labtool.etcd.health.evidence import Evidence
-from labtool.etcd.health.finding import Finding, Level
+from labtool.etcd.health.finding import HealthFinding, Level
 from labtool.model.pki import CertSpec
 from labtool.model.pki.cert_specs import SERVER
 from labtool.model.plan.components import ETCD_READY
@@ -791,7 +791,7 @@ def restore_one_member(
     member.start()
 
 
-def cluster_mismatches(evidence: Evidence) -> list[Finding]:
+def cluster_mismatches(evidence: Evidence) -> list[HealthFinding]:
     """Return the failures of check S4."""
     findings = members.one_cluster(evidence)
     return [f for f in findings if f.level is Level.FAILED]

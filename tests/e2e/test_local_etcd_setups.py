@@ -13,7 +13,7 @@ from harness import until
 
 from labtool.cli.commands import _labs
 from labtool.cli.commands.etcd import command
-from labtool.clients.etcd.credentials import Session
+from labtool.clients.etcd.credentials import LoginState
 from labtool.clients.etcd.target import of_endpoints
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
@@ -137,7 +137,7 @@ def test_etcd_commands_work_on_a_grpc_only_client_port(cluster, version, etcd_bi
     assert levels(*access(cluster), "--metrics-urls", metrics)["S11"] == {"ok"}
     assert etcd("snapshot", tmp_path / "s.db", *access(cluster))[0] == 0
     assert snapshot_check.file_status(etcd_binaries, tmp_path / "s.db").keys == 6
-    target = of_endpoints(cluster.target.urls, cluster.tls, Session())
+    target = of_endpoints(cluster.target.urls, cluster.tls, LoginState())
     with target.client(target.urls[0]) as client:
         member = str(int(client.status().member, 16))
         client.call(
@@ -179,7 +179,7 @@ def test_etcd_commands_authenticate_as_an_etcd_user(cluster, certificates, etcd_
     assert '"failed"' not in etcd("check", *args, "--json")[1]
     with pytest.raises(UsageError, match="no password for etcd user root"):
         etcd("status", *args, "--user", "root")
-    expired = Session("root", "s3:cret", {cluster.target.urls[0]: "expired.1"})
+    expired = LoginState("root", "s3:cret", {cluster.target.urls[0]: "expired.1"})
     with of_endpoints(cluster.target.urls, cluster.tls, expired).client(args[1]) as client:
         assert client.get("absent") is None
 

@@ -20,7 +20,7 @@ from labtool.console import Console
 from labtool.model.spec.versions import DEFAULT, RELEASES
 from labtool.provision.artifacts import missing_parts
 from labtool.provision.artifacts.binaries import builder
-from labtool.provision.artifacts.binaries.parts import Part, parts
+from labtool.provision.artifacts.binaries.parts import ArtifactPart, parts
 from labtool.provision.artifacts.container_images import engine_images as engines
 from labtool.provision.artifacts.container_images.archives import architecture
 from labtool.provision.artifacts.node.containerd_root import add_bytes
@@ -45,7 +45,9 @@ def built_binary(part: str, name: str) -> bytes:
     return missing_parts.binary_path(VERSIONS, part, name).read_bytes()
 
 
-def download(part: Part, source_index: int, home: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def download(
+    part: ArtifactPart, source_index: int, home: Path, monkeypatch: pytest.MonkeyPatch
+) -> Path:
     """Download a part into a private LABTOOL_HOME, and return the directory of its binaries."""
     monkeypatch.setenv("LABTOOL_MIRRORS_ONLY", "1")
     monkeypatch.setenv("LABTOOL_HOME", str(home))

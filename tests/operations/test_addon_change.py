@@ -24,7 +24,7 @@ from labtool.operations import image_load, lookup
 from labtool.operations.addons import addon_change
 from labtool.process import ExecResult
 from labtool.provision.ansible import inventory
-from labtool.provision.ansible.playbook import Outcome
+from labtool.provision.ansible.playbook import PlaybookResult
 from labtool.provision.artifacts.addons import addon_images
 from labtool.provision.providers import Provider, binaries
 
@@ -48,8 +48,8 @@ class Playbook:
     def start(self) -> Playbook:
         return self
 
-    def follow(self, _: object) -> Outcome:
-        return Outcome()
+    def follow(self, _: object) -> PlaybookResult:
+        return PlaybookResult()
 
 
 class CommandRecorder(FakeProvider):
@@ -312,7 +312,7 @@ def test_interrupted_addon_install_can_be_removed_or_resumed(
             three_masters, provider, QUIET, lambda installed: installed - {name}
         )[1]
 
-    def interrupted(*_: object) -> Outcome:
+    def interrupted(*_: object) -> PlaybookResult:
         raise KeyboardInterrupt
 
     provider = cast("Provider", CommandRecorder())

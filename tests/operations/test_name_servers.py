@@ -13,7 +13,7 @@ from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
 from labtool.operations import name_servers
 from labtool.provision.ansible import inventory
-from labtool.provision.ansible.playbook import Outcome
+from labtool.provision.ansible.playbook import PlaybookResult
 from labtool.provision.host import host_facts
 
 
@@ -30,9 +30,9 @@ class Playbook:
         assert keep_changed
         return self
 
-    def follow(self, _: object) -> Outcome:
+    def follow(self, _: object) -> PlaybookResult:
         """Report one change."""
-        return Outcome(["m1: resolv.conf"])
+        return PlaybookResult(["m1: resolv.conf"])
 
 
 @pytest.fixture

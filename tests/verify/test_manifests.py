@@ -7,11 +7,12 @@ from typing import Any
 
 import pytest
 
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.verify import waits
 from labtool.verify.model import CheckFailed
 from labtool.verify.resources import manifests
-from labtool.verify.resources.objects import Json, avoid
+from labtool.verify.resources.objects import avoid
 from labtool.verify.suite import test_scheduler
 
 UNSCHEDULABLE = "0/4 nodes are available: 1 node(s) were unschedulable, 3 had untolerated taint(s)."

@@ -17,7 +17,7 @@ from labtool.verify.node import node_view
 from labtool.verify.node.audit_policy import records_test_request
 from labtool.verify.node.inspection import KUBELET_CONFIG
 from labtool.verify.node.node_view import Lab
-from labtool.verify.running.session import Order, Session
+from labtool.verify.running.session import Instructions, Session
 from labtool.verify.suite import (
     test_apiserver,
     test_etcd,
@@ -74,7 +74,7 @@ def test_a_second_probe_runs_only_for_a_changed_setting(fake_node, monkeypatch, 
 
 def run_row(topology, row_id, views):
     (row,) = check_registry.select(check_registry.rows(topology), [row_id])
-    session = Session(Order(topology, []))
+    session = Session(Instructions(topology, []))
     session.functions[row.id] = getattr(import_module(row.check.module), row.check.function)
     session.run(row, views)
 
@@ -265,7 +265,7 @@ def test_vxlan_checks_apply_only_to_the_default_backend_of_flannel(
         raise CheckFailed("no VXLAN device")
 
     (row,) = check_registry.select(check_registry.rows(three_masters), [row_id])
-    session = Session(Order(three_masters, []))
+    session = Session(Instructions(three_masters, []))
     session.functions[row.id], session._api = fail, MagicMock()
     session._api.get.return_value = {"data": {"net-conf.json": json.dumps({"Backend": backend})}}
     with nullcontext() if passes else pytest.raises(CheckFailed, match="no VXLAN"):

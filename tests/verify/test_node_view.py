@@ -16,6 +16,7 @@ import pytest
 from node_views import view_of
 from testinfra.host import Host
 
+from labtool import parallel
 from labtool.clients.nodes.probe_job import Jobs
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
@@ -28,11 +29,10 @@ from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.cluster.leftovers import NAMESPACE_PATHS
 from labtool.verify.model import CheckFailed, Row
 from labtool.verify.node import node_view
-from labtool.verify.node.connect import background
 from labtool.verify.node.node_view import RecordingView
 from labtool.verify.running import logs
 from labtool.verify.running import session as session_module
-from labtool.verify.running.session import Order, Session
+from labtool.verify.running.session import Instructions, Session
 from labtool.verify.suite import test_encryption, test_etcd
 
 MockApi = Callable[[Callable[[httpx2.Request], httpx2.Response]], Api]
@@ -50,7 +50,7 @@ def test_verify_clock_check_timing_excludes_time_queued_behind_other_probes(
     for _ in range(slots):
         assert node_view._PROBE_SLOTS.acquire(timeout=1)
     try:
-        waiting = background(node_view.run_probe, three_masters, three_masters.nodes[0], {})
+        waiting = parallel.start(node_view.run_probe, three_masters, three_masters.nodes[0], {})
         time.sleep(0.3)
         freed = time.time()
     finally:
@@ -61,7 +61,7 @@ def test_verify_clock_check_timing_excludes_time_queued_behind_other_probes(
 
 def session_with(topology: Topology, rows: Sequence[Row]) -> Session:
     """Return a session for these rows, like the one in verify's child process."""
-    session = Session(Order(topology, []))
+    session = Session(Instructions(topology, []))
     for row in rows:
         session.functions[row.id] = getattr(import_module(row.check.module), row.check.function)
     return session

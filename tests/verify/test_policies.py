@@ -10,9 +10,12 @@ from labtool.verify import check_registry
 from labtool.verify.model import CheckFailed
 from labtool.verify.resources import policies
 from labtool.verify.suite import test_policies as suite
-from labtool.verify.suite.test_policies import Target
+from labtool.verify.suite.test_policies import PodPort
 
-ALLOWED, DENIED = Target("guarded-m2", "10.244.1.2", 8010), Target("guarded-m2", "10.244.1.2", 8011)
+ALLOWED, DENIED = (
+    PodPort("guarded-m2", "10.244.1.2", 8010),
+    PodPort("guarded-m2", "10.244.1.2", 8011),
+)
 
 
 @pytest.mark.parametrize(
@@ -64,7 +67,7 @@ def test_verify_creates_network_policies_before_their_pods(three_masters: Topolo
     ],
 )
 def test_network_policy_check_reports_wrongly_allowed_and_blocked_ports(
-    monkeypatch: pytest.MonkeyPatch, reachable: tuple[Target, ...], message: str
+    monkeypatch: pytest.MonkeyPatch, reachable: tuple[PodPort, ...], message: str
 ) -> None:
     monkeypatch.setattr(suite, "SECONDS", 0)
 

@@ -30,10 +30,10 @@ from labtool.training.courses import (
 from labtool.training.courses.catalog import Entry
 from labtool.training.courses.model import Page, Scenario
 from labtool.training.courses.play import CheckResult, Opened
-from labtool.training.courses.scripts import Outcome
+from labtool.training.courses.scripts import ScriptResult
 from labtool.training.scenarios import library
 from labtool.training.scenarios.aliases import current_id
-from labtool.training.scenarios.grading import State
+from labtool.training.scenarios.grading import CheckState
 
 _OUTPUT_LINES = 40
 
@@ -114,7 +114,7 @@ class Player:
     provider: Provider
     as_json: bool = False
     timeout: float | None = None
-    _scripts: list[Outcome] = field(default_factory=list)
+    _scripts: list[ScriptResult] = field(default_factory=list)
 
     def start(self, scenario: Scenario, *, yes: bool, block_network: bool | None) -> None:
         """Report the gaps, ask for consent, and open the pages up to the first step."""
@@ -189,7 +189,7 @@ class Player:
         if not self.as_json:
             self._print_page(opened.attempt.scenario, page, expand=expand)
 
-    def _report_script(self, outcome: Outcome) -> None:
+    def _report_script(self, outcome: ScriptResult) -> None:
         if outcome.kind == "foreground" and outcome.output:
             self.console.info(_last_lines(outcome.output))
         if outcome.code == 0:
@@ -256,11 +256,11 @@ def _last_lines(output: str) -> str:
 
 def _result_as_dict(result: CheckResult) -> dict[str, Any]:
     """Use the keys of a built-in scenario's checks."""
-    failure = State.UNKNOWN if result.timed_out else State.FAILED
+    failure = CheckState.UNKNOWN if result.timed_out else CheckState.FAILED
     return {
         "step": result.page.name,
         "claim": result.page.title,
         "points": 1,
-        "state": (State.PASSED if result.passed else failure).value,
+        "state": (CheckState.PASSED if result.passed else failure).value,
         "found": result.output,
     }

@@ -20,16 +20,16 @@ from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
 from labtool.training.scenarios import pages, solution_text
 from labtool.training.scenarios.attempts import Attempt
-from labtool.training.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, State
+from labtool.training.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, CheckState
 from labtool.training.scenarios.model import FILE, LocalizedText, Scenario
 from labtool.training.scenarios.phrases import say
 
 # `labtool scenario new` copies this scenario because it is small and works on every lab.
 _EXAMPLE = "pods-stay-pending"
 _MARKS = {
-    State.PASSED: ("✓", "green"),
-    State.FAILED: ("✗", "bold red"),
-    State.UNKNOWN: ("?", "yellow"),
+    CheckState.PASSED: ("✓", "green"),
+    CheckState.FAILED: ("✗", "bold red"),
+    CheckState.UNKNOWN: ("?", "yellow"),
 }
 
 
@@ -57,20 +57,20 @@ def check_results(scenario: Scenario, results: Sequence[CheckResult], language: 
             else say("No protected object was deleted", language)
         )
         text.append(f" {mark} ", style=style).append(f"{claim}\n")
-        if result.state is State.PASSED:
+        if result.state is CheckState.PASSED:
             continue
-        label = "found" if result.state is State.FAILED else "could not check"
+        label = "found" if result.state is CheckState.FAILED else "could not check"
         text.append(f"     {say(label, language)}: {result.detail}\n", style="dim")
-        if result.check and result.state is State.FAILED:
+        if result.check and result.state is CheckState.FAILED:
             advice = result.check.advice.in_language(language)
             text.append(f"     {say('inspect', language)}: {advice}\n")
     earned = sum(
         outcome.check.points
         for outcome in results
-        if outcome.check and outcome.state is State.PASSED
+        if outcome.check and outcome.state is CheckState.PASSED
     )
     text.append(f"{say('points', language)}: {earned} / {scenario.points}")
-    if all(result.state is State.PASSED for result in results):
+    if all(result.state is CheckState.PASSED for result in results):
         text.append(f"   {say('all checks passed', language)}", style="bold green")
     return text
 
@@ -83,7 +83,7 @@ def as_dict(scenario: Scenario, results: Sequence[CheckResult], language: str) -
         "reached": sum(
             outcome.check.points
             for outcome in results
-            if outcome.check and outcome.state is State.PASSED
+            if outcome.check and outcome.state is CheckState.PASSED
         ),
         "checks": [
             {

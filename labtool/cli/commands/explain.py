@@ -20,7 +20,7 @@ from labtool.diagnosis.diagram.diagram_text import route_table, watch_list
 from labtool.diagnosis.diagram.monitor import observe
 from labtool.diagnosis.translations import translator
 from labtool.diagnosis.workloads import chain
-from labtool.diagnosis.workloads.link import Link, State
+from labtool.diagnosis.workloads.link import Link, LinkStatus
 from labtool.diagnosis.workloads.reader import LabReader
 from labtool.errors import UsageError
 from labtool.model.kubeconfig.namespace import default_namespace
@@ -29,11 +29,11 @@ from labtool.training.scenarios import phrases
 
 _EXAMPLE = "labtool explain service/web"
 _STYLES = {
-    State.OK: "green",
-    State.WARNING: "yellow",
-    State.UNKNOWN: "dim",
-    State.WAITING: "bold yellow",
-    State.BROKEN: "bold red",
+    LinkStatus.OK: "green",
+    LinkStatus.WARNING: "yellow",
+    LinkStatus.UNKNOWN: "dim",
+    LinkStatus.WAITING: "bold yellow",
+    LinkStatus.BROKEN: "bold red",
 }
 
 
@@ -85,7 +85,7 @@ def command(  # noqa: PLR0913 - one per option
     namespace = namespace or default_namespace(
         lab.kubeconfig(topology), topology.context, console.warn
     )
-    target = chain.Target(plural, namespace, name, client or "")
+    target = chain.ObjectTarget(plural, namespace, name, client or "")
     with console.step("Follow the links", summary=False), closing(Api(topology)) as api:
         data = chain.collect(target, LabReader(topology, provider, api))
     links = chain.diagnose(target, data)
@@ -145,7 +145,7 @@ def show_links(console: Console, links: list[Link], lab_name: str) -> None:
     if last.cluster:
         console.show("The fault is in the cluster, not in your object.")
         console.show(Text(f"next: labtool verify {lab_name}"))
-    elif last.state is State.WAITING:
+    elif last.state is LinkStatus.WAITING:
         console.show(
             Text(f"No error has been reported yet. To check again: {console.command_line()}")
         )

@@ -10,7 +10,7 @@ from labtool.cli.commands._lab_argument import split_lab
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations import image_load, lookup
 
 
@@ -42,7 +42,12 @@ def load(console: Console, args: tuple[str, ...]) -> None:
     topology, first = split_lab(args[:-1], "labtool image load LAB IMAGE...")
     provider = lookup.provider_for(topology)
     # These operations do not affect images, so they may be unfinished.
-    compatible = {Kind.RESTORE, Kind.NODES, Kind.MEMBER, Kind.UPGRADE}
+    compatible = {
+        OperationKind.RESTORE,
+        OperationKind.NODES,
+        OperationKind.MEMBER,
+        OperationKind.UPGRADE,
+    }
     with operations.lock(topology.name, compatible), ExitStack() as stack:
         # Read everything first, so that a typo in the last argument changes nothing.
         with console.step("Read images", summary=False):

@@ -18,9 +18,9 @@ from labtool.operations import lookup
 from labtool.provision.providers import Provider
 from labtool.training.scenarios import attempts, exam, library, phrases, play, progress
 from labtool.training.scenarios.aliases import current_id
-from labtool.training.scenarios.grading import CheckResult, State
+from labtool.training.scenarios.grading import CheckResult, CheckState
 from labtool.training.scenarios.model import Scenario
-from labtool.training.scenarios.script_runner import Stage
+from labtool.training.scenarios.script_runner import ScriptRunner
 
 # Maps the keys of a Russian keyboard layout to the Latin keys in the same positions.
 _RUSSIAN_KEYS = str.maketrans("срычтй", "chsxnq")
@@ -111,7 +111,7 @@ class _Lesson:
 
     @property
     def _solved(self) -> bool:
-        return bool(self._results) and all(a.state is State.PASSED for a in self._results)
+        return bool(self._results) and all(a.state is CheckState.PASSED for a in self._results)
 
     def _next_scenario(self) -> Scenario:
         """Return the shortest unsolved scenario that fits the lab, so that easy ones come first.
@@ -120,9 +120,9 @@ class _Lesson:
         """
         solved = progress.solved(self._topology.name)
         scenarios = library.all_scenarios(self._extra_dirs)
-        # `Stage` tests the lab against a scenario's requirements, which needs no namespace.
-        stage = Stage(self._topology, self._provider, "")
-        runnable = [scenario for scenario in scenarios if not stage.unmet_requirements(scenario)]
+        # `ScriptRunner` tests the lab against a scenario's requirements, which needs no namespace.
+        runner = ScriptRunner(self._topology, self._provider, "")
+        runnable = [scenario for scenario in scenarios if not runner.unmet_requirements(scenario)]
         unsolved = [
             scenario for scenario in runnable or scenarios if current_id(scenario.id) not in solved
         ]

@@ -83,7 +83,7 @@ def _as_json(save: catalog.Save) -> dict[str, object]:
 def delete_command(console: Console, args: tuple[str, ...], *, yes: bool) -> None:
     """Delete a save without changing the lab."""
     lab_name, name = _lab_and_save_names(args)
-    pending_load = operations.find(lab_name, operations.Kind.LOAD)
+    pending_load = operations.find(lab_name, operations.OperationKind.LOAD)
     if pending_load and pending_load.data == name:
         raise UsageError(
             f"save {name} is needed to finish the interrupted load of lab {lab_name}",

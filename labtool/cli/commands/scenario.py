@@ -21,7 +21,7 @@ from labtool.training.courses import play as course_play
 from labtool.training.courses.scripts import SETUP_SECONDS, VERIFY_SECONDS
 from labtool.training.scenarios import attempts, exam, library, phrases, play
 from labtool.training.scenarios.attempts import Attempt
-from labtool.training.scenarios.grading import State
+from labtool.training.scenarios.grading import CheckState
 from labtool.training.scenarios.model import FILE, read
 
 _LAB = click.argument("lab", required=False)
@@ -246,7 +246,7 @@ def check(  # noqa: PLR0913 - one per option
         console.data(_scenario_text.as_dict(attempt.scenario, results, language))
     else:
         console.show(_scenario_text.check_results(attempt.scenario, results, language))
-    return 0 if all(result.state is State.PASSED for result in results) else 1
+    return 0 if all(result.state is CheckState.PASSED for result in results) else 1
 
 
 @command.command()

@@ -13,7 +13,7 @@ from labtool.cli.commands import _causes, _labs
 from labtool.console import Console, table
 from labtool.diagnosis.trace import manifest
 from labtool.diagnosis.trace.run import WATCH_SECONDS, Request, Trace, trace
-from labtool.diagnosis.trace.timeline import Step, StepState
+from labtool.diagnosis.trace.timeline import StepState, TraceStep
 from labtool.errors import UsageError
 from labtool.model.kubeconfig.namespace import default_namespace
 from labtool.model.state.lab import kubeconfig
@@ -98,13 +98,13 @@ def _show(console: Console, result: Trace) -> None:
         console.show(f"Pod {result.pod} started on {result.node} in {result.total_ms:.0f} ms")
 
 
-def _times(step: Step) -> tuple[str, str]:
+def _times(step: TraceStep) -> tuple[str, str]:
     if step.start_ms is None:
         return "", ""
     return f"{step.start_ms:.1f}", f"{step.end_ms - step.start_ms:.1f}" if step.end_ms else ""
 
 
-def _description(step: Step) -> Text:
+def _description(step: TraceStep) -> Text:
     style = _STYLES.get(step.state, "dim")
     where = f"{step.component} on {step.node}" if step.node else step.component
     text = Text.assemble((step.title, style), (f"  {where}", "cyan"))

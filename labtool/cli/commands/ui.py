@@ -13,7 +13,7 @@ from labtool.provision.artifacts.releases import xterm
 from labtool.training.courses import catalog, lab_config
 from labtool.training.scenarios import phrases
 from labtool.training.ui import server
-from labtool.training.ui.session import Session
+from labtool.training.ui.session import UiSession
 
 
 @click.command(
@@ -55,5 +55,7 @@ def command(  # noqa: PLR0913
     """
     topology, provider = _labs.find(lab)
     directory = catalog.load(course).directory if course else lab_config.created_for(topology.name)
-    session = Session(topology, provider, phrases.language(lang), xterm.ensure(console), directory)
+    session = UiSession(
+        topology, provider, phrases.language(lang), xterm.ensure(console), directory
+    )
     server.serve(session, port, console, browser=not no_browser)

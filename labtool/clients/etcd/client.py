@@ -23,7 +23,7 @@ from typing import IO, TYPE_CHECKING, Any, Self
 import httpx2
 
 from labtool.clients.etcd import error_messages, etcd_errors
-from labtool.clients.etcd.credentials import Session
+from labtool.clients.etcd.credentials import LoginState
 from labtool.clients.etcd.etcd_errors import (
     CompactedError,
     EtcdError,
@@ -80,7 +80,7 @@ class Client:
         url: str,
         context: ssl.SSLContext | None = None,
         *,
-        session: Session | None = None,
+        session: LoginState | None = None,
         relay: httpx2.BaseTransport | None = None,
         patience: int = 1,
     ) -> None:

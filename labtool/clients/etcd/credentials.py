@@ -44,7 +44,7 @@ class ClientTLS:
 
 
 @dataclass(frozen=True, slots=True)
-class Session:
+class LoginState:
     """State shared by the clients of a cluster that labtool did not configure.
 
     Attributes:

@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 
 from labtool.clients.etcd.client import Client
-from labtool.clients.etcd.credentials import Session
+from labtool.clients.etcd.credentials import LoginState
 from labtool.clients.etcd.error_messages import DENIED, NO_USER
 from labtool.clients.etcd.etcd_errors import EtcdError
 from labtool.errors import LabtoolError
@@ -17,7 +17,7 @@ from labtool.provision.artifacts.binaries import local_etcd
 
 @contextmanager
 def serving(
-    binary: Path, directory: Path, data: Path, *flags: str, login: Session | None = None
+    binary: Path, directory: Path, data: Path, *flags: str, login: LoginState | None = None
 ) -> Iterator[Client]:
     """Run a single member for the duration of a `with` block, and yield a client for it.
 
@@ -36,7 +36,7 @@ def serving(
         EtcdError: the data has authentication enabled, and the user may not read it.
         WaitTimeoutError: etcd was not ready in time.
     """
-    session = Session(login.user, login.password) if login and login.user else None
+    session = LoginState(login.user, login.password) if login and login.user else None
     with Client(f"unix://{directory / local_etcd.SOCKET}", session=session) as client:
         is_ready = partial(_serves_reads, client)
         with local_etcd.running(binary, directory, data, flags, is_ready):

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 import httpx2
 
 from labtool.clients.etcd.client import Client
-from labtool.clients.etcd.credentials import ClientTLS, Session
+from labtool.clients.etcd.credentials import ClientTLS, LoginState
 from labtool.clients.etcd.tls import PortProbe, inspect_tls
 from labtool.clients.nodes import remote_call
 from labtool.errors import LabtoolError, ProviderError, UsageError
@@ -51,7 +51,7 @@ class Target:
     tls: ClientTLS
     topology: Topology | None = None
     provider: Provider | None = None
-    session: Session | None = None
+    session: LoginState | None = None
     metrics_urls: tuple[str, ...] = ()
     nodes: NodeRelay | None = None
 
@@ -144,7 +144,7 @@ def of_lab(topology: Topology, provider: Provider) -> Target:
 def of_endpoints(
     endpoints: Iterable[str],
     tls: ClientTLS,
-    session: Session | None = None,
+    session: LoginState | None = None,
     metrics_urls: Iterable[str] = (),
 ) -> Target:
     """Return the target for any etcd cluster, given its endpoints.

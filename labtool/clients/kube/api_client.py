@@ -36,7 +36,6 @@ def client(
     """
     lab.require_keys(topology)
     config = _config(topology)
-    # `patience` is the lab's timeout multiplier for slow hosts.
     timeout = httpx2.Timeout(seconds * topology.patience)
     if not retry_seconds:
         return Client(config, _NAMESPACE, trust_env=False, timeout=timeout)

@@ -15,10 +15,9 @@ import httpx2
 from labtool import __version__
 from labtool.clients.kube import api_client
 from labtool.errors import LabtoolError
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
-
-Json = dict[str, Any]
 
 
 def resource_path(api_version: str, plural: str = "", namespace: str = "", name: str = "") -> str:

@@ -12,7 +12,7 @@ from labtool.model.plan.skew import parse_release
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.versions import DEFAULT, minor, resolve
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.provision.providers import Provider
 
 # Prints the `image:` line of the API server's manifest, or nothing if there is no manifest.
@@ -33,7 +33,9 @@ def require_recorded(topology: Topology, provider: Provider) -> None:
     name, recorded = topology.name, topology.versions.kubernetes
     # No release is newer than the default. If labtool's own upgrade or node change is unfinished,
     # that operation is reported instead, because it must be completed first.
-    if recorded == DEFAULT or any(operations.find(name, k) for k in (Kind.UPGRADE, Kind.NODES)):
+    if recorded == DEFAULT or any(
+        operations.find(name, k) for k in (OperationKind.UPGRADE, OperationKind.NODES)
+    ):
         return
     for node in topology.masters:
         running_version = None

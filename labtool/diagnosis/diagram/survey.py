@@ -10,7 +10,6 @@ import ipaddress
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.diagram.snapshot import (
     LEADER,
     RUNNING,
@@ -24,6 +23,7 @@ from labtool.diagnosis.logs import pod_prefix
 from labtool.diagnosis.root_cause.clues.etcd import separate_members
 from labtool.diagnosis.root_cause.observation import NodeFacts, Observation
 from labtool.diagnosis.root_cause.summary import NO_LEADER
+from labtool.model import Json
 from labtool.model.plan import runtimes
 from labtool.model.plan.components import ELECTED, Bind, Component, Port, RunsAs
 from labtool.model.plan.node import PEER_PORT, Node

@@ -209,7 +209,6 @@ def api_differences(
     """
     for node in (node for node in topology.masters if node in reports):
         cluster = managed_objects(topology, provider, node)
-        # `patience` is the lab's timeout multiplier.
         timeout = f"--request-timeout={5 * topology.patience}s"
         listed = cluster.kubectl("get", "--raw=/api/v1/nodes", timeout)
         if not listed.code:

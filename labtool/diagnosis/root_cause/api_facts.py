@@ -18,10 +18,11 @@ from labtool.clients.kube import api_client
 from labtool.clients.kube.json_client import message_of
 from labtool.diagnosis.drift import objects
 from labtool.diagnosis.drift.managed_objects import managed_objects
-from labtool.diagnosis.root_cause.observation import ApiFacts, Json
+from labtool.diagnosis.root_cause.observation import ApiFacts
 from labtool.diagnosis.root_cause.parts import TEST_NAMESPACE, namespaces
 from labtool.diagnosis.root_cause.upstream_errors import CONNECTION_KINDS, classify, failed_policy
 from labtool.errors import LabtoolError
+from labtool.model import Json
 from labtool.model.merge import ABSENT
 from labtool.model.plan.cni.pod_network import Tunnel
 from labtool.model.plan.components import CLUSTER, ELECTED

@@ -14,7 +14,7 @@ from enum import IntEnum
 from http import HTTPStatus
 
 from labtool.diagnosis.root_cause import upstream_errors
-from labtool.diagnosis.root_cause.localization import Finding
+from labtool.diagnosis.root_cause.localization import BrokenPart
 from labtool.diagnosis.root_cause.model import (
     API,
     DNS,
@@ -89,13 +89,13 @@ class Explanation:
         slowest: for an overloaded host, the finding that most of its timeouts would otherwise have.
     """
 
-    finding: Finding
+    finding: BrokenPart
     errors: list[Quote] = field(default_factory=list)
     fits: dict[Clue, Fit] = field(default_factory=dict)
     parts: list[Part] = field(default_factory=list)
     origin: Clue | None = None
     example: Symptom | None = None
-    slowest: Finding | None = None
+    slowest: BrokenPart | None = None
 
     @property
     def clue(self) -> Clue | None:
@@ -140,7 +140,7 @@ class Attribution:
         addresses = [topology.loopback, *(node.address for node in topology.nodes)]
         self._common = _COMMON_WORDS | {*map(_normalized, (*names, *addresses, "kube-system"))}
 
-    def explain(self, findings: Sequence[Finding]) -> list[Explanation]:
+    def explain(self, findings: Sequence[BrokenPart]) -> list[Explanation]:
         """Return one explanation for each distinct cause, the best supported first."""
         explanations = [self._explain(finding) for finding in findings]
         kept: list[Explanation] = []
@@ -153,7 +153,7 @@ class Attribution:
         position = {id(explanation): i for i, explanation in enumerate(explanations)}
         return sorted(kept, key=lambda e: (*_severity(e), position[id(e)]))
 
-    def _explain(self, finding: Finding) -> Explanation:
+    def _explain(self, finding: BrokenPart) -> Explanation:
         explanation = Explanation(finding, parts=[finding.part])
         if explanation.is_node_down or finding.part.component == HOST:
             return explanation
@@ -207,7 +207,7 @@ class Attribution:
         return list(dict.fromkeys(best))[:_MAX_ERRORS]
 
     def _fit(
-        self, clue: Clue, finding: Finding, related: list[Part], text: str
+        self, clue: Clue, finding: BrokenPart, related: list[Part], text: str
     ) -> tuple[Fit, int, int, bool]:
         """Return how well a clue fits, followed by what breaks a tie."""
         quoted = sum(term in text for term in self._terms(clue))
@@ -239,7 +239,7 @@ class Attribution:
             term for term in terms if len(term) >= _MIN_TERM_LENGTH and term not in self._common
         ]
 
-    def _related(self, finding: Finding, errors: list[Quote]) -> list[Part]:
+    def _related(self, finding: BrokenPart, errors: list[Quote]) -> list[Part]:
         """Return the other parts whose defects could make this one fail in the observed way."""
         related = [part for symptom in finding.direct for part in symptom.suspects]
         kinds = {s.kind for s in finding.direct} | {
@@ -269,7 +269,7 @@ class Attribution:
     def _instances(self, part: Part) -> Sequence[Part]:
         return [part] if part.node else self._dependencies.instances(part.component)
 
-    def _errors(self, finding: Finding) -> Iterator[Quote]:
+    def _errors(self, finding: BrokenPart) -> Iterator[Quote]:
         """Yield the errors of a broken part, the most informative first."""
         instances = [
             (part, facts, facts.components[part.component])

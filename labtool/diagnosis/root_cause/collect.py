@@ -20,9 +20,9 @@ from typing import Any
 
 from labtool import parallel
 from labtool.diagnosis.root_cause import follow_up, probe_request
-from labtool.diagnosis.root_cause.observation import RUNNING, ApiFacts, Json, NodeFacts, Observation
+from labtool.diagnosis.root_cause.observation import RUNNING, ApiFacts, NodeFacts, Observation
 from labtool.errors import LabtoolError
-from labtool.model import render
+from labtool.model import Json, render
 from labtool.model.plan import vm_sizes
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
@@ -91,7 +91,7 @@ class Observer:
         """Collect the facts that show whether anything is wrong."""
         return self._observe(dict.fromkeys(self._running, _SURVEY), follow_up.SURVEY_QUERIES)
 
-    def inspect(self, survey: Observation, plan: follow_up.Plan) -> Observation:
+    def inspect(self, survey: Observation, plan: follow_up.FollowUp) -> Observation:
         """Repeat the failed requests of a survey, and add the details of the suspect nodes."""
         probes = {
             node: _DETAILS if node.name in plan.suspects else _REQUESTS

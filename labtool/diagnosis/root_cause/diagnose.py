@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from labtool.diagnosis.root_cause import clues, messages, symptoms, upstream_errors
 from labtool.diagnosis.root_cause.attribution import Attribution, Explanation, Fit, overlaps
-from labtool.diagnosis.root_cause.localization import Finding, localize
+from labtool.diagnosis.root_cause.localization import BrokenPart, localize
 from labtool.diagnosis.root_cause.model import (
     HOST,
     CheckResults,
@@ -75,7 +75,9 @@ def _explain(
     down = {symptom.suspects[0] for symptom in observed if symptom.down}
     observed += [s for s in symptoms.of_defects(all_clues) if s.suspects[0] not in down]
     faults = [clue for clue in all_clues if clue.weight is Weight.FAULT]
-    known = [Finding(c.parts[0], down=True, blocked=c.parts[1:], fault=c) for c in faults if c.down]
+    known = [
+        BrokenPart(c.parts[0], down=True, blocked=c.parts[1:], fault=c) for c in faults if c.down
+    ]
     known += _broken_in_themselves(observed, all_clues, observation, known)
     all_symptoms = [*observed, *checks.symptoms]
     attribution, dependencies = (
@@ -85,7 +87,7 @@ def _explain(
 
     def explain(slow: Sequence[Symptom]) -> list[Explanation]:
         findings = localize(known, all_symptoms, slow, checks.passed_runs, facts, dependencies)
-        findings += [Finding(clue.parts[0], fault=clue) for clue in faults if not clue.down]
+        findings += [BrokenPart(clue.parts[0], fault=clue) for clue in faults if not clue.down]
         return attribution.explain(findings)
 
     explanations = explain(())
@@ -183,8 +185,8 @@ def _broken_in_themselves(
     observed: Sequence[Symptom],
     all_clues: Sequence[Clue],
     observation: Observation,
-    known: list[Finding],
-) -> list[Finding]:
+    known: list[BrokenPart],
+) -> list[BrokenPart]:
     """Return the parts that would be down even if everything that they depend on worked."""
     defective = [part for clue in all_clues if clue.weight is Weight.DEFECT for part in clue.parts]
     findings = []
@@ -198,7 +200,7 @@ def _broken_in_themselves(
         else:
             is_own = symptom.kind is Kind.ABSENT and part in defective
         if is_own:
-            findings.append(Finding(part, down=True))
+            findings.append(BrokenPart(part, down=True))
     return findings
 
 

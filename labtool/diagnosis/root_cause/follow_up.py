@@ -12,15 +12,10 @@ from typing import Any
 
 from labtool.diagnosis.root_cause import clues, summary, symptoms
 from labtool.diagnosis.root_cause.model import NODE, Kind, Part, Symptom, Weight
-from labtool.diagnosis.root_cause.observation import (
-    ApiFacts,
-    Instance,
-    Json,
-    NodeFacts,
-    Observation,
-)
+from labtool.diagnosis.root_cause.observation import ApiFacts, Instance, NodeFacts, Observation
 from labtool.diagnosis.root_cause.parts import Dependencies
 from labtool.diagnosis.root_cause.upstream_errors import classify
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 
 # The fields of ApiFacts that a survey fills, and those that only explain a failure.
@@ -32,7 +27,7 @@ DETAIL_QUERIES = ("events", "pending_csrs", "policies")
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class FollowUp:
     """What to observe again.
 
     Attributes:
@@ -46,7 +41,7 @@ class Plan:
     queries: tuple[str, ...]
 
 
-def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -> Plan | None:
+def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -> FollowUp | None:
     """Return what to observe again, or None if there is no need. `known` are suspect nodes."""
     unexplained = list(_unexplained(topology, survey))
     defects = [clue for clue in clues.find(topology, survey) if clue.weight > Weight.CHANGE]
@@ -63,7 +58,7 @@ def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -
     suspects, senders = suspects & survey.nodes.keys(), senders & survey.nodes.keys()
     if not (suspects or senders or unexplained or defects):
         return None
-    return Plan(frozenset(suspects), frozenset(senders), (*SURVEY_QUERIES, *DETAIL_QUERIES))
+    return FollowUp(frozenset(suspects), frozenset(senders), (*SURVEY_QUERIES, *DETAIL_QUERIES))
 
 
 def _unexplained(topology: Topology, survey: Observation) -> Iterator[Symptom]:

@@ -32,7 +32,7 @@ from labtool.diagnosis.root_cause.parts import Dependencies
 
 
 @dataclass(slots=True)
-class Finding:
+class BrokenPart:
     """A broken part and the symptoms that it explains.
 
     Attributes:
@@ -68,13 +68,13 @@ class Finding:
 
 
 def localize(  # noqa: PLR0913, PLR0917 - all are independent inputs
-    known: Sequence[Finding],
+    known: Sequence[BrokenPart],
     symptoms: Sequence[Symptom],
     timeouts: Sequence[Symptom],
     passed_runs: Mapping[str, Sequence[tuple[Part, ...]]],
     facts: Facts,
     dependencies: Dependencies,
-) -> list[Finding]:
+) -> list[BrokenPart]:
     """Return the fewest findings that explain all symptoms, most severe first.
 
     Args:
@@ -88,7 +88,7 @@ def localize(  # noqa: PLR0913, PLR0917 - all are independent inputs
     # On an overloaded host, a timeout is no evidence that a part is down.
     reliable_symptoms = [s for s in symptoms if s not in timeouts]
     copies = [replace(finding, direct=[], indirect=[]) for finding in known]
-    stopped = [Finding(Part(NODE, node), down=True) for node in facts.stopped_nodes]
+    stopped = [BrokenPart(Part(NODE, node), down=True) for node in facts.stopped_nodes]
     findings = [*stopped, *sorted(copies, key=lambda finding: parts.layer(finding.part))]
     findings += _down_parts(
         reliable_symptoms, [p for f in findings for p in f.broken], dependencies
@@ -102,7 +102,7 @@ def localize(  # noqa: PLR0913, PLR0917 - all are independent inputs
         if s in timeouts or (s.observed and not s.error and s.suspects[0] in slow)
     ]
     if overload_symptoms:
-        findings.append(Finding(Part(HOST), indirect=overload_symptoms, down=True))
+        findings.append(BrokenPart(Part(HOST), indirect=overload_symptoms, down=True))
     return [
         *findings,
         *_misbehaving_parts([s for s in unexplained if s not in overload_symptoms], passed_runs),
@@ -114,11 +114,11 @@ def localize(  # noqa: PLR0913, PLR0917 - all are independent inputs
 
 def _down_parts(
     symptoms: Sequence[Symptom], broken: list[Part], dependencies: Dependencies
-) -> list[Finding]:
+) -> list[BrokenPart]:
     """Return the parts that are down although their dependencies work."""
     down_counts = Counter(s.suspects[0] for s in symptoms if s.down)
     primary_suspects = {s.suspects[0] for s in symptoms}
-    findings: list[Finding] = []
+    findings: list[BrokenPart] = []
     # Within a layer, take the part with more symptoms first: the other may only lack quorum.
     for part in sorted(down_counts, key=lambda p: (parts.layer(p), -down_counts[p], p)):
         unavailable = dependencies.unavailable_parts(broken)
@@ -129,7 +129,7 @@ def _down_parts(
         if existing := next((f for f in findings if f.part == lower), None):
             existing.blocked += (part,)
         else:
-            findings.append(Finding(lower, down=True, blocked=(part,) if part != lower else ()))
+            findings.append(BrokenPart(lower, down=True, blocked=(part,) if part != lower else ()))
     return findings
 
 
@@ -147,7 +147,7 @@ def _underlying_part(part: Part, symptoms: Iterable[Symptom], primary_suspects: 
 
 
 def _assign_symptoms(
-    findings: Sequence[Finding], symptoms: Iterable[Symptom], dependencies: Dependencies
+    findings: Sequence[BrokenPart], symptoms: Iterable[Symptom], dependencies: Dependencies
 ) -> list[Symptom]:
     """Assign each symptom to the finding that explains it, and return the unexplained ones.
 
@@ -182,14 +182,14 @@ def _assign_symptoms(
 
 def _misbehaving_parts(
     symptoms: Sequence[Symptom], passed_runs: Mapping[str, Sequence[tuple[Part, ...]]]
-) -> list[Finding]:
+) -> list[BrokenPart]:
     """Pick the part that explains the most symptoms, and repeat until none is left."""
     findings, unexplained = [], list(symptoms)
     while unexplained:
         best = max(
             _all_suspects(unexplained), key=lambda part: _score(part, unexplained, passed_runs)
         )
-        finding = Finding(best)
+        finding = BrokenPart(best)
         for symptom in [s for s in unexplained if best in s.suspects]:
             (finding.direct if _is_direct(symptom, best) else finding.indirect).append(symptom)
             unexplained.remove(symptom)
@@ -197,7 +197,7 @@ def _misbehaving_parts(
     return sorted(findings, key=_sort_key)
 
 
-def _sort_key(finding: Finding) -> tuple[bool, int, int]:
+def _sort_key(finding: BrokenPart) -> tuple[bool, int, int]:
     """Sort by layer, lowest first, except that admission comes before everything else.
 
     Admission acts on an object before any node sees it.

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from labtool.console import format_duration
 from labtool.diagnosis.root_cause.attribution import Explanation, Fit
-from labtool.diagnosis.root_cause.localization import Finding
+from labtool.diagnosis.root_cause.localization import BrokenPart
 from labtool.diagnosis.root_cause.model import (
     ADMISSION,
     CERTIFICATES,
@@ -81,7 +81,7 @@ def _is_only_known_as_down(explanation: Explanation) -> bool:
     )
 
 
-def _stopped_nodes(topology: Topology, findings: Sequence[Finding], facts: Facts) -> Cause:
+def _stopped_nodes(topology: Topology, findings: Sequence[BrokenPart], facts: Facts) -> Cause:
     nodes = tuple(finding.part.node for finding in findings)
     return Cause(
         NODE,
@@ -149,12 +149,12 @@ def _cause(topology: Topology, explanation: Explanation, facts: Facts) -> Cause:
     )
 
 
-def may_be_busy(finding: Finding) -> bool:
+def may_be_busy(finding: BrokenPart) -> bool:
     """Return whether a busy host could be all that is wrong with a part."""
     return finding.is_only_slow and finding.part.component in _SLOWED_BY_LOAD
 
 
-def _is_busy(finding: Finding, facts: Facts) -> bool:
+def _is_busy(finding: BrokenPart, facts: Facts) -> bool:
     return facts.load > _BUSY_LOAD and may_be_busy(finding)
 
 
@@ -274,7 +274,7 @@ def _example(explanation: Explanation) -> Symptom:
     return explanation.example or best_symptom(explanation.finding)
 
 
-def _describe(finding: Finding, example: Symptom, facts: Facts) -> str:
+def _describe(finding: BrokenPart, example: Symptom, facts: Facts) -> str:
     """Return a symptom's message, adding the component and node if it omits them."""
     part = finding.part
     if part.component == ADMISSION and (_rejection(finding) or facts.changed):
@@ -298,7 +298,7 @@ def _mentions(message: str, name: str) -> bool:
     return bool(re.search(rf"(?<![\w/.-]){re.escape(name)}(?![\w/-]|\.(?!service\b)\w)", message))
 
 
-def _rejection(finding: Finding) -> str:
+def _rejection(finding: BrokenPart) -> str:
     """Return the API server's rejection message, or an empty string if it rejected nothing."""
     return next((s.what for s in finding.direct if s.rejected_object), "")
 
@@ -308,7 +308,7 @@ def _describe_mutation(facts: Facts) -> str:
     return f"objects are mutated on creation{by}: {next(iter(facts.changed.values()))}"
 
 
-def best_symptom(finding: Finding) -> Symptom:
+def best_symptom(finding: BrokenPart) -> Symptom:
     """Return the most informative symptom of a finding."""
     symptoms = finding.direct or finding.indirect
 
@@ -351,7 +351,7 @@ def _logs_command(topology: Topology, explanation: Explanation) -> str:
     return f"labtool logs {topology.name} {part.node} {part.component}" if part else ""
 
 
-def _next_step(topology: Topology, finding: Finding) -> str:
+def _next_step(topology: Topology, finding: BrokenPart) -> str:
     part, lab = finding.part, topology.name
     if part.component == HOST:
         return "stop unused labs (`labtool list`), and repeat the command"

@@ -7,9 +7,9 @@ An empty value means that the thing is absent.
 from __future__ import annotations
 
 from dataclasses import asdict, dataclass, field
-from typing import Any
 
-Json = dict[str, Any]
+from labtool.model import Json
+
 RUNNING = "running"
 
 

@@ -6,8 +6,8 @@ from collections.abc import Container, Iterator
 
 from labtool.diagnosis.drift.reports import installed_files
 from labtool.diagnosis.root_cause.model import API, BALANCER, DNS, ETCD, KUBELET, PROXY
-from labtool.diagnosis.root_cause.observation import Json
 from labtool.diagnosis.root_cause.parts import HOME_CERTIFICATE, kubeconfigs, pod_pattern
+from labtool.model import Json
 from labtool.model.plan.components import CLUSTER, KUBELET_PORT, STATS_PORT, Role, RunsAs
 from labtool.model.plan.node import API_PORT, CLIENT_PORT, PEER_PORT, Node
 from labtool.model.plan.topology import Topology

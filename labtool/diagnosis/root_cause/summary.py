@@ -8,7 +8,8 @@ from http import HTTPStatus
 
 from labtool.clients.etcd.responses import Status
 from labtool.diagnosis.root_cause.model import API
-from labtool.diagnosis.root_cause.observation import Json, NodeFacts, Observation
+from labtool.diagnosis.root_cause.observation import NodeFacts, Observation
+from labtool.model import Json
 from labtool.model.plan.components import CONTROL_PLANE
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology

@@ -31,11 +31,11 @@ from labtool.diagnosis.root_cause.observation import (
     RUNNING,
     ApiFacts,
     Instance,
-    Json,
     NodeFacts,
     Observation,
 )
 from labtool.diagnosis.root_cause.parts import kubeconfigs, pod_pattern
+from labtool.model import Json
 from labtool.model.plan import runtimes
 from labtool.model.plan.components import ELECTED, Component, RunsAs
 from labtool.model.plan.node import Node

@@ -12,12 +12,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 
-from labtool.clients.kube.json_client import Api, Json, message_of, resource_path
+from labtool.clients.kube.json_client import Api, message_of, resource_path
 from labtool.diagnosis.trace.recorder import Recorder
 from labtool.diagnosis.workloads import controllers, pods, services
-from labtool.diagnosis.workloads.facts import Facts, Reader
-from labtool.diagnosis.workloads.link import Link, State, follow
+from labtool.diagnosis.workloads.facts import ObjectFacts, Reader
+from labtool.diagnosis.workloads.link import Link, LinkStatus, follow
 from labtool.errors import LabtoolError
+from labtool.model import Json
 from labtool.wait import poll
 
 # How long an error must persist: a missing service account or volume often appears in a moment.
@@ -47,7 +48,7 @@ class Obstacle:
 
 
 def _stopped_by(link: Link, step: str, *, may_recover: bool = False) -> Obstacle:
-    return Obstacle(step, link.summary, link.state is State.BROKEN and not may_recover, link)
+    return Obstacle(step, link.summary, link.state is LinkStatus.BROKEN and not may_recover, link)
 
 
 @dataclass(slots=True)
@@ -164,7 +165,7 @@ class Follower:
                 if reference["uid"] == owner["metadata"]["uid"]
             ]
             if not owned:
-                facts, kind = Facts({}, self._reader), owner["kind"].lower()
+                facts, kind = ObjectFacts({}, self._reader), owner["kind"].lower()
                 current = facts.get(f"{kind}s", self._namespace, owner["metadata"]["name"])
                 link = controllers.creation(facts, current or owner)
                 return _stopped_by(link, f"{kind}-controller")
@@ -182,9 +183,9 @@ class Follower:
         if response.is_error:
             raise LabtoolError(f"failed to get pod {name}", cause=message_of(response))
         pod = self._latest_pod = response.json()
-        link = follow(pods.links(Facts({}, self._reader), pod))[-1]
+        link = follow(pods.links(ObjectFacts({}, self._reader), pod))[-1]
         if self._started_at:
-            rejected = link.id == "kubelet" and link.state is State.BROKEN
+            rejected = link.id == "kubelet" and link.state is LinkStatus.BROKEN
             return _pod_obstacle(link, pod) if link.crash or rejected else None
         self._progress.chain[-1] = pod
         if link.stops:
@@ -217,7 +218,7 @@ class Follower:
         return self._connection_obstacle() if self._connect else None
 
     def _connection_obstacle(self) -> Obstacle | None:
-        progress, facts = self._progress, Facts({}, self._reader)
+        progress, facts = self._progress, ObjectFacts({}, self._reader)
         progress.connection = follow(
             link for service in progress.services for link in services.cluster_links(facts, service)
         )

@@ -5,8 +5,9 @@ The etcd watch shows when the pod was written. These versions show what each wri
 
 from __future__ import annotations
 
-from labtool.clients.kube.json_client import Api, Json, resource_path
+from labtool.clients.kube.json_client import Api, resource_path
 from labtool.diagnosis.trace.recorder import etcd_key
+from labtool.model import Json
 
 # A pod that waits for a node can be written many times.
 _MAX_VERSIONS = 20

@@ -6,8 +6,8 @@ import json
 import secrets
 from typing import IO, Any
 
-from labtool.clients.kube.json_client import Json
 from labtool.errors import UsageError
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import versions, yaml_file
 

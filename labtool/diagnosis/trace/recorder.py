@@ -14,12 +14,12 @@ from typing import Any
 
 from labtool import parallel
 from labtool.clients.etcd.metrics import Metrics
-from labtool.clients.kube.json_client import Json
 from labtool.clients.nodes.agent import Agent
 from labtool.diagnosis.diagram.monitor import node_states
 from labtool.diagnosis.diagram.snapshot import RUNNING
 from labtool.diagnosis.trace import attribution
 from labtool.errors import ProviderError
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.provision.providers import Provider
 

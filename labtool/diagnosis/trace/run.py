@@ -10,16 +10,17 @@ from collections.abc import Callable
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
 
-from labtool.clients.kube.json_client import Api, Json, resource_path
+from labtool.clients.kube.json_client import Api, resource_path
 from labtool.console import Console
 from labtool.diagnosis.diagram.monitor import lease_holders
 from labtool.diagnosis.trace import history
 from labtool.diagnosis.trace.follow import Follower, Obstacle, Progress
 from labtool.diagnosis.trace.recorder import Recorder
-from labtool.diagnosis.trace.timeline import Step, Timeline, milliseconds
+from labtool.diagnosis.trace.timeline import Timeline, TraceStep, milliseconds
 from labtool.diagnosis.trace.workload import Workload
 from labtool.diagnosis.workloads.reader import LabReader
 from labtool.errors import LabtoolError
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.provision.providers import Provider
 from labtool.wait import poll
@@ -56,7 +57,7 @@ class Trace:
     node: str
     stuck_at: str
     total_ms: float
-    steps: tuple[Step, ...]
+    steps: tuple[TraceStep, ...]
     clock_offsets_ms: dict[str, float]
 
 
@@ -82,7 +83,6 @@ def trace(topology: Topology, provider: Provider, request: Request, console: Con
         else:
             reader, objects = LabReader(topology, provider, api), [*created, submission.created]
             follower = Follower(api, recorder, reader, objects, connect=request.connect)
-            # `patience` is the lab's timeout multiplier.
             progress = follower.follow(
                 request.timeout, request.watch_seconds, topology.patience, step.update
             )

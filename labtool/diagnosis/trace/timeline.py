@@ -14,11 +14,11 @@ from enum import StrEnum
 from http import HTTPStatus
 
 from labtool.clients.etcd.metrics import Metrics
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.trace import cri_calls
 from labtool.diagnosis.trace.follow import Obstacle, Progress
 from labtool.diagnosis.trace.recorder import ATTEMPT_METRIC, Evidence, etcd_key, timestamp
 from labtool.diagnosis.workloads.link import Crash
+from labtool.model import Json
 from labtool.model.plan.runtimes import CONTAINERD, CRI_O
 
 _KCM = "kube-controller-manager"
@@ -60,7 +60,7 @@ class Span:
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class TraceStep:
     """A step. Times count from the arrival of the request, and are None if there is no record."""
 
     id: str = ""
@@ -89,13 +89,13 @@ class Timeline:
         stored = self._write(progress.chain[0]) if progress.chain else {}
         self._zero: float | None = (self._submitted or evidence.exchange or stored).get("time")
 
-    def steps(self, manifest: Json) -> Iterator[Step]:
+    def steps(self, manifest: Json) -> Iterator[TraceStep]:
         """Yield every step that this object should go through."""
         obstacle, stopped = self._progress.obstacle, False
         for name, observed in self._observations(manifest):
-            step = observed or Step(state=StepState.MISSING)
+            step = observed or TraceStep(state=StepState.MISSING)
             if stopped:
-                step = Step(state=StepState.NOT_REACHED)
+                step = TraceStep(state=StepState.NOT_REACHED)
             elif obstacle and obstacle.step == name:
                 step, stopped = _stuck(step, obstacle), True
             title, component = _STEPS.get(name, _POD_CONTROLLER)
@@ -106,7 +106,7 @@ class Timeline:
         """The container runtime whose log was recorded."""
         return CRI_O.unit if CRI_O.unit in self._evidence.logs else CONTAINERD.unit
 
-    def _observations(self, manifest: Json) -> Iterator[tuple[str, Step | None]]:
+    def _observations(self, manifest: Json) -> Iterator[tuple[str, TraceStep | None]]:
         progress, kind = self._progress, manifest["kind"]
         yield "request", self._request()
         yield "admission", self._admission()
@@ -116,7 +116,7 @@ class Timeline:
             yield f"{owner.lower()}-controller", self._controller(progress.chain[depth : depth + 1])
         spec = manifest["spec"] if self._pod else {}
         if spec.get("template", {"spec": spec})["spec"].get("nodeName"):
-            skipped = Step(state=StepState.SKIPPED, reason="the manifest sets nodeName")
+            skipped = TraceStep(state=StepState.SKIPPED, reason="the manifest sets nodeName")
             yield from (("scheduler", skipped), ("binding", skipped))
         else:
             yield "scheduler", self._scheduler()
@@ -132,7 +132,7 @@ class Timeline:
             yield "proxy", self._proxy() if progress.proxy_rule else None
         if progress.connection:
             passed = (f"{x.subject}: {x.summary}" for x in progress.connection if not x.stops)
-            yield "connection", Step(call="connect", evidence=tuple(passed))
+            yield "connection", TraceStep(call="connect", evidence=tuple(passed))
 
     def _ms(self, time: float, node: str = "") -> float:
         """Return milliseconds since the request. Pass `node` for a time on that node's clock."""
@@ -160,13 +160,13 @@ class Timeline:
             ):
                 yield event
 
-    def _api_call(self, event: Json, node: str = "", write: Json | None = None) -> Step | None:
+    def _api_call(self, event: Json, node: str = "", write: Json | None = None) -> TraceStep | None:
         """Describe a request. `node` runs the step's component, by default the request's client."""
         if not event:
             return None
         path, user = event["requestURI"].partition("?")[0], event["user"].get("username", "")
         evidence = [f"audit ID {event['auditID']} on {event['node']}, user {user}"]
-        return Step(
+        return TraceStep(
             node=node or event["client"],
             call=f"{event['verb']} {path} → {event['responseStatus']['code']}",
             start_ms=self._ms(event["time"]),
@@ -176,10 +176,10 @@ class Timeline:
             evidence=(*evidence, *([f"etcd revision {write['revision']}"] if write else [])),
         )
 
-    def _request(self) -> Step | None:
+    def _request(self) -> TraceStep | None:
         if not (exchange := self._evidence.exchange):
             return self._api_call(self._submitted, self._submitted.get("node", ""))
-        return Step(
+        return TraceStep(
             node=self._evidence.api_node,
             call=f"create {exchange['path']} → {exchange['code']}",
             start_ms=self._ms(exchange["time"]),
@@ -187,11 +187,11 @@ class Timeline:
             evidence=("timed by labtool as the client, because no audit log recorded it",),
         )
 
-    def _watched(self, write: Json, change: str, node: str = "") -> Step | None:
+    def _watched(self, write: Json, change: str, node: str = "") -> TraceStep | None:
         """Describe an etcd write in place of its request, if there is no audit log."""
         if not (write and self._evidence.exchange):
             return None
-        return Step(
+        return TraceStep(
             node=node,
             call=f"put {write['key']}",
             start_ms=self._ms(write["time"]),
@@ -204,13 +204,13 @@ class Timeline:
         pod = next(filter(has_change, self._evidence.pod_versions), None)
         return self._write(pod, int(pod["metadata"]["resourceVersion"])) if pod else {}
 
-    def _admission(self) -> Step | None:
+    def _admission(self) -> TraceStep | None:
         if self._evidence.exchange:
-            return Step(state=StepState.MISSING, reason="only an audit log shows this step")
+            return TraceStep(state=StepState.MISSING, reason="only an audit log shows this step")
         if not (event := self._submitted):
             return None
         user, annotations = event["user"], event.get("annotations", {}).items()
-        return Step(
+        return TraceStep(
             node=event["node"],
             call=f"user {user.get('username')}, groups {', '.join(user.get('groups', ()))}",
             audit_id=event["auditID"],
@@ -219,7 +219,7 @@ class Timeline:
             ),
         )
 
-    def _stored(self) -> Step | None:
+    def _stored(self) -> TraceStep | None:
         if not (write := self._write(self._progress.chain[0])):
             return None
         api_node = self._submitted.get("node", self._evidence.api_node)
@@ -229,7 +229,7 @@ class Timeline:
             evidence.append(f"kube-apiserver on {api_node} writes to {', '.join(servers)}")
         if not member:
             evidence.append("it is unknown which member received the write")
-        return Step(
+        return TraceStep(
             node=member,
             call=f"put {write['key']}",
             start_ms=self._ms(write["time"]),
@@ -237,7 +237,7 @@ class Timeline:
             evidence=tuple(evidence),
         )
 
-    def _controller(self, created: list[Json]) -> Step | None:
+    def _controller(self, created: list[Json]) -> TraceStep | None:
         if not created:
             return None
         write = self._write(created[0])
@@ -251,7 +251,7 @@ class Timeline:
         if len(events) == 1:
             return self._api_call(events[0], write=write)
         clients = {event["client"] for event in events}
-        return Step(
+        return TraceStep(
             node=clients.pop() if len(clients) == 1 else "",
             call=f"create {created[0]['kind']} {created[0]['metadata']['name']}",
             start_ms=self._ms(write["time"]) if write else None,
@@ -259,7 +259,7 @@ class Timeline:
             evidence=(f"one of {len(events)} requests; the audit log omits generated names",),
         )
 
-    def _scheduler(self) -> Step | None:
+    def _scheduler(self) -> TraceStep | None:
         reasons = {"Scheduled", "FailedScheduling"}
         event = next((item for item in self._progress.events if item["reason"] in reasons), None)
         if event is None:
@@ -270,7 +270,7 @@ class Timeline:
         leader = self._evidence.scheduler_node if is_default else ""
         node = (binding.node if binding else "") or leader
         line = f"event {event['reason']}: {event['message']}"
-        step = Step(node=node, call="watch pods; filter and score nodes", evidence=(line,))
+        step = TraceStep(node=node, call="watch pods; filter and score nodes", evidence=(line,))
         measured = leader and node == leader
         if not measured or seconds is None or binding is None or binding.start_ms is None:
             return step
@@ -283,13 +283,13 @@ class Timeline:
             evidence=(line, f"{ATTEMPT_METRIC} increased by {seconds:.4f}"),
         )
 
-    def _binding(self) -> Step | None:
+    def _binding(self) -> TraceStep | None:
         requests = self._requests(self._pod, "create")
         event = next((x for x in requests if x["objectRef"].get("subresource") == "binding"), {})
         write = self._pod_write(lambda pod: pod["spec"].get("nodeName"))
         return self._api_call(event) or self._watched(write, f"sets nodeName to {self._node}")
 
-    def _kubelet(self) -> Step | None:
+    def _kubelet(self) -> TraceStep | None:
         """Find the kubelet's first request or log line for the pod; it logs no watch events."""
         requests = self._requests(self._pod, "get", "patch")
         from_kubelet = (x for x in requests if x["user"]["username"] == f"system:node:{self._node}")
@@ -297,12 +297,12 @@ class Timeline:
         entry = next((x for x in self._evidence.logs["kubelet"] if uid in x["line"]), {})
         if entry and (not event or entry["time"] < event["time"]):
             start, line = self._ms(entry["time"]), f"log: {entry['line']}"
-            return Step(node=self._node, call="watch pods", start_ms=start, evidence=(line,))
+            return TraceStep(node=self._node, call="watch pods", start_ms=start, evidence=(line,))
         write = self._pod_write(lambda pod: pod["status"].get("startTime"))
         watched = self._watched(write, "sets the pod's startTime", self._node)
         return self._api_call(event, self._node) or watched
 
-    def _runtime(self) -> Step | None:
+    def _runtime(self) -> TraceStep | None:
         """Find the CRI calls that started the pod."""
         journal = (entry["line"] for entry in self._evidence.logs[self._runtime_unit])
         spans, lines = [], []
@@ -312,7 +312,7 @@ class Timeline:
             lines.append(_shortened(call.message))
         if not spans:
             return None
-        return Step(
+        return TraceStep(
             node=self._node,
             call=", ".join(dict.fromkeys(span.name for span in spans)),
             start_ms=spans[0].start_ms,
@@ -321,7 +321,7 @@ class Timeline:
             spans=tuple(spans),
         )
 
-    def _update(self, obj: Json, node: str = "") -> Step | None:
+    def _update(self, obj: Json, node: str = "") -> TraceStep | None:
         """Find the request that wrote this version of an object."""
         write = self._write(obj, int(obj["metadata"]["resourceVersion"]))
         requests = self._requests(obj, "create", "update", "patch")
@@ -333,11 +333,11 @@ class Timeline:
             return self._watched(write, f"stores this state of the {obj['kind']}", node)
         return self._api_call(candidates[-1], node, write)
 
-    def _proxy(self) -> Step:
+    def _proxy(self) -> TraceStep:
         rule = self._progress.proxy_rule
         samples = Metrics.parse(rule["metrics"]).samples.get(_SYNC_METRIC, ())
         synced = max((value for _, value in samples), default=0)
-        return Step(
+        return TraceStep(
             node=self._node,
             call="watch endpointslices; sync rules",
             start_ms=self._ms(synced, self._node) if synced else None,
@@ -350,7 +350,7 @@ def milliseconds(seconds: float) -> float:
     return round(seconds * 1000, 1) or 0.0
 
 
-def _stuck(step: Step, obstacle: Obstacle) -> Step:
+def _stuck(step: TraceStep, obstacle: Obstacle) -> TraceStep:
     """Add an obstacle to its step. The reason ends with the cluster's own message."""
     link = obstacle.link
     evidence, crash = (link.evidence, link.crash) if link else ((), None)

@@ -7,8 +7,9 @@ import time
 from dataclasses import dataclass
 from http import HTTPStatus
 
-from labtool.clients.kube.json_client import Api, Json, message_of, resource_path
+from labtool.clients.kube.json_client import Api, message_of, resource_path
 from labtool.errors import LabtoolError, UsageError
+from labtool.model import Json
 
 ANNOTATION = "labtool/trace"
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import claims, controllers, ingresses, network, pods, services
-from labtool.diagnosis.workloads.facts import Facts, Reader
+from labtool.diagnosis.workloads.facts import ObjectFacts, Reader
 from labtool.diagnosis.workloads.link import Link, Links, follow
 from labtool.errors import UsageError
+from labtool.model import Json
 
 # The plural of each kind, with the other names that kubectl accepts.
 KINDS = {
@@ -26,7 +26,7 @@ KINDS = {
 
 
 @dataclass(frozen=True, slots=True)
-class Target:
+class ObjectTarget:
     """The object to explain. `client` is the `[NAMESPACE/]POD` that connects to a Service."""
 
     plural: str
@@ -41,7 +41,7 @@ def plural_of(kind: str) -> str:
     return next((plural for plural, names in KINDS.items() if name in {plural, *names}), "")
 
 
-def collect(target: Target, reader: Reader) -> Json:
+def collect(target: ObjectTarget, reader: Reader) -> Json:
     """Return the data that `diagnose` needs. Nothing beyond the first broken link is requested.
 
     Raises:
@@ -49,20 +49,20 @@ def collect(target: Target, reader: Reader) -> Json:
         LabtoolError: the API is unavailable.
     """
     data: Json = {}
-    follow(_links(Facts(data, reader), target))
+    follow(_links(ObjectFacts(data, reader), target))
     return data
 
 
-def diagnose(target: Target, data: Json) -> list[Link]:
+def diagnose(target: ObjectTarget, data: Json) -> list[Link]:
     """Return the healthy links, followed by the first failed one."""
-    return follow(_links(Facts(data), target))
+    return follow(_links(ObjectFacts(data), target))
 
 
-def _links(facts: Facts, target: Target) -> Links:
+def _links(facts: ObjectFacts, target: ObjectTarget) -> Links:
     obj = _find(facts, target.plural, target.namespace, target.name)
     if target.plural == "services":
         return services.links(facts, obj, _client(facts, target) if target.client else None)
-    chains: dict[str, Callable[[Facts, Json], Links]] = {
+    chains: dict[str, Callable[[ObjectFacts, Json], Links]] = {
         "pods": _pod,
         "ingresses": ingresses.links,
         "persistentvolumeclaims": claims.links,
@@ -70,18 +70,18 @@ def _links(facts: Facts, target: Target) -> Links:
     return chains.get(target.plural, _controller)(facts, obj)
 
 
-def _pod(facts: Facts, pod: Json) -> Links:
+def _pod(facts: ObjectFacts, pod: Json) -> Links:
     yield from pods.links(facts, pod)
     yield from network.pod_dns(facts, pod)
 
 
-def _controller(facts: Facts, controller: Json) -> Links:
+def _controller(facts: ObjectFacts, controller: Json) -> Links:
     yield from controllers.links(facts, controller)
     for pod in controllers.current_pods(facts, controller)[:1]:
         yield from network.pod_dns(facts, pod)
 
 
-def _client(facts: Facts, target: Target) -> Json:
+def _client(facts: ObjectFacts, target: ObjectTarget) -> Json:
     namespace, _, name = target.client.removeprefix("pod/").rpartition("/")
     pod = _find(facts, "pods", namespace or target.namespace, name)
     if not network.is_running(pod):
@@ -93,7 +93,7 @@ def _client(facts: Facts, target: Target) -> Json:
     return pod
 
 
-def _find(facts: Facts, plural: str, namespace: str, name: str) -> Json:
+def _find(facts: ObjectFacts, plural: str, namespace: str, name: str) -> Json:
     if obj := facts.get(plural, namespace, name):
         return obj
     raise UsageError(

@@ -6,14 +6,13 @@ from collections.abc import Iterator
 
 from lightkube.utils.quantity import parse_quantity
 
-from labtool.clients.kube.json_client import Json
-from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.labels import format_selector, labels_of, selects
 from labtool.diagnosis.workloads.link import (
-    Check,
     Link,
+    LinkBuilder,
     Links,
-    State,
+    LinkStatus,
     condition,
     kubectl,
     listed,
@@ -21,6 +20,7 @@ from labtool.diagnosis.workloads.link import (
     namespace_of,
     ref,
 )
+from labtool.model import Json
 
 _NO_PROVISIONER = "kubernetes.io/no-provisioner"
 # How long a working provisioner or controller may take to react.
@@ -38,9 +38,9 @@ def claim_names(pod: Json) -> list[str]:
     ]
 
 
-def links(facts: Facts, claim: Json, consumer: Json | None = None) -> Links:
+def links(facts: ObjectFacts, claim: Json, consumer: Json | None = None) -> Links:
     """Follow a claim until it is bound. `consumer` is the pod whose chain leads here."""
-    check, spec, phase = Check("binding", claim), claim["spec"], claim["status"].get("phase")
+    check, spec, phase = LinkBuilder("binding", claim), claim["spec"], claim["status"].get("phase")
     pods = facts.items("pods", namespace_of(claim))
     users = [consumer] if consumer else [pod for pod in pods if name_of(claim) in claim_names(pod)]
     if "deletionTimestamp" in claim["metadata"]:
@@ -55,7 +55,9 @@ def links(facts: Facts, claim: Json, consumer: Json | None = None) -> Links:
     storage_class = facts.get("storageclasses", "", name) if name else {}
     provisioner = storage_class.get("provisioner", _NO_PROVISIONER)
     if storage_class:
-        yield Check("class", claim).ok(f"StorageClass {name} has the provisioner {provisioner}")
+        yield LinkBuilder("class", claim).ok(
+            f"StorageClass {name} has the provisioner {provisioner}"
+        )
     static = provisioner == _NO_PROVISIONER or spec.get("volumeName")
     if static and all(_mismatches(claim, volume) for volume in _candidates(facts, claim)):
         yield _no_volume(facts, claim, storage_class)
@@ -67,17 +69,19 @@ def links(facts: Facts, claim: Json, consumer: Json | None = None) -> Links:
         yield check.broken(error, cluster=True)
     elif static:
         yield check.link(
-            State.WAITING, "a volume matches, but is not bound yet", facts.event(claim)
+            LinkStatus.WAITING, "a volume matches, but is not bound yet", facts.event(claim)
         )
     else:
         yield _provisioning(facts, claim, provisioner, users)
 
 
-def _first_consumer(facts: Facts, claim: Json, users: list[Json], *, follow_pod: bool) -> Link:
-    check, event = Check("consumer", claim), facts.event(claim, "WaitForFirstConsumer")
+def _first_consumer(
+    facts: ObjectFacts, claim: Json, users: list[Json], *, follow_pod: bool
+) -> Link:
+    check, event = LinkBuilder("consumer", claim), facts.event(claim, "WaitForFirstConsumer")
     if not users:
         summary = "no pod uses the claim yet; with WaitForFirstConsumer, it is Pending until then"
-        return check.link(State.WARNING, summary, event)
+        return check.link(LinkStatus.WARNING, summary, event)
     pod = users[0]
     if pod["spec"].get("nodeName"):
         summary = f"{ref(pod)} sets nodeName, which bypasses the scheduler that binds the claim"
@@ -86,15 +90,15 @@ def _first_consumer(facts: Facts, claim: Json, users: list[Json], *, follow_pod:
         return check.ok("the claim is bound when the pod is scheduled")
     message = condition(pod, "PodScheduled").get("message", "")
     return check.link(
-        State.BROKEN if message else State.WAITING,
+        LinkStatus.BROKEN if message else LinkStatus.WAITING,
         f"the claim waits for {ref(pod)}, which is not scheduled",
         message,
         commands=(f"labtool explain {facts.lab['name']} {ref(pod)} -n {namespace_of(pod)}",),
     )
 
 
-def _provisioning(facts: Facts, claim: Json, provisioner: str, users: list[Json]) -> Link:
-    check = Check("provisioner", claim)
+def _provisioning(facts: ObjectFacts, claim: Json, provisioner: str, users: list[Json]) -> Link:
+    check = LinkBuilder("provisioner", claim)
     if error := facts.event(claim, "ProvisioningFailed"):
         cause = (
             error.splitlines()[0].rpartition('": ')[2].removeprefix("event ProvisioningFailed: ")
@@ -103,7 +107,9 @@ def _provisioning(facts: Facts, claim: Json, provisioner: str, users: list[Json]
     started = facts.event(claim, "Provisioning")
     age = min(facts.age(obj["metadata"]["creationTimestamp"]) for obj in (claim, *users))
     if started or age < _PATIENCE_SECONDS:
-        return check.link(State.WAITING, f"{provisioner} has not created the volume yet", started)
+        return check.link(
+            LinkStatus.WAITING, f"{provisioner} has not created the volume yet", started
+        )
     return check.broken(
         f"the provisioner {provisioner} has not responded: it is not installed or not running",
         facts.event(claim, "ExternalProvisioning"),
@@ -112,7 +118,7 @@ def _provisioning(facts: Facts, claim: Json, provisioner: str, users: list[Json]
     )
 
 
-def _no_volume(facts: Facts, claim: Json, storage_class: Json) -> Link:
+def _no_volume(facts: ObjectFacts, claim: Json, storage_class: Json) -> Link:
     name, wanted = claim["spec"].get("storageClassName"), claim["spec"].get("volumeName")
     candidates, classes = _candidates(facts, claim), facts.items("storageclasses")
     if wanted and not candidates:
@@ -126,7 +132,7 @@ def _no_volume(facts: Facts, claim: Json, storage_class: Json) -> Link:
         summary = f"StorageClass {name} does not exist, and no PersistentVolume has that class"
     else:
         summary = "the claim has no StorageClass, and no PersistentVolume without one exists"
-    return Check("volume", claim).broken(
+    return LinkBuilder("volume", claim).broken(
         summary,
         facts.event(claim, "FailedBinding", "ProvisioningFailed", "VolumeMismatch"),
         *_candidate_reasons(facts, claim),
@@ -136,7 +142,7 @@ def _no_volume(facts: Facts, claim: Json, storage_class: Json) -> Link:
     )
 
 
-def _candidates(facts: Facts, claim: Json) -> list[Json]:
+def _candidates(facts: ObjectFacts, claim: Json) -> list[Json]:
     """Return the volumes that the claim may bind to, closest first."""
     wanted = claim["spec"].get("volumeName")
     return sorted(
@@ -145,7 +151,7 @@ def _candidates(facts: Facts, claim: Json) -> list[Json]:
     )
 
 
-def _candidate_reasons(facts: Facts, claim: Json) -> Iterator[str]:
+def _candidate_reasons(facts: ObjectFacts, claim: Json) -> Iterator[str]:
     for volume in _candidates(facts, claim)[:_MAX_CANDIDATES]:
         yield f"{ref(volume)} {'; '.join(_mismatches(claim, volume)) or 'matches'}"
 

@@ -7,20 +7,20 @@ import signal
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import network
-from labtool.diagnosis.workloads.facts import Facts, seconds
+from labtool.diagnosis.workloads.facts import ObjectFacts, seconds
 from labtool.diagnosis.workloads.link import (
-    Check,
     Crash,
     Link,
+    LinkBuilder,
     Links,
-    State,
+    LinkStatus,
     kubectl,
     listed,
     name_of,
     printable,
 )
+from labtool.model import Json
 
 _STARTING = {"ContainerCreating", "PodInitializing"}
 # Patterns in the errors of containerd and the kubelet, and the causes that they indicate.
@@ -73,20 +73,24 @@ def _pairs(pod: Json, kind: str) -> list[tuple[Json, Json]]:
     return [(spec, statuses[spec["name"]]) for spec in specs if spec["name"] in statuses]
 
 
-def links(facts: Facts, pod: Json) -> Links:
+def links(facts: ObjectFacts, pod: Json) -> Links:
     """Follow the images, the init containers in their order, the containers and the probes."""
     init, main = _pairs(pod, "initContainer"), _pairs(pod, "container")
     yield from (link for pair in init + main if (link := _image(facts, pod, *pair)))
     if all(status.get("imageID") for _, status in init + main):
-        yield Check("image", pod).ok(f"the node has {listed(s['image'] for s, _ in init + main)}")
+        yield LinkBuilder("image", pod).ok(
+            f"the node has {listed(s['image'] for s, _ in init + main)}"
+        )
     if all("terminated" in status["state"] for _, status in main):
         init = []  # the kubelet stops sidecars when the other containers have exited
     for spec, status in init:
-        yield _Container(facts, Check("init", pod), spec, status).state()
-    containers = [_Container(facts, Check("containers", pod), *pair) for pair in main]
+        yield _Container(facts, LinkBuilder("init", pod), spec, status).state()
+    containers = [_Container(facts, LinkBuilder("containers", pod), *pair) for pair in main]
     # A container that fails often keeps another one waiting.
-    yield from sorted((c.state() for c in containers), key=lambda link: link.state is State.WAITING)
-    sidecars = [_Container(facts, Check("init", pod), *pair) for pair in init]
+    yield from sorted(
+        (c.state() for c in containers), key=lambda link: link.state is LinkStatus.WAITING
+    )
+    sidecars = [_Container(facts, LinkBuilder("init", pod), *pair) for pair in init]
     for container in sidecars + containers:
         yield from container.probes()
 
@@ -132,7 +136,7 @@ def _denied_volume(pod: Json, spec: Json, log: Sequence[str]) -> str:
     return ""
 
 
-def _image(facts: Facts, pod: Json, spec: Json, status: Json) -> Link | None:
+def _image(facts: ObjectFacts, pod: Json, spec: Json, status: Json) -> Link | None:
     waiting, image = status["state"].get("waiting", {}), spec["image"]
     if "Image" not in waiting.get("reason", ""):
         return None
@@ -149,7 +153,7 @@ def _image(facts: Facts, pod: Json, spec: Json, status: Json) -> Link | None:
         fix = (
             f"correct the name, or load a local image with `labtool image load {facts.lab['name']}`"
         )
-    return Check("image", pod).broken(
+    return LinkBuilder("image", pod).broken(
         f"image {image} cannot be pulled" + (f": {cause}" if cause else ""),
         error,
         facts.event(pod, "FailedToRetrieveImagePullSecret"),
@@ -161,7 +165,7 @@ def _image(facts: Facts, pod: Json, spec: Json, status: Json) -> Link | None:
 class _Container:
     """A container or an init container, depending on the ID of the check."""
 
-    def __init__(self, facts: Facts, check: Check, spec: Json, status: Json) -> None:
+    def __init__(self, facts: ObjectFacts, check: LinkBuilder, spec: Json, status: Json) -> None:
         self._facts, self._check, self._pod = facts, check, check.obj
         self._spec, self._status, self._name = spec, status, spec["name"]
         self._title = f"{'init ' if check.id == 'init' else ''}container {self._name}"
@@ -199,7 +203,7 @@ class _Container:
             return self._exit(last, previous=True)
         if waiting:
             event = self._event("Pulling") or self._facts.event(self._pod)
-            return check.link(State.WAITING, f"{title} has not started yet", event)
+            return check.link(LinkStatus.WAITING, f"{title} has not started yet", event)
         return self._running(last)
 
     def _running(self, last: Json) -> Link:
@@ -207,13 +211,13 @@ class _Container:
             lines = (f"log: {line}" for line in self._log(previous=False))
             commands = self._show_log(previous=False)
             summary = f"{self._title} is still running, and the other containers wait for it"
-            return self._check.link(State.WAITING, summary, *lines, commands=commands)
+            return self._check.link(LinkStatus.WAITING, summary, *lines, commands=commands)
         if not last or last.get("reason") == "Unknown":
             return self._check.ok(f"{self._title} is running")
         earlier = self._exit(last, previous=True)
         summary = f"{self._title} is running after a restart. Before that, {earlier.summary}"
         return self._check.link(
-            State.WARNING, summary, *earlier.evidence, commands=earlier.commands
+            LinkStatus.WARNING, summary, *earlier.evidence, commands=earlier.commands
         )
 
     def _in_crash_loop(self, last: Json) -> bool:
@@ -266,18 +270,20 @@ class _Container:
         kinds = [k for k in ("startup", "readiness", "liveness") if f"{k}Probe" in self._spec]
         if not kinds or "running" not in self._status["state"]:
             return
-        check = Check("probes", self._pod)
+        check = LinkBuilder("probes", self._pod)
         if not self._status["ready"]:
             kind = "readiness" if self._status.get("started") else "startup"
             if kind in kinds and self._probe_event(kind):
                 yield self._failed_probe(kind)
-            yield check.link(State.WAITING, f"{self._title} has not passed its {kind} probe yet")
+            yield check.link(
+                LinkStatus.WAITING, f"{self._title} has not passed its {kind} probe yet"
+            )
         # A liveness probe that fails leaves the container ready until the kubelet kills it.
         if "liveness" in kinds and self._probe_event("liveness"):
             if self._port_problem("liveness"):
                 yield self._failed_probe("liveness", self._event("Killing", containing="liveness"))
             summary = f"the liveness probe of {self._title} has failed before"
-            yield check.link(State.WARNING, summary, self._probe_event("liveness"))
+            yield check.link(LinkStatus.WARNING, summary, self._probe_event("liveness"))
         else:
             yield check.ok(f"{self._title} passes its probes: {listed(kinds)}")
 
@@ -336,7 +342,7 @@ class _Container:
         else:
             cause = "" if handler else _cause(_START_ERRORS, event) or "its command fails"
         effect = ", so the kubelet restarts it" if killing else ""
-        return Check("probes", self._pod).broken(
+        return LinkBuilder("probes", self._pod).broken(
             f"{self._title} fails its {kind} probe{effect}" + (f": {cause}" if cause else ""),
             event,
             killing,

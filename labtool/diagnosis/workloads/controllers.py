@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import re
 
-from labtool.clients.kube.json_client import Json
 from labtool.console import counted
 from labtool.diagnosis.workloads import pods, scheduling
-from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.link import (
-    Check,
     Link,
+    LinkBuilder,
     Links,
-    State,
+    LinkStatus,
     condition,
     is_true,
     kubectl,
     namespace_of,
     ref,
 )
+from labtool.model import Json
 
 _REVISION = "deployment.kubernetes.io/revision"
 # Parts of the API server's errors, and the causes that they indicate.
@@ -36,9 +36,9 @@ _REJECTIONS = {
 }
 
 
-def links(facts: Facts, controller: Json) -> Links:
+def links(facts: ObjectFacts, controller: Json) -> Links:
     """Follow a controller to the pod that is furthest from working."""
-    check, current = Check("controller", controller), current_pods(facts, controller)
+    check, current = LinkBuilder("controller", controller), current_pods(facts, controller)
     if is_true(controller, "Complete"):
         yield check.ok("the Job has completed")
         return
@@ -49,21 +49,25 @@ def links(facts: Facts, controller: Json) -> Links:
         yield _failed_job(controller)
     elif len(current) < _desired(controller):
         yield check.link(
-            State.WAITING,
+            LinkStatus.WAITING,
             f"only {len(current)} of {counted(_desired(controller), 'pod')} exist so far",
             condition(controller, "Progressing").get("message", ""),
         )
 
 
-def creation(facts: Facts, controller: Json) -> Link:
+def creation(facts: ObjectFacts, controller: Json) -> Link:
     """Check that a controller is able to create its pods."""
-    check, spec, status = Check("controller", controller), controller["spec"], controller["status"]
+    check, spec, status = (
+        LinkBuilder("controller", controller),
+        controller["spec"],
+        controller["status"],
+    )
     current, desired = current_pods(facts, controller), _desired(controller)
     if rejected := _rejection(facts, controller, missing=len(current) < desired):
         return rejected
     if spec.get("paused") or spec.get("suspend"):
         field = "paused" if spec.get("paused") else "suspend"
-        state = State.WARNING if current else State.BROKEN
+        state = LinkStatus.WARNING if current else LinkStatus.BROKEN
         return check.link(state, f"spec.{field} is true, so changes create no new pods")
     seen = status.get("observedGeneration", 0) >= controller["metadata"]["generation"]
     behind = not status if controller["kind"] == "Job" else not seen
@@ -75,12 +79,14 @@ def creation(facts: Facts, controller: Json) -> Link:
     return _without_pods(facts, controller, waiting=behind or desired > 0)
 
 
-def _without_pods(facts: Facts, controller: Json, *, waiting: bool) -> Link:
-    check = Check("controller", controller)
+def _without_pods(facts: ObjectFacts, controller: Json, *, waiting: bool) -> Link:
+    check = LinkBuilder("controller", controller)
     if is_true(controller, "Failed"):
         return _failed_job(controller)
     if waiting:
-        return check.link(State.WAITING, "no pod has been created yet", facts.event(controller))
+        return check.link(
+            LinkStatus.WAITING, "no pod has been created yet", facts.event(controller)
+        )
     if controller["kind"] == "DaemonSet":
         reasons = scheduling.node_reasons(facts, controller["spec"]["template"]["spec"])
         return check.broken("no node is eligible for the DaemonSet", *reasons)
@@ -91,10 +97,10 @@ def _without_pods(facts: Facts, controller: Json, *, waiting: bool) -> Link:
 def _failed_job(job: Json) -> Link:
     failed = condition(job, "Failed")
     summary = f"the Job has failed with {failed.get('reason')}"
-    return Check("controller", job).broken(summary, failed.get("message", ""))
+    return LinkBuilder("controller", job).broken(summary, failed.get("message", ""))
 
 
-def _rejection(facts: Facts, controller: Json, *, missing: bool) -> Link | None:
+def _rejection(facts: ObjectFacts, controller: Json, *, missing: bool) -> Link | None:
     error = ""
     if is_true(controller, "ReplicaFailure"):
         error = f"condition ReplicaFailure: {condition(controller, 'ReplicaFailure')['message']}"
@@ -111,7 +117,7 @@ def _rejection(facts: Facts, controller: Json, *, missing: bool) -> Link | None:
         others = facts.alternatives("serviceaccounts", account[1], account[2])
         summary = "; ".join([f"{summary} in namespace {account[1]}", *others])
     command = kubectl(controller, "get events --field-selector reason=FailedCreate")
-    return Check("admission", controller).broken(summary, error, commands=(command,))
+    return LinkBuilder("admission", controller).broken(summary, error, commands=(command,))
 
 
 def _desired(controller: Json) -> int:
@@ -120,7 +126,7 @@ def _desired(controller: Json) -> int:
     return int(controller["spec"].get("replicas", 1))
 
 
-def current_pods(facts: Facts, controller: Json) -> list[Json]:
+def current_pods(facts: ObjectFacts, controller: Json) -> list[Json]:
     """Return a controller's pods, unready ones first. A Deployment's old pods are left out."""
     owners = [controller]
     if controller["kind"] == "Deployment":
@@ -131,7 +137,7 @@ def current_pods(facts: Facts, controller: Json) -> list[Json]:
     return sorted(_owned(facts, "pods", owners), key=pods.health)
 
 
-def _owned(facts: Facts, plural: str, owners: list[Json]) -> list[Json]:
+def _owned(facts: ObjectFacts, plural: str, owners: list[Json]) -> list[Json]:
     return [
         obj
         for owner in owners

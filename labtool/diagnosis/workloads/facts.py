@@ -7,14 +7,14 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Any
 
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads.link import name_of, namespace_of
+from labtool.model import Json
 
 # Runs a query, given the name and the arguments of a method of `reader.LabReader`.
 Reader = Callable[..., Any]
 
 
-class Facts:
+class ObjectFacts:
     """Typed access to the collected data.
 
     With a reader, a query that is not in the data is run and added to it. Without one, its result

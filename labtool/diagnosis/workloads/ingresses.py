@@ -8,15 +8,14 @@ from fnmatch import fnmatchcase
 from http import HTTPStatus
 from urllib.parse import quote
 
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import network, pods, services
-from labtool.diagnosis.workloads.facts import Facts, node_of
+from labtool.diagnosis.workloads.facts import ObjectFacts, node_of
 from labtool.diagnosis.workloads.labels import labels_of
 from labtool.diagnosis.workloads.link import (
-    Check,
     Link,
+    LinkBuilder,
     Links,
-    State,
+    LinkStatus,
     is_true,
     kubectl,
     listed,
@@ -24,6 +23,7 @@ from labtool.diagnosis.workloads.link import (
     namespace_of,
     ref,
 )
+from labtool.model import Json
 
 _NAME_LABELS = ("app.kubernetes.io/name", "k8s-app", "app")
 _DEFAULT_CLASS = "ingressclass.kubernetes.io/is-default-class"
@@ -39,7 +39,7 @@ class _Route:
     port: int | str
 
 
-def links(facts: Facts, ingress: Json) -> Links:
+def links(facts: ObjectFacts, ingress: Json) -> Links:
     """Follow an Ingress from its class to a response through its controller."""
     ingress_class = _class_of(facts, ingress)
     yield _class(facts, ingress, ingress_class)
@@ -62,7 +62,7 @@ def _class_name(ingress: Json) -> str:
     return str(ingress["spec"].get("ingressClassName") or annotated)
 
 
-def _class_of(facts: Facts, ingress: Json) -> Json:
+def _class_of(facts: ObjectFacts, ingress: Json) -> Json:
     classes = facts.items("ingressclasses")
     if name := _class_name(ingress):
         return next((item for item in classes if name_of(item) == name), {})
@@ -72,8 +72,8 @@ def _class_of(facts: Facts, ingress: Json) -> Json:
     )
 
 
-def _class(facts: Facts, ingress: Json, ingress_class: Json) -> Link:
-    check, commands = Check("class", ingress), ("kubectl get ingressclasses",)
+def _class(facts: ObjectFacts, ingress: Json, ingress_class: Json) -> Link:
+    check, commands = LinkBuilder("class", ingress), ("kubectl get ingressclasses",)
     if ingress_class:
         controller = ingress_class["spec"]["controller"]
         return check.ok(f"IngressClass {name_of(ingress_class)} has the controller {controller}")
@@ -86,7 +86,7 @@ def _class(facts: Facts, ingress: Json, ingress_class: Json) -> Link:
     return check.broken(summary, commands=commands, fix=fix)
 
 
-def _controller_pods(facts: Facts, ingress_class: Json) -> list[Json]:
+def _controller_pods(facts: ObjectFacts, ingress_class: Json) -> list[Json]:
     """Return the pods named like the controller, ready ones last. The API does not link them."""
     domain, _, path = ingress_class["spec"]["controller"].partition("/")
     names = {labels_of(ingress_class).get(_NAME_LABELS[0], path), domain.partition(".")[0]}
@@ -108,15 +108,19 @@ def _port(controller: Json, scheme: str) -> int | None:
     return next((int(item["containerPort"]) for item in ports), None)
 
 
-def _controller(facts: Facts, ingress: Json, ingress_class: Json, candidates: list[Json]) -> Links:
-    check, name = Check("controller", ingress), ingress_class["spec"]["controller"]
+def _controller(
+    facts: ObjectFacts, ingress: Json, ingress_class: Json, candidates: list[Json]
+) -> Links:
+    check, name = LinkBuilder("controller", ingress), ingress_class["spec"]["controller"]
     if candidates:
         if not is_true(candidates[-1], "Ready"):
-            yield check.link(State.WARNING, f"no pod of {name} is ready", commands=())
+            yield check.link(LinkStatus.WARNING, f"no pod of {name} is ready", commands=())
             yield from pods.links(facts, candidates[-1])
         yield check.ok(f"pod {network.full_name(candidates[-1])} is ready")
     elif ingress["status"].get("loadBalancer", {}).get("ingress"):
-        yield check.link(State.UNKNOWN, f"found no pod of {name}, so no request is sent through it")
+        yield check.link(
+            LinkStatus.UNKNOWN, f"found no pod of {name}, so no request is sent through it"
+        )
     else:
         summary = f"found no pod of {name}, and no controller has given the Ingress an address"
         yield check.broken(summary, commands=("kubectl get pods --all-namespaces",))
@@ -139,8 +143,10 @@ def _service_port(service: Json, port: int | str) -> Json:
     return next((item for item in ports if port in {item["port"], item.get("name")}), {})
 
 
-def _backend(facts: Facts, ingress: Json, name: str, port: int | str, client: Json | None) -> Links:
-    check, namespace = Check("backend", ingress), namespace_of(ingress)
+def _backend(
+    facts: ObjectFacts, ingress: Json, name: str, port: int | str, client: Json | None
+) -> Links:
+    check, namespace = LinkBuilder("backend", ingress), namespace_of(ingress)
     if not (service := facts.get("services", namespace, name)):
         yield check.broken(
             f"the backend Service {name} does not exist in namespace {namespace}",
@@ -148,7 +154,9 @@ def _backend(facts: Facts, ingress: Json, name: str, port: int | str, client: Js
             commands=(kubectl(ingress, "get services"),),
         )
     if service["spec"]["type"] == "ExternalName":
-        yield check.link(State.UNKNOWN, f"Service {name} is a DNS alias, which is not followed")
+        yield check.link(
+            LinkStatus.UNKNOWN, f"Service {name} is a DNS alias, which is not followed"
+        )
         return
     if not (service_port := _service_port(service, port)):
         ports = service["spec"].get("ports", ())
@@ -162,8 +170,8 @@ def _backend(facts: Facts, ingress: Json, name: str, port: int | str, client: Js
     yield from services.backend_links(facts, service, [service_port], client)
 
 
-def _certificates(facts: Facts, ingress: Json) -> Links:
-    check, namespace = Check("tls", ingress), namespace_of(ingress)
+def _certificates(facts: ObjectFacts, ingress: Json) -> Links:
+    check, namespace = LinkBuilder("tls", ingress), namespace_of(ingress)
     for name in filter(None, (item.get("secretName") for item in ingress["spec"].get("tls", ()))):
         commands = (kubectl(ingress, f"describe secret/{name}"),)
         if not (secret := facts.get("secrets", namespace, name)):
@@ -177,9 +185,9 @@ def _certificates(facts: Facts, ingress: Json) -> Links:
         yield check.ok(f"Secret {name} has a certificate and a key")
 
 
-def _request(facts: Facts, ingress: Json, route: _Route, controller: Json) -> Link:
+def _request(facts: ObjectFacts, ingress: Json, route: _Route, controller: Json) -> Link:
     """Send a request to the controller's pod. The host is only a header, and is never resolved."""
-    check, address = Check("request", ingress), controller["status"]["podIP"]
+    check, address = LinkBuilder("request", ingress), controller["status"]["podIP"]
     host, path = route.host.replace("*", "any") or "labtool.invalid", quote(route.path, "/%:@")
     hosts = [name for item in ingress["spec"].get("tls", ()) for name in item.get("hosts", "*")]
     scheme = "https" if any(fnmatchcase(host, name) for name in hosts) else "http"
@@ -187,7 +195,7 @@ def _request(facts: Facts, ingress: Json, route: _Route, controller: Json) -> Li
     url = f"{scheme}://{network.endpoint(address, port or 0)}{path}"
     result = facts.http(node_of(controller), url, host) if port else {}
     if not result:
-        return check.link(State.UNKNOWN, f"{request} could not be sent")
+        return check.link(LinkStatus.UNKNOWN, f"{request} could not be sent")
     status = result.get("status", 0)
     if status and status != HTTPStatus.NOT_FOUND and status < HTTPStatus.INTERNAL_SERVER_ERROR:
         return check.ok(f"{request} returns {status} through the controller")
@@ -214,7 +222,7 @@ def _request(facts: Facts, ingress: Json, route: _Route, controller: Json) -> Li
 def _application_error(
     ingress: Json, route: _Route, controller: Json, status: int, evidence: str
 ) -> Link:
-    check = Check("request", ingress)
+    check = LinkBuilder("request", ingress)
     summary = f"the application behind Service {route.service} returns {status} for {route.path}"
     if status != HTTPStatus.NOT_FOUND:
         return check.broken(summary, evidence)
@@ -223,4 +231,4 @@ def _application_error(
             f"{summary}: this controller ignores the annotation {_REWRITE}", evidence
         )
     # The application may serve only longer paths under this prefix.
-    return check.link(State.WARNING, f"{summary}; the path is passed on unchanged", evidence)
+    return check.link(LinkStatus.WARNING, f"{summary}; the path is passed on unchanged", evidence)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labtool.clients.kube.json_client import Json
+from labtool.model import Json
 
 _GENERATED = {"pod-template-hash", "controller-revision-hash", "pod-template-generation"}
 

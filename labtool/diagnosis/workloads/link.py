@@ -8,14 +8,14 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
-from labtool.clients.kube.json_client import Json
+from labtool.model import Json
 
 _LINE_LENGTH = 1000
 # Color codes and control characters, which a container must not send to the user's terminal.
 _CONTROL = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|[\x00-\x08\x0a-\x1f\x7f-\x9f]")
 
 
-class State(StrEnum):
+class LinkStatus(StrEnum):
     """The state of a link. A chain ends at a link that is broken or still waiting."""
 
     OK = "ok"
@@ -59,7 +59,7 @@ class Link:
     id: str
     subject: str
     namespace: str
-    state: State
+    state: LinkStatus
     summary: str
     evidence: tuple[str, ...] = ()
     commands: tuple[str, ...] = ()
@@ -71,27 +71,27 @@ class Link:
     @property
     def stops(self) -> bool:
         """Whether the chain ends here."""
-        return self.state in {State.WAITING, State.BROKEN}
+        return self.state in {LinkStatus.WAITING, LinkStatus.BROKEN}
 
 
 Links = Iterator[Link]
 
 
 @dataclass(frozen=True, slots=True)
-class Check:
+class LinkBuilder:
     """Builds the link with this ID for an object. Keyword arguments are fields of `Link`."""
 
     id: str
     obj: Json
 
     def ok(self, summary: str) -> Link:
-        return self.link(State.OK, summary)
+        return self.link(LinkStatus.OK, summary)
 
     def broken(self, summary: str, *evidence: str, **fields: Any) -> Link:
-        return self.link(State.BROKEN, summary, *evidence, **fields)
+        return self.link(LinkStatus.BROKEN, summary, *evidence, **fields)
 
-    def link(self, state: State, summary: str, *evidence: str, **fields: Any) -> Link:
-        if state is not State.OK:
+    def link(self, state: LinkStatus, summary: str, *evidence: str, **fields: Any) -> Link:
+        if state is not LinkStatus.OK:
             fields.setdefault("commands", (kubectl(self.obj, f"describe {ref(self.obj)}"),))
         lines = tuple(printable(x) for text in evidence for x in text.splitlines() if x.strip())
         subject = ref(self.obj), namespace_of(self.obj)

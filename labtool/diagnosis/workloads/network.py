@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import ipaddress
 
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import policies
-from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.labels import format_labels, labels_of
 from labtool.diagnosis.workloads.link import (
-    Check,
     Link,
+    LinkBuilder,
     Links,
-    State,
+    LinkStatus,
     is_true,
     kubectl,
     listed,
@@ -21,6 +20,7 @@ from labtool.diagnosis.workloads.link import (
     ref,
 )
 from labtool.diagnosis.workloads.policies import Flow
+from labtool.model import Json
 
 _DNS_PORT = 53
 # How long kube-proxy may take to program a change.
@@ -79,16 +79,21 @@ def attempt(client: Json, address: str, port: int, result: Json) -> str:
     )
 
 
-def connection(facts: Facts, owner: Json, flow: Flow) -> Link:
+def connection(facts: ObjectFacts, owner: Json, flow: Flow) -> Link:
     """Connect from one pod to another, and name the NetworkPolicies that prevent it."""
     direction, denying = policies.denying(facts, flow)
     address, client = flow.server["status"]["podIP"], full_name(flow.client)
     route = f"from pod {client} to port {flow.port} of pod {name_of(flow.server)}"
     result = facts.connect(flow.client, address, flow.port) if flow.protocol == "TCP" else {}
-    check, names = Check("policy" if denying else "network", owner), listed(map(name_of, denying))
+    check, names = (
+        LinkBuilder("policy" if denying else "network", owner),
+        listed(map(name_of, denying)),
+    )
     if denying and (result.get("connected") or not facts.lab["enforces_policies"]):
         summary = f"NetworkPolicy {names} denies connections {route}, but is not enforced"
-        return check.link(State.WARNING, summary, commands=("kubectl get pods -n kube-system",))
+        return check.link(
+            LinkStatus.WARNING, summary, commands=("kubectl get pods -n kube-system",)
+        )
     if denying:
         return check.broken(
             f"NetworkPolicy {names} blocks connections {route}",
@@ -98,7 +103,7 @@ def connection(facts: Facts, owner: Json, flow: Flow) -> Link:
             commands=(kubectl(denying[0], f"describe {ref(denying[0])}"),),
         )
     if not result:
-        return check.link(State.UNKNOWN, f"no {flow.protocol} connection was made {route}")
+        return check.link(LinkStatus.UNKNOWN, f"no {flow.protocol} connection was made {route}")
     if result.get("connected"):
         return check.ok(f"connected {route}")
     return check.broken(
@@ -109,30 +114,30 @@ def connection(facts: Facts, owner: Json, flow: Flow) -> Link:
     )
 
 
-def dns_denial(facts: Facts, client: Json) -> tuple[str, list[Json]]:
+def dns_denial(facts: ObjectFacts, client: Json) -> tuple[str, list[Json]]:
     """Return the direction and the policies that keep a pod from every DNS server."""
     denials = [policies.denying(facts, Flow(client, s, _DNS_PORT, "UDP")) for s in _dns_pods(facts)]
     return denials[0] if denials and all(direction for direction, _ in denials) else ("", [])
 
 
-def _dns_pods(facts: Facts) -> list[Json]:
+def _dns_pods(facts: ObjectFacts) -> list[Json]:
     pods = (pod for pod in facts.items("pods", "kube-system") if is_true(pod, "Ready"))
     return [pod for pod in pods if labels_of(pod).get("k8s-app") == "kube-dns"]
 
 
-def pod_dns(facts: Facts, pod: Json) -> Links:
+def pod_dns(facts: ObjectFacts, pod: Json) -> Links:
     """Check that a running pod can resolve the names of Services."""
     policy = pod["spec"].get("dnsPolicy")
     if is_running(pod) and policy == "ClusterFirst" and not pod["spec"].get("hostNetwork"):
         yield dns(facts, pod, pod, "kubernetes.default")
 
 
-def dns(facts: Facts, owner: Json, client: Json, service: str) -> Link:
+def dns(facts: ObjectFacts, owner: Json, client: Json, service: str) -> Link:
     """Resolve the name of a Service, given as `NAME.NAMESPACE`, from a pod."""
-    check, name = Check("dns", owner), f"{service}.svc.{facts.lab['domain']}"
+    check, name = LinkBuilder("dns", owner), f"{service}.svc.{facts.lab['domain']}"
     result, source = facts.resolve(client, name), f"pod {full_name(client)}"
     if not result:
-        return check.link(State.UNKNOWN, f"no query could be sent from {source}")
+        return check.link(LinkStatus.UNKNOWN, f"no query could be sent from {source}")
     if addresses := result.get("addresses"):
         return check.ok(f"{name} resolves to {listed(addresses)} in {source}")
     outcome = result.get("error") or f"no address, response code {result['code']}"

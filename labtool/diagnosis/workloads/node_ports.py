@@ -6,14 +6,13 @@ Each request comes from another node, if there is one. kube-proxy exempts a node
 
 from __future__ import annotations
 
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import network, policies
-from labtool.diagnosis.workloads.facts import Facts, on_node
+from labtool.diagnosis.workloads.facts import ObjectFacts, on_node
 from labtool.diagnosis.workloads.link import (
-    Check,
     Link,
+    LinkBuilder,
     Links,
-    State,
+    LinkStatus,
     is_true,
     kubectl,
     listed,
@@ -21,9 +20,12 @@ from labtool.diagnosis.workloads.link import (
     ref,
 )
 from labtool.diagnosis.workloads.policies import Flow
+from labtool.model import Json
 
 
-def links(facts: Facts, service: Json, port: Json, hosts: set[str], flows: list[Flow]) -> Links:
+def links(
+    facts: ObjectFacts, service: Json, port: Json, hosts: set[str], flows: list[Flow]
+) -> Links:
     """Connect to one NodePort on every ready node.
 
     Args:
@@ -33,10 +35,10 @@ def links(facts: Facts, service: Json, port: Json, hosts: set[str], flows: list[
         hosts: the nodes that have a ready endpoint.
         flows: a flow to one of its pods, or none if the user wrote its endpoints.
     """
-    check, number = Check("node-port", service), port["nodePort"]
+    check, number = LinkBuilder("node-port", service), port["nodePort"]
     subject = f"NodePort {number}/{port['protocol']}"
     if port["protocol"] != "TCP":
-        yield check.link(State.UNKNOWN, f"{subject} is not tested, because it is not TCP")
+        yield check.link(LinkStatus.UNKNOWN, f"{subject} is not tested, because it is not TCP")
         return
     nodes = [name_of(node) for node in facts.items("nodes")]
     addresses = _addresses(facts, service)
@@ -55,14 +57,14 @@ def links(facts: Facts, service: Json, port: Json, hosts: set[str], flows: list[
         reached = (f"{network.endpoint(addresses[node], number)} ({node})" for node in connected)
         yield check.ok(f"connected to {listed(reached)}")
     if untested := [node for node in nodes if node not in {*connected, *failures}]:
-        yield check.link(State.UNKNOWN, f"{subject} could not be tested on {listed(untested)}")
+        yield check.link(LinkStatus.UNKNOWN, f"{subject} could not be tested on {listed(untested)}")
     if dropped := {node: failures.pop(node) for node in sorted(dropping & {*failures})}:
         yield _dropped(service, subject, dropped, reachable=bool(hosts))
     if failures:
         yield _failure(facts, service, subject, failures, flows)
 
 
-def _addresses(facts: Facts, service: Json) -> dict[str, str]:
+def _addresses(facts: ObjectFacts, service: Json) -> dict[str, str]:
     """Return the address of each ready node, in the Service's primary IP family."""
     ipv6 = ":" in service["spec"]["clusterIP"]
     return {
@@ -75,7 +77,7 @@ def _addresses(facts: Facts, service: Json) -> dict[str, str]:
 
 
 def _dropped(service: Json, subject: str, attempts: dict[str, str], *, reachable: bool) -> Link:
-    check = Check("node-port", service)
+    check = LinkBuilder("node-port", service)
     summary = (
         f"externalTrafficPolicy is Local, so {subject} does not respond on nodes without an "
         f"endpoint: {listed(attempts)}"
@@ -83,7 +85,7 @@ def _dropped(service: Json, subject: str, attempts: dict[str, str], *, reachable
     if reachable and service["spec"]["type"] == "LoadBalancer":
         return check.ok(f"{summary}; a load balancer avoids those nodes")
     return check.link(
-        State.WARNING if reachable else State.BROKEN,
+        LinkStatus.WARNING if reachable else LinkStatus.BROKEN,
         summary,
         *attempts.values(),
         commands=(kubectl(service, "get pods -o wide"),),
@@ -92,9 +94,9 @@ def _dropped(service: Json, subject: str, attempts: dict[str, str], *, reachable
 
 
 def _failure(
-    facts: Facts, service: Json, subject: str, attempts: dict[str, str], flows: list[Flow]
+    facts: ObjectFacts, service: Json, subject: str, attempts: dict[str, str], flows: list[Flow]
 ) -> Link:
-    check = Check("node-port", service)
+    check = LinkBuilder("node-port", service)
     summary = f"{subject} accepts no connection on {listed(attempts)}"
     for flow in flows:
         isolating = policies.isolating(facts, flow.server, "Ingress")
@@ -103,7 +105,7 @@ def _failure(
             # An ipBlock may admit the real clients, although it does not admit this one.
             by_address = any("ipBlock" in peer for rule in peers for peer in rule or ())
             return check.link(
-                State.WARNING if by_address else State.BROKEN,
+                LinkStatus.WARNING if by_address else LinkStatus.BROKEN,
                 f"{summary}: NetworkPolicy {listed(map(name_of, isolating))} allows "
                 + ("only some addresses" if by_address else "no client outside the cluster"),
                 *attempts.values(),

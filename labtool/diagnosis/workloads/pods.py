@@ -2,25 +2,25 @@
 
 from __future__ import annotations
 
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import containers, references, scheduling
-from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.link import (
-    Check,
     Link,
+    LinkBuilder,
     Links,
-    State,
+    LinkStatus,
     condition,
     is_true,
     listed,
     name_of,
 )
+from labtool.model import Json
 
 
-def links(facts: Facts, pod: Json) -> Links:
+def links(facts: ObjectFacts, pod: Json) -> Links:
     """Follow a pod until it is ready or has completed."""
     if pod["status"].get("phase") == "Succeeded":
-        yield Check("containers", pod).ok("all containers have completed")
+        yield LinkBuilder("containers", pod).ok("all containers have completed")
         return
     yield from scheduling.links(facts, pod)
     yield from _kubelet(facts, pod)
@@ -37,8 +37,8 @@ def health(pod: Json) -> tuple[bool, int, str]:
     return works, -restarts, name_of(pod)
 
 
-def _kubelet(facts: Facts, pod: Json) -> Links:
-    check, status, name = Check("kubelet", pod), pod["status"], pod["spec"]["nodeName"]
+def _kubelet(facts: ObjectFacts, pod: Json) -> Links:
+    check, status, name = LinkBuilder("kubelet", pod), pod["status"], pod["spec"]["nodeName"]
     node = facts.get("nodes", "", name)
     if not node:
         nodes = listed(map(name_of, facts.items("nodes")))
@@ -54,34 +54,36 @@ def _kubelet(facts: Facts, pod: Json) -> Links:
         finalizers = pod["metadata"].get("finalizers")
         if finalizers and facts.age(deleted) >= 0:
             yield check.broken(f"the pod was deleted, but has the finalizers {listed(finalizers)}")
-        yield check.link(State.WAITING, "the pod is terminating")
+        yield check.link(LinkStatus.WAITING, "the pod is terminating")
     if reason := status.get("reason"):
         summary = f"the kubelet on {name} has stopped or rejected the pod: {reason}"
         yield check.broken(summary, status.get("message", ""))
     if not status.get("containerStatuses"):
-        yield check.link(State.WAITING, f"the kubelet on {name} has not reported the pod")
+        yield check.link(LinkStatus.WAITING, f"the kubelet on {name} has not reported the pod")
 
 
-def _sandbox(facts: Facts, pod: Json) -> Links:
+def _sandbox(facts: ObjectFacts, pod: Json) -> Links:
     if containers.has_sandbox(pod):
         return
     if error := facts.event(pod, "FailedCreatePodSandBox", "NetworkNotReady"):
         network = "network" in error.lower()
         summary = "the pod network cannot be set up" if network else "the sandbox cannot be created"
-        yield Check("sandbox", pod).broken(summary, error, cluster=network)
+        yield LinkBuilder("sandbox", pod).broken(summary, error, cluster=network)
 
 
-def _readiness(facts: Facts, pod: Json) -> Link:
-    check = Check("readiness", pod)
+def _readiness(facts: ObjectFacts, pod: Json) -> Link:
+    check = LinkBuilder("readiness", pod)
     if is_true(pod, "Ready"):
         return check.ok("the pod is ready")
     unready = [status for status in pod["status"]["containerStatuses"] if not status["ready"]]
     if unready and all("terminated" in status["state"] for status in unready):
         names = listed(status["name"] for status in unready)
-        return check.link(State.WARNING, f"the pod is not ready, because {names} has completed")
+        return check.link(
+            LinkStatus.WARNING, f"the pod is not ready, because {names} has completed"
+        )
     for gate in pod["spec"].get("readinessGates", ()):
         if not is_true(pod, gate["conditionType"]):
             summary = f"nothing has set the readiness gate {gate['conditionType']}"
-            return check.link(State.WAITING, summary)
+            return check.link(LinkStatus.WAITING, summary)
     message = condition(pod, "Ready").get("message", "")
-    return check.link(State.WAITING, "the pod is not ready", message, facts.event(pod))
+    return check.link(LinkStatus.WAITING, "the pod is not ready", message, facts.event(pod))

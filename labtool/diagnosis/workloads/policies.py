@@ -6,10 +6,10 @@ import ipaddress
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from labtool.clients.kube.json_client import Json
-from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.labels import format_selector, labels_of, selects
 from labtool.diagnosis.workloads.link import name_of, namespace_of
+from labtool.model import Json
 
 _PEERS = {"Ingress": "from", "Egress": "to"}
 
@@ -24,7 +24,7 @@ class Flow:
     protocol: str
 
 
-def isolating(facts: Facts, pod: Json, direction: str) -> list[Json]:
+def isolating(facts: ObjectFacts, pod: Json, direction: str) -> list[Json]:
     """Return the policies that restrict a pod's `Ingress` or `Egress`."""
     return [
         policy
@@ -35,7 +35,7 @@ def isolating(facts: Facts, pod: Json, direction: str) -> list[Json]:
     ]
 
 
-def denying(facts: Facts, flow: Flow) -> tuple[str, list[Json]]:
+def denying(facts: ObjectFacts, flow: Flow) -> tuple[str, list[Json]]:
     """Return the direction in which a flow is denied, and the policies that apply to it."""
     for direction, pod, peer in (
         ("Egress", flow.client, flow.server),
@@ -75,7 +75,7 @@ def rules(policies: list[Json], direction: str, flow: Flow) -> Iterator[Json]:
                 yield rule
 
 
-def _matches(facts: Facts, peer: Json, namespace: str, pod: Json) -> bool:
+def _matches(facts: ObjectFacts, peer: Json, namespace: str, pod: Json) -> bool:
     if block := peer.get("ipBlock"):
         address = ipaddress.ip_address(pod["status"]["podIP"])
         inside, *excluded = (

@@ -7,8 +7,9 @@ import re
 from email.utils import parsedate_to_datetime
 from typing import Any
 
-from labtool.clients.kube.json_client import Api, Json, resource_path
+from labtool.clients.kube.json_client import Api, resource_path
 from labtool.errors import ProviderError
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.node_scripts import loader, probe
 from labtool.provision.providers import Provider

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import claims, containers
-from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.link import (
-    Check,
     Link,
+    LinkBuilder,
     Links,
-    State,
+    LinkStatus,
     kubectl,
     listed,
     namespace_of,
 )
+from labtool.model import Json
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,21 +27,23 @@ class _Reference:
     used_by: str
 
 
-def links(facts: Facts, pod: Json) -> Links:
+def links(facts: ObjectFacts, pod: Json) -> Links:
     """Check what a pod that has a node refers to."""
     references = list(_references(pod["spec"]))
     problems = [link for item in references if (link := _problem(facts, pod, item))]
     yield from sorted(problems, key=lambda link: not link.stops)
     if references and not problems:
         names = listed(f"{item.kind} {item.name}" for item in references)
-        yield Check("config", pod).ok(f"found {names}")
+        yield LinkBuilder("config", pod).ok(f"found {names}")
     if containers.has_sandbox(pod):
         return
     yield from claim_links(facts, pod)
     # The kubelet mounts volumes before it creates the sandbox, so a later event is more relevant.
     error = facts.event(pod)
     if error.startswith(("event FailedMount", "event FailedAttachVolume", "event FailedMapVolume")):
-        yield Check("volumes", pod).broken(f"a volume cannot be mounted: {_tail(error)}", error)
+        yield LinkBuilder("volumes", pod).broken(
+            f"a volume cannot be mounted: {_tail(error)}", error
+        )
 
 
 def _tail(event: str) -> str:
@@ -49,13 +51,13 @@ def _tail(event: str) -> str:
     return event.splitlines()[0].split(": ", 1)[1].rpartition(" : ")[2]
 
 
-def claim_links(facts: Facts, pod: Json) -> Links:
+def claim_links(facts: ObjectFacts, pod: Json) -> Links:
     """Follow each PersistentVolumeClaim of a pod."""
     for name in claims.claim_names(pod):
         if claim := facts.get("persistentvolumeclaims", namespace_of(pod), name):
             yield from claims.links(facts, claim, pod)
         else:
-            yield Check("volumes", pod).broken(
+            yield LinkBuilder("volumes", pod).broken(
                 f"PersistentVolumeClaim {name} does not exist in namespace {namespace_of(pod)}",
                 facts.event(pod),
                 *facts.alternatives("persistentvolumeclaims", namespace_of(pod), name),
@@ -63,7 +65,7 @@ def claim_links(facts: Facts, pod: Json) -> Links:
             )
 
 
-def _problem(facts: Facts, pod: Json, item: _Reference) -> Link | None:
+def _problem(facts: ObjectFacts, pod: Json, item: _Reference) -> Link | None:
     plural, namespace = f"{item.kind.lower()}s", namespace_of(pod)
     if not (obj := facts.get(plural, namespace, item.name)):
         problem = f"which does not exist in namespace {namespace}"
@@ -79,8 +81,8 @@ def _problem(facts: Facts, pod: Json, item: _Reference) -> Link | None:
     summary = f"{item.used_by} refers to {item.kind} {item.name}, {problem}"
     # Running containers keep their configuration until they restart.
     started = all("waiting" not in s["state"] for s in pod["status"]["containerStatuses"])
-    return Check("config", pod).link(
-        State.WARNING if started else State.BROKEN,
+    return LinkBuilder("config", pod).link(
+        LinkStatus.WARNING if started else LinkStatus.BROKEN,
         f"{summary}; the next start will fail" if started else summary,
         facts.event(pod, "Failed", "FailedMount", containing=item.name),
         *evidence,

@@ -7,20 +7,20 @@ from decimal import Decimal
 
 from lightkube.utils.quantity import parse_quantity
 
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.workloads import claims, references
-from labtool.diagnosis.workloads.facts import Facts
+from labtool.diagnosis.workloads.facts import ObjectFacts
 from labtool.diagnosis.workloads.labels import format_labels, format_selector, labels_of, selects
 from labtool.diagnosis.workloads.link import (
-    Check,
     Link,
+    LinkBuilder,
     Links,
-    State,
+    LinkStatus,
     condition,
     listed,
     name_of,
     namespace_of,
 )
+from labtool.model import Json
 
 # How long a working scheduler may take before a pod counts as ignored.
 _PATIENCE_SECONDS = 30
@@ -40,9 +40,9 @@ _CAUSES = {
 }
 
 
-def links(facts: Facts, pod: Json) -> Links:
+def links(facts: ObjectFacts, pod: Json) -> Links:
     """Check that the pod is assigned to a node."""
-    check, spec = Check("scheduling", pod), pod["spec"]
+    check, spec = LinkBuilder("scheduling", pod), pod["spec"]
     if node := spec.get("nodeName"):
         yield check.ok(f"assigned to node {node}")
         return
@@ -52,19 +52,19 @@ def links(facts: Facts, pod: Json) -> Links:
     yield from references.claim_links(facts, pod)
     if message := condition(pod, "PodScheduled").get("message"):
         yield _unschedulable(facts, pod, message)
-    check, name = Check("scheduler", pod), spec["schedulerName"]
+    check, name = LinkBuilder("scheduler", pod), spec["schedulerName"]
     default = name == "default-scheduler"
     if default and (error := facts.inactive("kube-scheduler")):
         yield check.broken(error, cluster=True)
     overdue = facts.age(pod["metadata"]["creationTimestamp"]) > _PATIENCE_SECONDS
     yield check.link(
-        State.BROKEN if overdue else State.WAITING,
+        LinkStatus.BROKEN if overdue else LinkStatus.WAITING,
         f"spec.schedulerName is {name}, and that scheduler has not picked up the pod",
         cluster=overdue and default,
     )
 
 
-def _unschedulable(facts: Facts, pod: Json, message: str) -> Link:
+def _unschedulable(facts: ObjectFacts, pod: Json, message: str) -> Link:
     nodes = facts.items("nodes")
     obstacles = [[*_obstacles(pod["spec"], n), *_volume_obstacles(facts, pod, n)] for n in nodes]
     eligible = [n for n, reasons in zip(nodes, obstacles, strict=True) if not reasons]
@@ -78,7 +78,7 @@ def _unschedulable(facts: Facts, pod: Json, message: str) -> Link:
     else:
         causes = [cause for text, cause in _CAUSES.items() if text in message]
         cause, cluster = causes[0] if causes else "", not nodes
-    return Check("scheduling", pod).broken(
+    return LinkBuilder("scheduling", pod).broken(
         f"no node can run the pod: {cause}" if cause else "no node can run the pod",
         f"condition PodScheduled: {message}",
         *node_reasons(facts, pod["spec"]),
@@ -87,7 +87,7 @@ def _unschedulable(facts: Facts, pod: Json, message: str) -> Link:
     )
 
 
-def node_reasons(facts: Facts, spec: Json) -> Iterator[str]:
+def node_reasons(facts: ObjectFacts, spec: Json) -> Iterator[str]:
     """Describe why each node is not eligible for a pod, regardless of the other pods."""
     for node in facts.items("nodes"):
         if reasons := [*_obstacles(spec, node), *_problems(node)]:
@@ -123,7 +123,7 @@ def _obstacles(spec: Json, node: Json) -> Iterator[str]:
     yield from _oversized_requests(spec, node["status"].get("allocatable", {}))
 
 
-def _volume_obstacles(facts: Facts, pod: Json, node: Json) -> Iterator[str]:
+def _volume_obstacles(facts: ObjectFacts, pod: Json, node: Json) -> Iterator[str]:
     for claim_name in claims.claim_names(pod):
         claim = facts.get("persistentvolumeclaims", namespace_of(pod), claim_name)
         name = claim.get("spec", {}).get("volumeName")

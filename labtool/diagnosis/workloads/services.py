@@ -7,16 +7,15 @@ import ipaddress
 from contextlib import suppress
 from dataclasses import replace
 
-from labtool.clients.kube.json_client import Json
 from labtool.console import counted
 from labtool.diagnosis.workloads import controllers, network, node_ports, pods, policies
-from labtool.diagnosis.workloads.facts import Facts, node_of
+from labtool.diagnosis.workloads.facts import ObjectFacts, node_of
 from labtool.diagnosis.workloads.labels import format_labels, labels_of
 from labtool.diagnosis.workloads.link import (
-    Check,
     Link,
+    LinkBuilder,
     Links,
-    State,
+    LinkStatus,
     is_true,
     kubectl,
     listed,
@@ -25,13 +24,14 @@ from labtool.diagnosis.workloads.link import (
     ref,
 )
 from labtool.diagnosis.workloads.policies import Flow
+from labtool.model import Json
 
 # Each pod costs a request from its node, so only this many pods of a Service are checked.
 _MAX_PODS = 10
 _NEAREST_PODS = 3
 
 
-def links(facts: Facts, service: Json, client: Json | None = None) -> Links:
+def links(facts: ObjectFacts, service: Json, client: Json | None = None) -> Links:
     """Follow a Service from its pods to its external IP."""
     yield from cluster_links(facts, service, client)
     hosts = {item["nodeName"] for item in _ready(facts, service) if "nodeName" in item}
@@ -40,7 +40,7 @@ def links(facts: Facts, service: Json, client: Json | None = None) -> Links:
     yield from _external(facts, service)
 
 
-def cluster_links(facts: Facts, service: Json, client: Json | None = None) -> Links:
+def cluster_links(facts: ObjectFacts, service: Json, client: Json | None = None) -> Links:
     """Follow a Service from its pods to its name. By default, a running pod is the client."""
     spec = service["spec"]
     if spec["type"] == "ExternalName":
@@ -50,14 +50,18 @@ def cluster_links(facts: Facts, service: Json, client: Json | None = None) -> Li
     flows = flows_to(facts, service, spec.get("ports", []))
     clients = [client] if client else _clients(facts, service, flows)
     if not clients:
-        yield Check("cluster-ip", service).link(State.UNKNOWN, "no running pod can be the client")
+        yield LinkBuilder("cluster-ip", service).link(
+            LinkStatus.UNKNOWN, "no running pod can be the client"
+        )
         return
     if not any(policies.denying(facts, replace(f, client=clients[0]))[0] for f in flows):
         yield from _cluster_ip(facts, service, clients[0])
     yield network.dns(facts, service, clients[0], f"{name_of(service)}.{namespace_of(service)}")
 
 
-def backend_links(facts: Facts, service: Json, ports: list[Json], client: Json | None) -> Links:
+def backend_links(
+    facts: ObjectFacts, service: Json, ports: list[Json], client: Json | None
+) -> Links:
     """Follow a Service as far as a connection to these ports of its pods."""
     if not service["spec"].get("selector"):
         yield _manual_endpoints(facts, service)
@@ -71,17 +75,17 @@ def backend_links(facts: Facts, service: Json, ports: list[Json], client: Json |
 
 
 def _alias(service: Json) -> Link:
-    check, name = Check("alias", service), service["spec"]["externalName"]
+    check, name = LinkBuilder("alias", service), service["spec"]["externalName"]
     with suppress(ValueError):
         ipaddress.ip_address(name)
         summary = f"externalName is the IP address {name}, which DNS treats as a host name"
         return check.broken(summary, fix="use a Service without a selector, and an EndpointSlice")
     return check.link(
-        State.UNKNOWN, f"the Service is a DNS alias for {name}, which is not contacted"
+        LinkStatus.UNKNOWN, f"the Service is a DNS alias for {name}, which is not contacted"
     )
 
 
-def _selected(facts: Facts, service: Json, namespace: str) -> list[Json]:
+def _selected(facts: ObjectFacts, service: Json, namespace: str) -> list[Json]:
     selector = service["spec"].get("selector")
     return [
         pod
@@ -92,15 +96,15 @@ def _selected(facts: Facts, service: Json, namespace: str) -> list[Json]:
     ]
 
 
-def _serving(facts: Facts, service: Json) -> list[Json]:
+def _serving(facts: ObjectFacts, service: Json) -> list[Json]:
     """Return the pods that should be endpoints."""
     unready_too = service["spec"].get("publishNotReadyAddresses")
     running = filter(network.is_running, _selected(facts, service, namespace_of(service)))
     return [pod for pod in running if unready_too or is_true(pod, "Ready")]
 
 
-def _selector(facts: Facts, service: Json) -> Links:
-    check, selector = Check("selector", service), service["spec"]["selector"]
+def _selector(facts: ObjectFacts, service: Json) -> Links:
+    check, selector = LinkBuilder("selector", service), service["spec"]["selector"]
     text, namespace = format_labels(selector), namespace_of(service)
     if selected := _selected(facts, service, namespace):
         yield check.ok(f"{text} matches {counted(len(selected), 'pod')}")
@@ -121,17 +125,17 @@ def _selector(facts: Facts, service: Json) -> Links:
     )
 
 
-def _slices(facts: Facts, service: Json) -> list[Json]:
+def _slices(facts: ObjectFacts, service: Json) -> list[Json]:
     slices = facts.items("endpointslices", namespace_of(service))
     return [s for s in slices if labels_of(s).get("kubernetes.io/service-name") == name_of(service)]
 
 
-def _addresses(facts: Facts, service: Json) -> list[str]:
+def _addresses(facts: ObjectFacts, service: Json) -> list[str]:
     """Return the addresses of the ready endpoints."""
     return [endpoint["addresses"][0] for endpoint in _ready(facts, service)]
 
 
-def _ready(facts: Facts, service: Json) -> list[Json]:
+def _ready(facts: ObjectFacts, service: Json) -> list[Json]:
     return [
         endpoint
         for endpoint_slice in _slices(facts, service)
@@ -145,26 +149,26 @@ def _show_slices(service: Json) -> tuple[str]:
     return (kubectl(service, f"get endpointslices -l {label}"),)
 
 
-def _manual_endpoints(facts: Facts, service: Json) -> Link:
-    check = Check("endpoints", service)
+def _manual_endpoints(facts: ObjectFacts, service: Json) -> Link:
+    check = LinkBuilder("endpoints", service)
     if addresses := _addresses(facts, service):
         return check.ok(f"there is no selector, and an EndpointSlice lists {listed(addresses)}")
     summary = "the Service has no selector, and no EndpointSlice gives it endpoints"
     return check.broken(summary, commands=_show_slices(service))
 
 
-def _endpoints(facts: Facts, service: Json) -> Links:
-    check, commands = Check("endpoints", service), _show_slices(service)
+def _endpoints(facts: ObjectFacts, service: Json) -> Links:
+    check, commands = LinkBuilder("endpoints", service), _show_slices(service)
     selected = sorted(_selected(facts, service, namespace_of(service)), key=pods.health)
     serving, addresses = _serving(facts, service), _addresses(facts, service)
     if not serving:
-        yield check.link(State.WARNING, "no selected pod is ready", commands=())
+        yield check.link(LinkStatus.WARNING, "no selected pod is ready", commands=())
         yield from pods.links(facts, selected[0])
         yield check.broken("the containers of the selected pods have completed", commands=commands)
     if not addresses:
         error = facts.inactive("kube-controller-manager")
         summary = error or "the pods are ready, but no EndpointSlice lists them yet"
-        state = State.BROKEN if error else State.WAITING
+        state = LinkStatus.BROKEN if error else LinkStatus.WAITING
         yield check.link(
             state, summary, facts.event(service), commands=commands, cluster=bool(error)
         )
@@ -173,7 +177,7 @@ def _endpoints(facts: Facts, service: Json) -> Links:
             f"labtool explain {facts.lab['name']} {ref(unready[0])} -n {namespace_of(service)}"
         )
         summary = f"ready: {listed(addresses)}; not ready: {listed(map(ref, unready))}"
-        yield check.link(State.WARNING, summary, commands=(explain,))
+        yield check.link(LinkStatus.WARNING, summary, commands=(explain,))
     else:
         yield check.ok(f"ready: {listed(addresses)}")
 
@@ -183,9 +187,9 @@ def _number(pod: Json, port: Json) -> int | None:
     return network.port_number(containers, port["targetPort"], port["protocol"])
 
 
-def target_port(facts: Facts, service: Json, port: Json, backends: list[Json]) -> Link:
+def target_port(facts: ObjectFacts, service: Json, port: Json, backends: list[Json]) -> Link:
     """Check that something listens on the targetPort of a Service's port in each of these pods."""
-    check, target, protocol = Check("port", service), port["targetPort"], port["protocol"]
+    check, target, protocol = LinkBuilder("port", service), port["targetPort"], port["protocol"]
     route = f"port {port['port']}/{protocol} has targetPort {target}"
     numbered = [(pod, number) for pod in backends if (number := _number(pod, port))]
     if not numbered:
@@ -207,7 +211,7 @@ def target_port(facts: Facts, service: Json, port: Json, backends: list[Json]) -
             identified=bool(problem),
         )
     if None in results.values():
-        return check.link(State.UNKNOWN, f"{route}, which could not be checked in every pod")
+        return check.link(LinkStatus.UNKNOWN, f"{route}, which could not be checked in every pod")
     return check.ok(f"{route}, which is open in {counted(len(numbered), 'pod')}")
 
 
@@ -215,7 +219,7 @@ def _show_sockets(pod: Json) -> str:
     return kubectl(pod, f"exec {name_of(pod)} -- sh -c 'ss -lntu || cat /proc/net/tcp*'")
 
 
-def _closed(facts: Facts, pod: Json, port: int, protocol: str) -> list[str] | None:
+def _closed(facts: ObjectFacts, pod: Json, port: int, protocol: str) -> list[str] | None:
     """Return the evidence that a pod's port is closed: empty if it is open, None if unknown."""
     address, attempts = pod["status"]["podIP"], []
     if protocol == "TCP":
@@ -234,7 +238,7 @@ def _closed(facts: Facts, pod: Json, port: int, protocol: str) -> list[str] | No
     )
 
 
-def flows_to(facts: Facts, service: Json, ports: list[Json]) -> list[Flow]:
+def flows_to(facts: ObjectFacts, service: Json, ports: list[Json]) -> list[Flow]:
     """Return a flow, still without a client, to one pod for each port."""
     flows = []
     for port in ports:
@@ -243,7 +247,7 @@ def flows_to(facts: Facts, service: Json, ports: list[Json]) -> list[Flow]:
     return flows
 
 
-def _clients(facts: Facts, service: Json, flows: list[Flow]) -> list[Json]:
+def _clients(facts: ObjectFacts, service: Json, flows: list[Flow]) -> list[Json]:
     """Return the pods that could be meant to use a Service, the most suitable one first.
 
     These are the other pods in its namespace. Pods elsewhere count if there are none, or if a
@@ -268,7 +272,7 @@ def _clients(facts: Facts, service: Json, flows: list[Flow]) -> list[Json]:
     return sorted(running if restricted else neighbours or running, key=rank)
 
 
-def _connection(facts: Facts, service: Json, flow: Flow, client: Json | None) -> Links:
+def _connection(facts: ObjectFacts, service: Json, flow: Flow, client: Json | None) -> Links:
     clients = [client] if client else _clients(facts, service, [flow])
     if not clients:
         return
@@ -276,12 +280,15 @@ def _connection(facts: Facts, service: Json, flow: Flow, client: Json | None) ->
     if client:
         yield link
         return
-    check, isolating = Check("policy", service), policies.isolating(facts, flow.server, "Ingress")
+    check, isolating = (
+        LinkBuilder("policy", service),
+        policies.isolating(facts, flow.server, "Ingress"),
+    )
     peers = [p for rule in policies.rules(isolating, "Ingress", flow) for p in rule.get("from", ())]
     if link.id == "policy" and link.stops:
         external = any("ipBlock" in peer for peer in peers)
         summary = f"{link.summary}, and from every other pod that could be a client"
-        yield replace(link, summary=summary, state=State.WARNING if external else link.state)
+        yield replace(link, summary=summary, state=LinkStatus.WARNING if external else link.state)
         return
     yield link
     denied = [
@@ -293,7 +300,7 @@ def _connection(facts: Facts, service: Json, flow: Flow, client: Json | None) ->
     if link.id == "network" and (denied or isolating):
         explain = f"labtool explain {facts.lab['name']} {ref(service)} -n {namespace_of(service)}"
         yield check.link(
-            State.WARNING,
+            LinkStatus.WARNING,
             f"NetworkPolicies allow that connection, but may deny others to port {flow.port}",
             *(policies.describe(policy, "Ingress") for policy in isolating),
             f"denied pods in this namespace: {listed(denied)}",
@@ -301,8 +308,8 @@ def _connection(facts: Facts, service: Json, flow: Flow, client: Json | None) ->
         )
 
 
-def _cluster_ip(facts: Facts, service: Json, client: Json) -> Links:
-    check, spec = Check("cluster-ip", service), service["spec"]
+def _cluster_ip(facts: ObjectFacts, service: Json, client: Json) -> Links:
+    check, spec = LinkBuilder("cluster-ip", service), service["spec"]
     address, node = spec["clusterIP"], client["spec"]["nodeName"]
     if address == "None":
         yield check.ok("the Service is headless, so clients connect to its pods directly")
@@ -316,7 +323,7 @@ def _cluster_ip(facts: Facts, service: Json, client: Json) -> Links:
         result = facts.connect(client, address, port, network.PROXY_SECONDS)
         route = f"from pod {network.full_name(client)} to {network.endpoint(address, port)}"
         if not result:
-            yield check.link(State.UNKNOWN, f"no connection could be attempted {route}")
+            yield check.link(LinkStatus.UNKNOWN, f"no connection could be attempted {route}")
         elif result.get("connected"):
             yield check.ok(f"connected {route}")
         else:
@@ -331,10 +338,10 @@ def _cluster_ip(facts: Facts, service: Json, client: Json) -> Links:
             )
 
 
-def _external(facts: Facts, service: Json) -> Links:
+def _external(facts: ObjectFacts, service: Json) -> Links:
     if service["spec"]["type"] != "LoadBalancer":
         return
-    check = Check("load-balancer", service)
+    check = LinkBuilder("load-balancer", service)
     if assigned := service["status"].get("loadBalancer", {}).get("ingress"):
         yield check.ok(f"assigned {listed(x.get('ip') or x.get('hostname') for x in assigned)}")
     else:

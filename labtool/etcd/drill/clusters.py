@@ -1,7 +1,7 @@
 """Provides the etcd cluster for one run of `labtool etcd drill`: local processes or a lab.
 
-A stage is a context manager. It applies the run's etcd flags (a Deployment) and simulated network,
-yields the object that injects faults, and undoes its changes on exit.
+A context manager applies the run's etcd flags (a Deployment) and simulated network, yields the
+object that injects faults, and undoes its changes on exit.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from labtool.provision.providers import Provider, guests
 
 
 @dataclass(frozen=True, slots=True)
-class LocalStage:
+class LocalClusters:
     """New etcd processes on loopback for each run."""
 
     etcd: Path  # the etcd binary
@@ -56,7 +56,7 @@ class LocalStage:
 
 
 @dataclass(frozen=True, slots=True)
-class LabStage:
+class LabClusters:
     """A lab whose own settings and network are restored after each run."""
 
     topology: Topology
@@ -78,7 +78,6 @@ class LabStage:
                 changes = lab.plan(deployment.flags, options.seconds)
                 # If labtool is killed, the nodes revert everything after this time.
                 lifetime = options.baseline + self.faults * lab.seconds
-                # `patience` is the lab's timeout multiplier.
                 lifetime += (self.faults * SETTLE_SECONDS + REPAIR_SECONDS) * topology.patience
                 for name, flags in changes.items():
                     step.update(f"restarting {name} with the drill's settings")

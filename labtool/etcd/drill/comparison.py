@@ -1,6 +1,6 @@
 """Runs `labtool etcd drill` once for each set of etcd settings, so that they can be compared.
 
-Such a series of runs is a rehearsal, and a Deployment is one set of settings. If the drill
+These runs form a DrillSeries, and a Deployment is one set of settings. If the drill
 simulates a network between sites, this module also recommends timeouts and tests them in one more
 run.
 """
@@ -24,8 +24,8 @@ from labtool.etcd.drill.settings.deployment import Deployment
 from labtool.etcd.drill.settings.sites import Sites
 from labtool.etcd.drill.timing import Timing
 
-# A stage provides a healthy cluster that runs with the given settings (see clusters.py).
-Stage = Callable[[Deployment], AbstractContextManager[FaultInjector]]
+# Provides a healthy cluster that runs with the given settings (see clusters.py).
+ClusterFactory = Callable[[Deployment], AbstractContextManager[FaultInjector]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,7 @@ class Recommendation:
 
 
 @dataclass(frozen=True, slots=True)
-class Rehearsal:
+class DrillSeries:
     """The results of all runs. The first decides the verdict; later runs are for comparison."""
 
     runs: tuple[DrillResult, ...]
@@ -61,15 +61,15 @@ class Rehearsal:
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
-    """The inputs that all runs of a rehearsal share."""
+class DrillPlan:
+    """The inputs that all runs of a series share."""
 
-    stage: Stage
+    new_cluster: ClusterFactory
     faults: Sequence[Fault]
     options: Options
     console: Console
 
-    def rehearse(self, deployments: Sequence[Deployment], *, confirm: bool = True) -> Rehearsal:
+    def run_series(self, deployments: Sequence[Deployment], *, confirm: bool = True) -> DrillSeries:
         """Run the drills. With `confirm`, one more run tests the recommended timeouts.
 
         Raises:
@@ -80,16 +80,16 @@ class Plan:
             runs += self._run_after(runs, deployment)
         # without a simulated network, there is no basis for a recommendation
         if self.options.sites is None:
-            return Rehearsal(runs)
+            return DrillSeries(runs)
         timing = recommend(runs[0], self.options.sites)
         flags = {**deployments[0].flags, **timing.flags}
         confirming_runs = self._run_after(runs, Deployment("recommended", flags)) if confirm else ()
         if not confirming_runs:
-            return Rehearsal(runs, Recommendation(timing, confirmed=False, evidence="not tested"))
-        return Rehearsal(runs + confirming_runs, assess(confirming_runs[0], self.faults))
+            return DrillSeries(runs, Recommendation(timing, confirmed=False, evidence="not tested"))
+        return DrillSeries(runs + confirming_runs, assess(confirming_runs[0], self.faults))
 
     def _run(self, deployment: Deployment) -> DrillResult:
-        with self.stage(deployment) as injector:
+        with self.new_cluster(deployment) as injector:
             self.console.info(f"Drill with {deployment.name}: {injector.timing}")
             result = runner.run(injector, self.faults, self.console, self.options)
         return replace(result, deployment=deployment)

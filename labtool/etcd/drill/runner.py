@@ -1,7 +1,7 @@
 """Runs one etcd drill: injects faults while clients read and write, then checks consistency.
 
 This is the core of `labtool etcd drill`. A workload is a group of clients, and the history is the
-record of their operations. `patience` is the lab's timeout multiplier.
+record of their operations.
 """
 
 from __future__ import annotations

@@ -76,8 +76,5 @@ class Timing:
         return max(_MIN_FAULT_SECONDS, self.round_seconds + 1)
 
     def outage_limit(self, rounds: int, patience: float = 1) -> float:
-        """Return how long writes may stall if recovery takes this many election rounds.
-
-        `patience` is the lab's timeout multiplier.
-        """
+        """Return how long writes may stall if recovery takes this many election rounds."""
         return rounds * max(self.round_seconds, 2 * patience) + _CLIENT_SECONDS * patience

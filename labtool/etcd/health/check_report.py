@@ -17,18 +17,18 @@ from labtool import junit
 from labtool.clients.etcd.quorum import quorum
 from labtool.etcd import reporting
 from labtool.etcd.health.evidence import Evidence
-from labtool.etcd.health.finding import Check, Finding, Level
+from labtool.etcd.health.finding import HealthCheck, HealthFinding, Level
 
 _WORST_FIRST = (Level.FAILED, Level.WARNING, Level.OK, Level.SKIPPED)
 _CLASS = "labtool.etcd.check"
 
 
 @dataclass(frozen=True, slots=True)
-class Result:
+class HealthResult:
     """One check and its findings."""
 
-    check: Check
-    findings: tuple[Finding, ...]
+    check: HealthCheck
+    findings: tuple[HealthFinding, ...]
 
     @property
     def level(self) -> Level:
@@ -50,13 +50,13 @@ class Report:
     """
 
     target: str
-    results: tuple[Result, ...]
+    results: tuple[HealthResult, ...]
     observed: bool
 
     @classmethod
-    def of(cls, evidence: Evidence, checks: Sequence[Check]) -> Report:
+    def of(cls, evidence: Evidence, checks: Sequence[HealthCheck]) -> Report:
         """Run the checks."""
-        results = tuple(Result(check, tuple(check.run(evidence))) for check in checks)
+        results = tuple(HealthResult(check, tuple(check.run(evidence))) for check in checks)
         observed = bool(evidence.cluster.responding) and not quorum(evidence.cluster).unknown
         return cls(evidence.target.name, results, observed)
 
@@ -99,7 +99,7 @@ class Report:
         return reporting.write(directory, files)
 
 
-def _case(result: Result) -> junit.Case:
+def _case(result: HealthResult) -> junit.Case:
     summary = "; ".join(result.worst)
     lines = (f"{f.level}: {f.what}{f.cure and f'; next: {f.cure}'}" for f in result.findings)
     return junit.Case(

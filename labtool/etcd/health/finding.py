@@ -21,7 +21,7 @@ class Level(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class HealthFinding:
     """One result of a health check.
 
     Attributes:
@@ -29,7 +29,7 @@ class Finding:
         member: the member that it concerns; empty for the whole cluster.
         value, limit: the measured value and the expected one.
         cure: the fix, preferably a command; empty if nothing is wrong.
-        check, source: the check's ID and the source of its limit. `Check.run` fills them in.
+        check, source: the check's ID and the source of its limit. `HealthCheck.run` fills them in.
     """
 
     level: Level
@@ -46,21 +46,21 @@ class Finding:
         return asdict(self)
 
 
-def finding_for(good: object, otherwise: Level, what: str, **fields: str) -> Finding:
+def finding_for(good: object, otherwise: Level, what: str, **fields: str) -> HealthFinding:
     """Return an OK finding without a fix if `good` is true, else one at level `otherwise`."""
     if good:
         fields.pop("cure", None)
-        return Finding(Level.OK, what, **fields)
-    return Finding(otherwise, what, **fields)
+        return HealthFinding(Level.OK, what, **fields)
+    return HealthFinding(otherwise, what, **fields)
 
 
-def skipped(reason: str) -> Finding:
+def skipped(reason: str) -> HealthFinding:
     """Return a finding for a check that cannot run."""
-    return Finding(Level.SKIPPED, reason)
+    return HealthFinding(Level.SKIPPED, reason)
 
 
 @dataclass(frozen=True, slots=True)
-class Check:
+class HealthCheck:
     """A check of etcd's health.
 
     Attributes:
@@ -72,9 +72,9 @@ class Check:
     id: str
     title: str
     source: str
-    function: Callable[[Evidence], Iterable[Finding]]
+    function: Callable[[Evidence], Iterable[HealthFinding]]
 
-    def run(self, evidence: Evidence) -> Iterator[Finding]:
+    def run(self, evidence: Evidence) -> Iterator[HealthFinding]:
         """Yield the check's findings, labeled with its ID and source."""
         for finding in [*self.function(evidence)] or [skipped("nothing to check was observed")]:
             yield replace(finding, check=self.id, source=self.source)

@@ -62,7 +62,6 @@ _UNNECESSARY = {
         "nodes already have the Kubernetes images",
     ),
     **dict.fromkeys(
-        # `patience` is the multiplier for a lab's timeouts.
         ("apiServer.timeoutForControlPlane", "timeouts"),
         "use --set patience=N on a slow host",
     ),

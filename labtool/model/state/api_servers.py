@@ -17,7 +17,6 @@ def choose(topology: Topology, current: str, ca: Path) -> str:
     """Return the URL of a ready API server. Keep `current` if it is ready, or if none is."""
     urls = topology.api_servers
     current = current if current in urls else urls[0]
-    # `patience` is the lab's timeout multiplier for slow hosts.
     seconds = _TIMEOUT_SECONDS * topology.patience
     if len(urls) == 1 or _is_ready(current, ca, seconds):
         return current

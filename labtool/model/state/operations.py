@@ -24,7 +24,7 @@ from labtool import paths
 from labtool.errors import LabBusyError, UsageError
 
 
-class Kind(StrEnum):
+class OperationKind(StrEnum):
     """The kinds of interruptible operation, in the order in which they must be finished."""
 
     LOAD = "load of a save"
@@ -41,39 +41,44 @@ class Kind(StrEnum):
     @property
     def label(self) -> str:
         """The name in messages; the value is part of the JSON output."""
-        labels = {Kind.REBUILD: "node rebuild", Kind.MEMBER: "etcd member replacement"}
+        labels = {
+            OperationKind.REBUILD: "node rebuild",
+            OperationKind.MEMBER: "etcd member replacement",
+        }
         return labels.get(self, self.value)
 
 
 # For commands that supersede or tolerate every kind of unfinished operation.
-ALL_KINDS = frozenset(Kind)
+ALL_KINDS = frozenset(OperationKind)
 # The record file of each kind. The PKI store (labtool.model.pki) writes the rotation's record,
 # because it needs the current stage whenever it provides a key.
 _RECORDS = {
-    Kind.LOAD: "loading",
-    Kind.RESTORE: "etcd-restore.json",
-    Kind.REBUILD: "rebuild.json",
-    Kind.NODES: "change.json",
-    Kind.MEMBER: "etcd-replace.json",
-    Kind.UPGRADE: "upgrade.json",
-    Kind.ROTATION: "pki/rotation.json",
-    Kind.RENEWAL: "pki/renewal.json",
-    Kind.DRILL: "labtool-drill",
-    Kind.SCENARIO: "scenario.json",
+    OperationKind.LOAD: "loading",
+    OperationKind.RESTORE: "etcd-restore.json",
+    OperationKind.REBUILD: "rebuild.json",
+    OperationKind.NODES: "change.json",
+    OperationKind.MEMBER: "etcd-replace.json",
+    OperationKind.UPGRADE: "upgrade.json",
+    OperationKind.ROTATION: "pki/rotation.json",
+    OperationKind.RENEWAL: "pki/renewal.json",
+    OperationKind.DRILL: "labtool-drill",
+    OperationKind.SCENARIO: "scenario.json",
 }
 # The resume commands whose only argument is the lab's name.
 _RESUMED_BY = {
-    Kind.RESTORE: "etcd restore",
-    Kind.REBUILD: "start",
-    Kind.UPGRADE: "upgrade",
-    Kind.DRILL: "status",  # any command on the lab reverts the drill's fault
-    Kind.SCENARIO: "scenario reset",
+    OperationKind.RESTORE: "etcd restore",
+    OperationKind.REBUILD: "start",
+    OperationKind.UPGRADE: "upgrade",
+    OperationKind.DRILL: "status",  # any command on the lab reverts the drill's fault
+    OperationKind.SCENARIO: "scenario reset",
 }
 # Operations that do not block other commands. During a rotation or renewal, both old and new
 # certificates are always trusted. The fault left by a killed drill is reverted before any command
 # starts (labtool.cli.commands._labs). A learner may repair a scenario with any command, except
 # those that would make the files restored by its reset obsolete (see `lock`).
-_NON_BLOCKING = frozenset({Kind.ROTATION, Kind.RENEWAL, Kind.DRILL, Kind.SCENARIO})
+_NON_BLOCKING = frozenset(
+    {OperationKind.ROTATION, OperationKind.RENEWAL, OperationKind.DRILL, OperationKind.SCENARIO}
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +90,7 @@ class Operation:
         data: the record's text or parsed JSON, or None if the record is unreadable.
     """
 
-    kind: Kind
+    kind: OperationKind
     resume_command: str
     data: Any
 
@@ -99,7 +104,7 @@ class Operation:
         return {"kind": self.kind.value, "resume_command": self.resume_command}
 
 
-def find(lab: str, kind: Kind) -> Operation | None:
+def find(lab: str, kind: OperationKind) -> Operation | None:
     """Return the unfinished operation of this kind, if any.
 
     An unreadable renewal record is ignored, because a renewal can safely start over.
@@ -116,8 +121,8 @@ def find(lab: str, kind: Kind) -> Operation | None:
         data = json.loads(text) if path.suffix == ".json" else text
     except ValueError:
         data = None
-    if data is None or (kind is Kind.LOAD and not data):
-        if kind is Kind.RENEWAL:
+    if data is None or (kind is OperationKind.LOAD and not data):
+        if kind is OperationKind.RENEWAL:
             return None
         raise _unreadable_error(lab, kind)
     return Operation(kind, _resume_command(lab, kind, data), data)
@@ -125,19 +130,21 @@ def find(lab: str, kind: Kind) -> Operation | None:
 
 def unfinished(lab: str) -> list[Operation]:
     """Return a lab's unfinished operations, in the order in which they must be finished."""
-    return [operation for kind in Kind if (operation := _find_even_if_unreadable(lab, kind))]
+    return [
+        operation for kind in OperationKind if (operation := _find_even_if_unreadable(lab, kind))
+    ]
 
 
-def _find_even_if_unreadable(lab: str, kind: Kind) -> Operation | None:
+def _find_even_if_unreadable(lab: str, kind: OperationKind) -> Operation | None:
     try:
         return find(lab, kind)
     except UsageError as error:
         return Operation(kind, error.next_step, None)
 
 
-def _unreadable_error(lab: str, kind: Kind) -> UsageError:
+def _unreadable_error(lab: str, kind: OperationKind) -> UsageError:
     next_step = f"load a save, if there is one (labtool saves list {lab}); or labtool delete {lab}"
-    if kind is Kind.SCENARIO:
+    if kind is OperationKind.SCENARIO:
         next_step = f"labtool verify {lab} to find the fault; fix it, then remove the state file"
     return UsageError(
         f"cannot read the state of an unfinished {kind.label} in lab {lab}: "
@@ -147,19 +154,19 @@ def _unreadable_error(lab: str, kind: Kind) -> UsageError:
     )
 
 
-def record(lab: str, kind: Kind, data: Any) -> None:
+def record(lab: str, kind: OperationKind, data: Any) -> None:
     """Atomically write an operation's record when it starts or makes progress."""
     text = data if isinstance(data, str) else json.dumps(data, indent=1)
     paths.write_private(_record_path(lab, kind), text.encode(), durable=True)
 
 
-def finish(lab: str, kind: Kind) -> None:
+def finish(lab: str, kind: OperationKind) -> None:
     """Mark an operation as finished by removing its record."""
     _record_path(lab, kind).unlink(missing_ok=True)
 
 
 def require_finished(
-    lab: str, allowed: Collection[Kind] = (), conflicts: Collection[Kind] = ()
+    lab: str, allowed: Collection[OperationKind] = (), conflicts: Collection[OperationKind] = ()
 ) -> None:
     """Fail if the lab has an unfinished operation that conflicts with the caller.
 
@@ -188,7 +195,10 @@ def require_finished(
 
 @contextmanager
 def lock(
-    lab: str, allowed: Collection[Kind] = (), seconds: float = 3, conflicts: Collection[Kind] = ()
+    lab: str,
+    allowed: Collection[OperationKind] = (),
+    seconds: float = 3,
+    conflicts: Collection[OperationKind] = (),
 ) -> Iterator[None]:
     """Hold the lab's lock, after checking that no conflicting operation is unfinished.
 
@@ -235,24 +245,24 @@ def lock_holder(lab: str) -> dict[str, Any] | None:
     return {"pid": holder["pid"], "command": holder["command"], "seconds": seconds}
 
 
-def _record_path(lab: str, kind: Kind) -> Path:
+def _record_path(lab: str, kind: OperationKind) -> Path:
     return paths.lab_dir(lab) / _RECORDS[kind]
 
 
-def _resume_command(lab: str, kind: Kind, data: Any) -> str:
+def _resume_command(lab: str, kind: OperationKind, data: Any) -> str:
     """Return the command that resumes an operation."""
     match kind:
-        case Kind.LOAD:
+        case OperationKind.LOAD:
             arguments = f"load {lab} {data} --yes"
-        case Kind.NODES:
+        case OperationKind.NODES:
             arguments = _resume_nodes(lab, data)
-        case Kind.MEMBER:
+        case OperationKind.MEMBER:
             arguments = f"etcd replace {lab} {data['member']} --yes"
-        case Kind.ROTATION:
+        case OperationKind.ROTATION:
             first, *other_cas = data["authorities"]
             name = "kubernetes" if first == "ca" else first.removesuffix("-ca")
             arguments = f"certs renew {lab} --ca {'all' if other_cas else name}"
-        case Kind.RENEWAL:
+        case OperationKind.RENEWAL:
             arguments = _resume_renewal(lab, data["wanted"])
         case _:
             arguments = f"{_RESUMED_BY[kind]} {lab}"

@@ -263,7 +263,6 @@ def _delete(topology: Topology, provider: Provider, add_on: AddOn) -> None:
     if not add_on.components:
         return
     args = ("delete", "-R", "-f", f"{_MANIFEST_DIR}/{add_on.name}", "--ignore-not-found")
-    # `patience` is the lab's timeout multiplier for slow hosts.
     timeout = f"--timeout={_DELETE_SECONDS * topology.patience}s"
     code, output = kubectl(topology, provider, *args, timeout)
     if code and not _all_lines_match(_ALREADY_DELETED, output):

@@ -25,7 +25,7 @@ from labtool.model.plan.components import Role
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations import power
 from labtool.operations.certs.install import (
     InstallStep,
@@ -93,7 +93,9 @@ def renew(
     """
     # If certificates have expired, these interrupted operations cannot resume until after a
     # renewal.
-    with operations.lock(topology.name, {Kind.NODES, Kind.MEMBER, Kind.UPGRADE}):
+    with operations.lock(
+        topology.name, {OperationKind.NODES, OperationKind.MEMBER, OperationKind.UPGRADE}
+    ):
         keys.collect(topology, provider, open_store(topology), console)
         return renew_locked(topology, provider, console, request)
 
@@ -114,7 +116,7 @@ def renew_locked(
     )
     task = _Task(step, since, request.days)
     renewed = [_renew_on_node(task, name, leaves, console) for name, leaves in selected.items()]
-    if remains_valid and (interrupted := operations.find(topology.name, Kind.MEMBER)):
+    if remains_valid and (interrupted := operations.find(topology.name, OperationKind.MEMBER)):
         # The API server next to that etcd member cannot become ready until the operation is
         # finished.
         console.warn(str(interrupted))
@@ -127,7 +129,7 @@ def renew_locked(
             for node in topology.masters:
                 wait_for_kubelet_connection(step, node)
         _reload_in_pods(topology, console)
-    operations.finish(topology.name, Kind.RENEWAL)
+    operations.finish(topology.name, OperationKind.RENEWAL)
     return renewed
 
 
@@ -197,13 +199,13 @@ def _select_leaves(topology: Topology, request: RenewalRequest) -> dict[str, dic
 def _record_start(topology: Topology, request: RenewalRequest) -> dt.datetime:
     """Record the renewal and return its start time, or that of the run being resumed."""
     request_data = {"names": [*request.names], "nodes": [*request.nodes], "days": request.days}
-    interrupted = operations.find(topology.name, Kind.RENEWAL)
+    interrupted = operations.find(topology.name, OperationKind.RENEWAL)
     if interrupted and interrupted.data["wanted"] == request_data:
         return dt.datetime.fromtimestamp(interrupted.data["since"], dt.UTC)
     # Certificate timestamps have a resolution of one second.
     since = dt.datetime.now(dt.UTC).replace(microsecond=0)
     operations.record(
-        topology.name, Kind.RENEWAL, {"wanted": request_data, "since": since.timestamp()}
+        topology.name, OperationKind.RENEWAL, {"wanted": request_data, "since": since.timestamp()}
     )
     return since
 

@@ -22,7 +22,7 @@ from labtool.model.pki.cert_specs import identity_leaves
 from labtool.model.pki.rotation import Rotation, Stage
 from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations import power
 from labtool.operations.certs.install import InstallStep, install_on_node
 from labtool.operations.certs.renew import open_store, refresh_kubeconfigs, renewal_order
@@ -59,7 +59,9 @@ def rotate(topology: Topology, provider: Provider, console: Console, name: str) 
             rotation.
     """
     stale_pods: list[str] = []
-    with operations.lock(topology.name, {Kind.ROTATION}, conflicts={Kind.SCENARIO}):
+    with operations.lock(
+        topology.name, {OperationKind.ROTATION}, conflicts={OperationKind.SCENARIO}
+    ):
         store = open_store(topology)
         keys.collect(topology, provider, store, console)
         rotation: Rotation | None = _resume_or_start(topology, store, name)
@@ -93,7 +95,7 @@ def _resume_or_start(topology: Topology, store: Store, name: str) -> Rotation:
         UsageError: the rotation of a different CA must be finished first.
     """
     requested = tuple(NAMES.values()) if name == ALL else (NAMES[name],)
-    interrupted = operations.find(topology.name, Kind.ROTATION)
+    interrupted = operations.find(topology.name, OperationKind.ROTATION)
     if interrupted and store.rotation and store.rotation.authorities != requested:
         raise UsageError(
             f"a rotation of another CA is in progress in lab {topology.name}",

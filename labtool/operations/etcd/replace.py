@@ -14,7 +14,7 @@ from labtool.errors import UsageError
 from labtool.model.plan.node import ETCD_DATA, Node, initial_cluster
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations import power
 from labtool.operations.etcd.backup.restore_steps import RestoreSteps
 from labtool.operations.nodes import retire, voter_change
@@ -35,11 +35,11 @@ def replace(topology: Topology, work: ChangeContext, name: str) -> Node:
             its removal, or another operation must be finished first.
         LabtoolError: a step failed. Rerunning the command resumes.
     """
-    with lock_lab(topology, work.console, allowed=(Kind.MEMBER,)) as current:
+    with lock_lab(topology, work.console, allowed=(OperationKind.MEMBER,)) as current:
         node = _replaceable_node(current, work, name)
         save_keys(work, current, node.role)
         prepare_etcd_for_join(work, current, node)
-        operations.record(current.name, Kind.MEMBER, {"member": name})
+        operations.record(current.name, OperationKind.MEMBER, {"member": name})
         etcd = Etcd(work.provider, current, exclude=name)
         has_data = retire.has_data(work.provider, current, node)
         if join_state(etcd.find_member(node), data=has_data) is not JoinState.LEARNER:
@@ -50,14 +50,14 @@ def replace(topology: Topology, work: ChangeContext, name: str) -> Node:
         lab.save(updated)
         run_playbook(work, "join", updated, [node])
         promote(work, etcd, updated, node)
-        operations.finish(current.name, Kind.MEMBER)
+        operations.finish(current.name, OperationKind.MEMBER)
         power.wait_ready(updated, work.console)
     return node
 
 
 def _replaceable_node(topology: Topology, work: ChangeContext, name: str) -> Node:
     """Return the member's node, after checking that the member can be replaced."""
-    in_progress = operations.find(topology.name, Kind.MEMBER)
+    in_progress = operations.find(topology.name, OperationKind.MEMBER)
     if in_progress and in_progress.data["member"] != name:
         raise UsageError(
             f"the replacement of etcd member {in_progress.data['member']} must be finished first",

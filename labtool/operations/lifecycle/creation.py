@@ -9,14 +9,14 @@ from labtool.errors import ProviderError
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.lab_spec import LabSpec
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations.lifecycle import free_ports, sequences
 from labtool.operations.lifecycle.steps import Run
 from labtool.operations.lifecycle.target import is_api_port_rejected, resolve
 from labtool.provision.providers.remote import hosts
 
 # The interrupted operations that do not block `create`.
-ALLOWED = frozenset({Kind.REBUILD, Kind.NODES})
+ALLOWED = frozenset({OperationKind.REBUILD, OperationKind.NODES})
 _PORT_ATTEMPTS = 3
 
 

@@ -23,7 +23,7 @@ from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import text_file
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind, Operation
+from labtool.model.state.operations import Operation, OperationKind
 from labtool.operations import power
 from labtool.operations.lifecycle.stopped_nodes import start_stopped_nodes
 from labtool.operations.nodes import journal
@@ -60,14 +60,14 @@ def migrate(
     stored = lab.current(topology)
     requested = {field: topology.spec.get(field, []) for field in ("ports", "mounts")}
     topology = replace(stored, spec={**stored.spec, **requested})
-    unfinished = operations.find(topology.name, Kind.REBUILD)
+    unfinished = operations.find(topology.name, OperationKind.REBUILD)
     migration = _Migration(topology, stored, provider, console, postpone_unmounts, unfinished)
     recreated = migration.run()
     if recreated:
         # A port that moves to another node is free only after the first pass.
         recreated |= migration.run()
         if not unfinished:
-            operations.finish(topology.name, Kind.REBUILD)
+            operations.finish(topology.name, OperationKind.REBUILD)
     return len(recreated)
 
 
@@ -178,7 +178,7 @@ class _Migration:
         """Block other commands until `create` or `start` has completed the migration."""
         since = self.unfinished.data["since"] if self.unfinished else int(time.time())
         record = {"nodes": sorted({*self._interrupted, *replacing}), "since": since}
-        operations.record(self.topology.name, Kind.REBUILD, record)
+        operations.record(self.topology.name, OperationKind.REBUILD, record)
 
     def _replace_running(self, target: Topology, nodes: Sequence[Node]) -> None:
         """Replace nodes one at a time, and wait for the cluster after each."""

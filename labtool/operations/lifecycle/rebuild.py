@@ -17,7 +17,7 @@ from labtool.model.plan.planning import with_versions
 from labtool.model.plan.restarted import Restarted
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations.upgrade import plan
 from labtool.operations.upgrade.record import Record
 from labtool.provision.providers import Provider
@@ -34,7 +34,7 @@ def begin_rebuild(topology: Topology, removed: Removed) -> tuple[tuple[str, ...]
     # In a blank or stock lab, kubeadm adds the etcd members.
     if topology.over_ssh or topology.by_kubeadm or not lab.is_ready(topology):
         return (), Restarted()
-    if replacement := operations.find(topology.name, Kind.MEMBER):
+    if replacement := operations.find(topology.name, OperationKind.MEMBER):
         # A partly replaced member may lack data or still be a learner, so its API server would
         # never become ready. List it last: if several members are lost, it must be removed first,
         # because its unfinished replacement blocks other node commands.
@@ -45,13 +45,13 @@ def begin_rebuild(topology: Topology, removed: Removed) -> tuple[tuple[str, ...]
     lost = replaceable(topology, removed)
     names = {node.name for node in topology.cluster_nodes}
     recreated = Restarted.now(names.intersection(removed.nodes).difference(lost))
-    if interrupted := operations.find(topology.name, Kind.REBUILD):
+    if interrupted := operations.find(topology.name, OperationKind.REBUILD):
         # The containers of an interrupted rebuild may exist but are not configured yet.
         since = dt.datetime.fromtimestamp(interrupted.data["since"], dt.UTC)
         recreated = Restarted(recreated.nodes | {*interrupted.data["nodes"]}, since)
     if removed.nodes:
         record = {"nodes": sorted(recreated.nodes), "since": recreated.since.timestamp()}
-        operations.record(topology.name, Kind.REBUILD, record)
+        operations.record(topology.name, OperationKind.REBUILD, record)
     return lost, recreated
 
 
@@ -89,7 +89,10 @@ def replace_lost_members(
     """
     if not lost:
         return
-    removed, replacement = provider.removed(topology), operations.find(topology.name, Kind.MEMBER)
+    removed, replacement = (
+        provider.removed(topology),
+        operations.find(topology.name, OperationKind.MEMBER),
+    )
     if replacement and [*lost] == [replacement.data["member"]] and not removed.nodes:
         console.warn(str(replacement))
         return

@@ -26,7 +26,7 @@ class Request(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class SequenceStep:
     """A named step.
 
     Attributes:
@@ -39,13 +39,13 @@ class Step:
     applies: Callable[[Request], bool] = lambda _: True
 
 
-def execute(sequence: Iterable[Step], run: Run) -> None:
+def execute(sequence: Iterable[SequenceStep], run: Run) -> None:
     for step in sequence:
         if step.applies(run):
             step.action(run)
 
 
-def names(sequence: Iterable[Step], request: Request) -> tuple[str, ...]:
+def names(sequence: Iterable[SequenceStep], request: Request) -> tuple[str, ...]:
     return tuple(step.name for step in sequence if step.applies(request))
 
 
@@ -67,80 +67,93 @@ def _has_images(run: Request) -> bool:
 
 
 _RECOVER = (
-    Step("Restore the host's kernel settings", steps.restore_host_settings, _exists),
-    Step("Remove the faults of an interrupted drill", steps.remove_drill_faults, _exists),
-    Step("Recreate outdated containers", steps.migrate_containers, _exists),
-    Step(
+    SequenceStep("Restore the host's kernel settings", steps.restore_host_settings, _exists),
+    SequenceStep("Remove the faults of an interrupted drill", steps.remove_drill_faults, _exists),
+    SequenceStep("Recreate outdated containers", steps.migrate_containers, _exists),
+    SequenceStep(
         "Report interrupted operations",
         steps.report_interrupted_operations,
         lambda run: bool(operations.unfinished(run.topology.name)),
     ),
 )
 _FETCH = (
-    Step("Fetch add-on images", steps.fetch_addon_images, lambda run: bool(run.addons)),
-    Step("Pull images", steps.pull_images, lambda run: run.new and _has_images(run)),
+    SequenceStep("Fetch add-on images", steps.fetch_addon_images, lambda run: bool(run.addons)),
+    SequenceStep("Pull images", steps.pull_images, lambda run: run.new and _has_images(run)),
 )
 _PREPARE = (
-    Step("Check for existing nodes and etcd data", steps.find_removed_nodes),
-    Step(
+    SequenceStep("Check for existing nodes and etcd data", steps.find_removed_nodes),
+    SequenceStep(
         "Build the CNI plugin's images if they cannot be pulled",
         steps.build_cni_images,
         lambda run: run.new,
     ),
-    Step("Download or build the binaries", steps.prepare_provider),
-    Step("Write the keys, kubeconfig and inventory", steps.write_state),
-    Step("Fetch the CNI plugin's CRDs", steps.fetch_cni_crds, lambda run: not _has_cluster(run)),
-    Step("Start stopped nodes", steps.start_nodes, _exists),
+    SequenceStep("Download or build the binaries", steps.prepare_provider),
+    SequenceStep("Write the keys, kubeconfig and inventory", steps.write_state),
+    SequenceStep(
+        "Fetch the CNI plugin's CRDs", steps.fetch_cni_crds, lambda run: not _has_cluster(run)
+    ),
+    SequenceStep("Start stopped nodes", steps.start_nodes, _exists),
 )
 _REPAIR_AND_CONFIGURE = (
-    Step("Find and repair manual changes", steps.begin_repair, _has_cluster),
-    Step(
+    SequenceStep("Find and repair manual changes", steps.begin_repair, _has_cluster),
+    SequenceStep(
         "Prepare the nodes and run the Ansible roles",
         partial(steps.configure_nodes, overwrite_edits=True),
     ),
-    Step("Register deleted Nodes again", steps.finish_repair, _exists),
+    SequenceStep("Register deleted Nodes again", steps.finish_repair, _exists),
 )
 _CONFIGURE_KEEPING_EDITS = (
-    Step("Collect keys from the nodes", steps.collect_keys, _has_cluster),
-    Step(
+    SequenceStep("Collect keys from the nodes", steps.collect_keys, _has_cluster),
+    SequenceStep(
         "Recreate the nodes and run the Ansible roles",
         partial(steps.configure_nodes, overwrite_edits=False),
     ),
 )
 _FINISH = (
-    Step("Copy the CAs that kubeadm created", steps.connect_to_cluster, _is_stock),
-    Step(
+    SequenceStep("Copy the CAs that kubeadm created", steps.connect_to_cluster, _is_stock),
+    SequenceStep(
         "Restart the components whose keys changed",
         steps.restart_for_new_keys,
         lambda run: _exists(run) and not run.topology.by_kubeadm,
     ),
-    Step("Load add-on images", steps.load_addon_images, lambda run: bool(run.topology.addons)),
-    Step("Load images into the nodes", steps.load_images, _has_images),
-    Step("Publish the registry", steps.publish_registry, lambda run: bool(run.topology.registry)),
-    Step("Wait until the cluster is ready", steps.wait_for_cluster),
-    Step(
+    SequenceStep(
+        "Load add-on images", steps.load_addon_images, lambda run: bool(run.topology.addons)
+    ),
+    SequenceStep("Load images into the nodes", steps.load_images, _has_images),
+    SequenceStep(
+        "Publish the registry", steps.publish_registry, lambda run: bool(run.topology.registry)
+    ),
+    SequenceStep("Wait until the cluster is ready", steps.wait_for_cluster),
+    SequenceStep(
         "Apply the nodes' labels and taints",
         steps.apply_labels_and_taints,
         lambda run: steps.has_node_settings(run.topology),
     ),
-    Step("Apply the host's name servers", steps.update_name_servers),
+    SequenceStep("Apply the host's name servers", steps.update_name_servers),
 )
-_UNMOUNT = Step(
+_UNMOUNT = SequenceStep(
     "Recreate the containers that lose a mount",
     steps.remove_mounts,
     lambda run: _exists(run) and not run.topology.over_ssh,
 )
 
 CREATE = (*_RECOVER, *_FETCH, *_PREPARE, *_REPAIR_AND_CONFIGURE, *_FINISH, _UNMOUNT)
-CREATE_NODES_ONLY = (*_RECOVER, *_PREPARE, _UNMOUNT, Step("Prepare the nodes", steps.prepare_nodes))
+CREATE_NODES_ONLY = (
+    *_RECOVER,
+    *_PREPARE,
+    _UNMOUNT,
+    SequenceStep("Prepare the nodes", steps.prepare_nodes),
+)
 REBUILD = (*_PREPARE, *_CONFIGURE_KEEPING_EDITS, *_FINISH)
 # These take the lab's lock themselves, so they run after a sequence has released it.
 FOLLOW_UP = (
-    Step("Replace etcd members that lost their data", steps.replace_lost_members, _exists),
-    Step("Install or remove add-ons", steps.change_addons, lambda run: run.addons is not None),
+    SequenceStep("Replace etcd members that lost their data", steps.replace_lost_members, _exists),
+    SequenceStep(
+        "Install or remove add-ons", steps.change_addons, lambda run: run.addons is not None
+    ),
 )
 
 
-def for_create(*, nodes_only: bool) -> tuple[tuple[Step, ...], tuple[Step, ...]]:
+def for_create(*, nodes_only: bool) -> tuple[tuple[SequenceStep, ...], tuple[SequenceStep, ...]]:
     """Return the steps of `create` that need the lab's lock, and those that follow them."""
     return (CREATE_NODES_ONLY, ()) if nodes_only else (CREATE, FOLLOW_UP)

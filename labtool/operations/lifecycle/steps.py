@@ -25,14 +25,14 @@ from labtool.model.plan.addons import ADD_ONS
 from labtool.model.plan.restarted import Restarted
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations import image_load, name_servers, power, timed_faults
 from labtool.operations.addons import local_registry
 from labtool.operations.lifecycle import migrate_nodes, rebuild, stock
 from labtool.operations.lifecycle.stopped_nodes import start_stopped_nodes
 from labtool.preflight import image_access, inspection
 from labtool.provision.ansible import inventory
-from labtool.provision.ansible.playbook import Outcome, Playbook
+from labtool.provision.ansible.playbook import Playbook, PlaybookResult
 from labtool.provision.artifacts.cni import cni_crds
 from labtool.provision.providers import Provider, guests
 
@@ -69,7 +69,7 @@ class Run:
     rebuilt: Restarted = field(default_factory=Restarted)
     created: list[str] = field(default_factory=list)
     repair: Repair | None = None
-    playbook: Outcome = field(default_factory=Outcome)
+    playbook: PlaybookResult = field(default_factory=PlaybookResult)
 
     @property
     def available(self) -> Topology:
@@ -307,7 +307,7 @@ def wait_for_cluster(run: Run) -> None:
         run.console.info("The nodes stay NotReady until you install a CNI plugin (docs/cni.md).")
     guests.flush_disks(run.available.vm_nodes)  # the lab must survive a power loss from now on
     lab.mark_ready(run.topology)
-    operations.finish(run.topology.name, Kind.REBUILD)
+    operations.finish(run.topology.name, OperationKind.REBUILD)
 
 
 def _restarted_nodes(run: Run) -> Restarted:

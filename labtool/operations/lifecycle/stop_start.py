@@ -5,7 +5,7 @@ from __future__ import annotations
 from labtool.console import Console
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations import name_servers, power
 from labtool.operations.addons import local_registry
 from labtool.operations.lifecycle import migrate_nodes, rebuild, sequences
@@ -18,7 +18,9 @@ from labtool.provision.providers import Provider, removed
 
 # Unfinished operations that do not block `start`. It resumes a rebuild itself, and the others need
 # a running lab to resume.
-ALLOWED_DURING_START = frozenset({Kind.REBUILD, Kind.NODES, Kind.MEMBER, Kind.UPGRADE})
+ALLOWED_DURING_START = frozenset(
+    {OperationKind.REBUILD, OperationKind.NODES, OperationKind.MEMBER, OperationKind.UPGRADE}
+)
 
 
 def stop(topology: Topology, provider: Provider, console: Console) -> None:
@@ -50,9 +52,9 @@ def start(topology: Topology, provider: Provider, console: Console) -> None:
         inspection.restore_settings(topology, console)
         migrate_nodes.migrate(topology, provider, console)
         missing = provider.removed(topology)
-        if not missing and not operations.find(topology.name, Kind.REBUILD):
+        if not missing and not operations.find(topology.name, OperationKind.REBUILD):
             _, restarted = start_stopped_nodes(topology, provider, console)
-            if replacement := operations.find(topology.name, Kind.MEMBER):
+            if replacement := operations.find(topology.name, OperationKind.MEMBER):
                 # That node's API server cannot become ready until its etcd member is replaced.
                 console.warn(str(replacement))
                 return

@@ -65,7 +65,6 @@ def _remaining_members(topology: Topology, context: ChangeContext, joining: list
     """Return a client for the remaining members, if they form one cluster with a quorum."""
     remaining_peers = {peer_url(node) for node in topology.etcd_members if node not in joining}
     etcd = Etcd(context.provider, _without(topology, joining))
-    # `patience` is the lab's timeout multiplier.
     for _ in poll(ELECTION_SECONDS * topology.patience, every=1) if remaining_peers else ():
         with suppress(LabtoolError):
             if remaining_peers <= {member.peer for member in etcd.members()}:

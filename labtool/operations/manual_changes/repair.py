@@ -21,7 +21,7 @@ from labtool.model.pki.cert_specs import PKI
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations.addons import addon_change
 from labtool.operations.certs import distribute
 from labtool.operations.manual_changes import keys, members
@@ -104,7 +104,10 @@ class Repair:
                 Difference(n.name, "node", n.name, "missing") for n in topology.cluster_nodes
             ]
         # These operations add and remove members themselves.
-        elif not any(operations.find(topology.name, kind) for kind in (Kind.NODES, Kind.REBUILD)):
+        elif not any(
+            operations.find(topology.name, kind)
+            for kind in (OperationKind.NODES, OperationKind.REBUILD)
+        ):
             self.topology = members.rejoin(
                 topology, change.ChangeContext(self._provider, console), result
             )
@@ -135,7 +138,6 @@ class Repair:
             if difference.kind == "node" or difference.name in files
         }
         nodes = [node for node in self._scan.reports if node.name in names]
-        # `patience` is the lab's timeout multiplier.
         seconds = 60 * self.topology.patience if self.topology.pod_network else 0
         for node in nodes:
             with self._console.step(f"Restart the kubelet and pods on {node.name}"):

@@ -19,7 +19,7 @@ from labtool.model.plan.components import Role
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations import image_load, power
 from labtool.operations.addons import addon_change, local_registry
 from labtool.operations.certs import install as cert_install
@@ -27,7 +27,7 @@ from labtool.operations.manual_changes import keys
 from labtool.operations.nodes import labels_and_taints, node_objects, volumes
 from labtool.operations.restart import pods_and_units
 from labtool.provision.ansible import inventory
-from labtool.provision.ansible.playbook import Outcome, Playbook
+from labtool.provision.ansible.playbook import Playbook, PlaybookResult
 from labtool.provision.providers import Provider
 
 # How long to wait for another command's lock. Joining an etcd member can be slow.
@@ -49,7 +49,9 @@ class ChangeContext:
 
 @contextmanager
 def lock_lab(
-    topology: Topology, console: Console, allowed: Collection[Kind] = (Kind.NODES,)
+    topology: Topology,
+    console: Console,
+    allowed: Collection[OperationKind] = (OperationKind.NODES,),
 ) -> Iterator[Topology]:
     """Hold the lab's lock, waiting for any other labtool command to release it.
 
@@ -99,7 +101,7 @@ def running_topology(context: ChangeContext, topology: Topology) -> Topology:
 
 def run_playbook(
     context: ChangeContext, name: str, topology: Topology, nodes: Sequence[Node]
-) -> Outcome:
+) -> PlaybookResult:
     """Write the inventory and run a playbook on the given nodes."""
     state = lab.state(topology)
     inventory.write(topology, state)

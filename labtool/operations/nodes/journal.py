@@ -14,7 +14,7 @@ from labtool.model.plan.components import Role
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 
 
 class Verb(StrEnum):
@@ -50,7 +50,7 @@ class NodeChange:
 
 def read(topology: Topology) -> NodeChange | None:
     """Return the lab's unfinished node change, if any."""
-    operation = operations.find(topology.name, Kind.NODES)
+    operation = operations.find(topology.name, OperationKind.NODES)
     if operation is None:
         return None
     data = operation.data
@@ -63,24 +63,24 @@ def read(topology: Topology) -> NodeChange | None:
 
 def write(topology: Topology, change: NodeChange) -> NodeChange:
     """Record a change and its progress."""
-    operations.record(topology.name, Kind.NODES, asdict(change))
+    operations.record(topology.name, OperationKind.NODES, asdict(change))
     return change
 
 
 def clear(topology: Topology) -> None:
     """Clear the finished change, and any unfinished replacement of its etcd member."""
-    operations.finish(topology.name, Kind.MEMBER)
-    operations.finish(topology.name, Kind.NODES)
+    operations.finish(topology.name, OperationKind.MEMBER)
+    operations.finish(topology.name, OperationKind.NODES)
 
 
-def allowed_operations(topology: Topology, name: str) -> frozenset[Kind]:
+def allowed_operations(topology: Topology, name: str) -> frozenset[OperationKind]:
     """Return the kinds of unfinished operation that do not block a node's removal.
 
     These are node changes and a replacement of that node's own etcd member.
     """
-    replacement = operations.find(topology.name, Kind.MEMBER)
-    own = {Kind.MEMBER} if replacement and replacement.data["member"] == name else set()
-    return frozenset({Kind.NODES, *own})
+    replacement = operations.find(topology.name, OperationKind.MEMBER)
+    own = {OperationKind.MEMBER} if replacement and replacement.data["member"] == name else set()
+    return frozenset({OperationKind.NODES, *own})
 
 
 def with_pending_nodes(topology: Topology) -> Topology:
@@ -96,7 +96,7 @@ def with_pending_nodes(topology: Topology) -> Topology:
 
 def conflict_error(topology: Topology, unfinished: NodeChange, requested: str) -> UsageError:
     """Build the error for a request that conflicts with an unfinished change."""
-    operation = operations.find(topology.name, Kind.NODES)
+    operation = operations.find(topology.name, OperationKind.NODES)
     steps = [operation.resume_command] if operation else []
     if unfinished.verb is Verb.ADD:
         steps.append(f"or undo it: labtool node remove {topology.name} {unfinished.nodes[0].name}")

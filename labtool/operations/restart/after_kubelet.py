@@ -33,7 +33,6 @@ def wait(provider: Provider, topology: Topology, node: Node) -> None:
     Raises:
         WaitTimeoutError: some pods did not become ready. The error lists their states.
     """
-    # `patience` is the lab's timeout multiplier for slow hosts.
     seconds = TIMEOUT_SECONDS * topology.patience
     for _ in poll(seconds, every=_POLL_SECONDS):
         problems = unready_pods(

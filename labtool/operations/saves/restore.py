@@ -20,7 +20,7 @@ from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import networks
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations import name_servers, power
 from labtool.operations.addons import local_registry
 from labtool.operations.saves import catalog, outdated_image, state_directory
@@ -92,7 +92,7 @@ def load(save: Save, console: Console) -> Loaded:
         if waited:
             power.wait_ready(topology, console, restarted)
         lab.mark_ready(topology)
-        operations.finish(save.lab, Kind.LOAD)
+        operations.finish(save.lab, OperationKind.LOAD)
         if image_changed and waited:
             topology = outdated_image.update_configuration(topology, console)
         if waited and name_servers.sync(topology, console):

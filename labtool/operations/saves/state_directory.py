@@ -19,7 +19,7 @@ from labtool import paths
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.spec.untrusted import Rule
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations.nodes import journal
 from labtool.operations.saves import catalog
 from labtool.operations.saves.archive import BoundedHeader
@@ -66,7 +66,7 @@ def unpack(save: Save) -> None:
         ) from error
     (staging / "ready").unlink(missing_ok=True)
     # The record lets an interrupted load be resumed. It is renamed into place with the directory.
-    operations.record(staging.name, Kind.LOAD, save.name)
+    operations.record(staging.name, OperationKind.LOAD, save.name)
     if (target / "logs").is_dir():
         shutil.copytree(target / "logs", staging / "logs")
     if target.exists():

@@ -199,7 +199,6 @@ def unschedulable(topology: Topology) -> list[str]:
 def _wait_for_kubelet(context: UpgradeContext, node: Node) -> None:
     """Wait until the API reports the node as Ready with the new kubelet version."""
     wanted = context.after.versions.kubernetes
-    # `patience` is the lab's timeout multiplier for slow hosts.
     seconds = KUBELET_SECONDS * context.after.patience
     with api_client.client(context.after, retry_seconds=0) as api:
         for _ in poll(seconds, every=_POLL_SECONDS):

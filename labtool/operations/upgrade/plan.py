@@ -25,7 +25,7 @@ from labtool.operations.upgrade.record import Record
 from labtool.provision.artifacts import patch_releases
 
 
-class Kind(StrEnum):
+class StepKind(StrEnum):
     """The type of an upgrade step. The values are stored in the upgrade record."""
 
     COPY = "bring"
@@ -43,7 +43,7 @@ class Kind(StrEnum):
 class UpgradeStep:
     """An upgrade step on one node, or on the whole cluster if `node` is empty."""
 
-    kind: Kind
+    kind: StepKind
     node: str
     title: str
 
@@ -111,9 +111,9 @@ def steps(topology: Topology, new: Versions) -> tuple[UpgradeStep, ...]:
 def batches(pending: Iterable[UpgradeStep]) -> list[tuple[UpgradeStep, ...]]:
     """Group the steps that run at the same time: all copies, and each node's control plane."""
 
-    def batch_of(step: UpgradeStep) -> tuple[Kind, str]:
-        kind = Kind.API_SERVER if step.kind is Kind.CONTROLLERS else step.kind
-        return kind, "" if kind is Kind.COPY else step.node
+    def batch_of(step: UpgradeStep) -> tuple[StepKind, str]:
+        kind = StepKind.API_SERVER if step.kind is StepKind.CONTROLLERS else step.kind
+        return kind, "" if kind is StepKind.COPY else step.node
 
     return [tuple(batch) for _, batch in groupby(pending, batch_of)]
 
@@ -122,25 +122,27 @@ def _steps(topology: Topology, new: Versions) -> Iterator[UpgradeStep]:
     old, release = topology.versions, new.kubernetes
     single_node = len(topology.cluster_nodes) == 1
     for node in _nodes_to_upgrade(topology):
-        yield UpgradeStep(Kind.COPY, node.name, f"copy the {release} binaries and images")
-    yield UpgradeStep(Kind.SNAPSHOT, "", "take an etcd snapshot")
+        yield UpgradeStep(StepKind.COPY, node.name, f"copy the {release} binaries and images")
+    yield UpgradeStep(StepKind.SNAPSHOT, "", "take an etcd snapshot")
     if old.etcd != new.etcd:
         for node in topology.etcd_members:
-            yield UpgradeStep(Kind.ETCD, node.name, f"etcd {new.etcd}, after a leadership transfer")
+            yield UpgradeStep(
+                StepKind.ETCD, node.name, f"etcd {new.etcd}, after a leadership transfer"
+            )
     for node in topology.masters:
-        yield UpgradeStep(Kind.API_SERVER, node.name, f"kube-apiserver {release}")
+        yield UpgradeStep(StepKind.API_SERVER, node.name, f"kube-apiserver {release}")
         yield UpgradeStep(
-            Kind.CONTROLLERS, node.name, f"kube-controller-manager and kube-scheduler {release}"
+            StepKind.CONTROLLERS, node.name, f"kube-controller-manager and kube-scheduler {release}"
         )
     for node in topology.cluster_nodes:
         drain = "" if single_node else "drain, "
         uncordon = "" if single_node else ", uncordon"
-        yield UpgradeStep(Kind.NODE, node.name, f"{drain}binaries, kubelet {release}{uncordon}")
+        yield UpgradeStep(StepKind.NODE, node.name, f"{drain}binaries, kubelet {release}{uncordon}")
     network = dict.fromkeys(filter(None, (topology.pod_network, topology.policy_enforcer)))
     parts = ("kubeadm's objects", f"kube-proxy {release}", f"CoreDNS {new.coredns}", *network)
-    yield UpgradeStep(Kind.ADD_ONS, "", ", ".join(parts))
-    yield UpgradeStep(Kind.FINALIZE, "", f"record the lab's version as {release}")
-    yield UpgradeStep(Kind.VERIFY, "", "run all checks")
+    yield UpgradeStep(StepKind.ADD_ONS, "", ", ".join(parts))
+    yield UpgradeStep(StepKind.FINALIZE, "", f"record the lab's version as {release}")
+    yield UpgradeStep(StepKind.VERIFY, "", "run all checks")
 
 
 def _nodes_to_upgrade(topology: Topology) -> tuple[Node, ...]:

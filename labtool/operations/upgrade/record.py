@@ -9,7 +9,7 @@ from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.versions import Versions, pinned
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 
 
 @dataclass(slots=True)
@@ -33,7 +33,7 @@ class Record:
     @classmethod
     def load(cls, topology: Topology) -> Record | None:
         """Return the lab's unfinished upgrade, if any."""
-        operation = operations.find(topology.name, Kind.UPGRADE)
+        operation = operations.find(topology.name, OperationKind.UPGRADE)
         if operation is None:
             return None
         record = cls(**operation.data)
@@ -79,9 +79,9 @@ class Record:
         """Write the record atomically."""
         # Omit `checksums` if it is empty.
         data = {key: value for key, value in asdict(self).items() if value or key != "checksums"}
-        operations.record(topology.name, Kind.UPGRADE, data)
+        operations.record(topology.name, OperationKind.UPGRADE, data)
 
     @staticmethod
     def clear(topology: Topology) -> None:
         """Delete the record of a finished upgrade."""
-        operations.finish(topology.name, Kind.UPGRADE)
+        operations.finish(topology.name, OperationKind.UPGRADE)

@@ -30,7 +30,7 @@ from labtool.operations.etcd.backup import snapshot
 from labtool.operations.manual_changes import keys
 from labtool.operations.upgrade import node_steps
 from labtool.operations.upgrade.node_steps import UpgradeContext
-from labtool.operations.upgrade.plan import Kind, UpgradeStep, batches, steps
+from labtool.operations.upgrade.plan import StepKind, UpgradeStep, batches, steps
 from labtool.operations.upgrade.record import Record
 from labtool.paths import private_dir
 from labtool.provision.ansible import inventory
@@ -43,12 +43,12 @@ from labtool.wait import poll
 API_READY_SECONDS = 60
 # The Docker disk space that upgrading one Kubernetes node requires (docs/upgrade.md).
 _BYTES_PER_NODE = 1_400_000_000
-_NODE_STEPS: dict[Kind, Callable[[UpgradeContext, Node, node_steps.ProgressCallback], None]] = {
-    Kind.COPY: node_steps.copy_release,
-    Kind.ETCD: node_steps.upgrade_etcd,
-    Kind.API_SERVER: node_steps.upgrade_control_plane,
-    Kind.CONTROLLERS: node_steps.upgrade_control_plane,
-    Kind.NODE: node_steps.upgrade_kubelet,
+_NODE_STEPS: dict[StepKind, Callable[[UpgradeContext, Node, node_steps.ProgressCallback], None]] = {
+    StepKind.COPY: node_steps.copy_release,
+    StepKind.ETCD: node_steps.upgrade_etcd,
+    StepKind.API_SERVER: node_steps.upgrade_control_plane,
+    StepKind.CONTROLLERS: node_steps.upgrade_control_plane,
+    StepKind.NODE: node_steps.upgrade_kubelet,
 }
 
 
@@ -85,7 +85,7 @@ def upgrade(
         LabtoolError: a step failed. The same command resumes.
     """
     started = time.monotonic()
-    kinds = operations.Kind
+    kinds = operations.OperationKind
     with operations.lock(topology.name, {kinds.UPGRADE}, conflicts={kinds.SCENARIO}):
         # Another command may have changed the lab before the lock was acquired.
         topology = lab.current(topology)
@@ -97,7 +97,7 @@ def upgrade(
         context = replace(context, cordoned=record.cordoned)
         inventory.write(context.after, lab.state(topology))
         planned = steps(topology, request.versions)
-        pending = [s for s in planned if s.id not in record.done and s.kind is not Kind.VERIFY]
+        pending = [s for s in planned if s.id not in record.done and s.kind is not StepKind.VERIFY]
         for batch in batches(pending):
             with console.step(_title(batch)) as progress:
                 _run_batch(batch, context, record, progress.update)
@@ -143,7 +143,8 @@ def _require_disk_space(topology: Topology, versions: Versions) -> None:
     done = record.done if record else []
     remaining = [step for step in steps(topology, versions) if step.id not in done]
     size = _BYTES_PER_NODE * sum(
-        step.kind is Kind.COPY and topology.node(step.node).role in CLUSTER for step in remaining
+        step.kind is StepKind.COPY and topology.node(step.node).role in CLUSTER
+        for step in remaining
     )
     require_disk_space(Path(daemon.root_dir), size, f"the upgrade of lab {topology.name}")
 
@@ -154,7 +155,6 @@ def _wait_for_api_servers(topology: Topology) -> None:
     Raises:
         WaitTimeoutError: an API server did not become ready.
     """
-    # `patience` is the lab's timeout multiplier for slow hosts.
     for _ in poll(API_READY_SECONDS * topology.patience, every=1):
         if readiness.api_servers_ready(topology):
             return
@@ -194,11 +194,11 @@ def _run_batch(
 def _run_step(
     step: UpgradeStep, context: UpgradeContext, record: Record, progress: Callable[[str], None]
 ) -> None:
-    if step.kind is Kind.SNAPSHOT:
+    if step.kind is StepKind.SNAPSHOT:
         record.snapshot = str(_snapshot(context))
-    elif step.kind is Kind.ADD_ONS:
+    elif step.kind is StepKind.ADD_ONS:
         node_steps.upgrade_addons(context, progress)
-    elif step.kind is Kind.FINALIZE:
+    elif step.kind is StepKind.FINALIZE:
         node_steps.finalize(context, progress)
     else:
         _NODE_STEPS[step.kind](context, context.before.node(step.node), progress)

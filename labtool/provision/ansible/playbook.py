@@ -28,7 +28,7 @@ KEYS_TASK = "Install keys, certificates and kubeconfigs"
 
 
 @dataclass(slots=True)
-class Outcome:
+class PlaybookResult:
     """The result of a playbook run.
 
     Attributes:
@@ -123,7 +123,7 @@ class Playbook:
     def _path(self) -> Path:
         return asset("playbooks") / f"{self.name}.yml"
 
-    def follow(self, on_task: Callable[[str], None]) -> Outcome:
+    def follow(self, on_task: Callable[[str], None]) -> PlaybookResult:
         """Process events until the playbook exits.
 
         Args:
@@ -132,7 +132,7 @@ class Playbook:
         Raises:
             AnsibleError: a task failed. The error includes the task, host and cause.
         """
-        outcome, failures = Outcome(), []
+        outcome, failures = PlaybookResult(), []
         task, started = "", time.monotonic()
         try:
             for event in self._read_events():

@@ -18,7 +18,7 @@ cache/             stores, lists and removes cache entries
 from __future__ import annotations
 
 from labtool.provision.artifacts.cache.cleanup import clean, removable
-from labtool.provision.artifacts.cache.listing import State, list_parts
+from labtool.provision.artifacts.cache.listing import CacheRow, list_parts
 from labtool.provision.artifacts.digests import node_image_tag, rootfs_entry
 from labtool.provision.artifacts.missing_parts import (
     binary_path,
@@ -30,7 +30,7 @@ from labtool.provision.artifacts.missing_parts import (
 from labtool.provision.artifacts.older_releases import tool_path
 
 __all__ = [
-    "State",
+    "CacheRow",
     "binary_path",
     "build_parts",
     "clean",

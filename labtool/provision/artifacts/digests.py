@@ -16,7 +16,7 @@ from typing import Any
 
 from labtool import paths
 from labtool.model.spec.versions import DEFAULT_CNI, Versions
-from labtool.provision.artifacts.binaries.parts import Part, node_files, parts
+from labtool.provision.artifacts.binaries.parts import ArtifactPart, node_files, parts
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.cache.store import Entry
 from labtool.provision.artifacts.cni import cni_parts
@@ -65,7 +65,7 @@ def tree(folder: Path) -> list[tuple[str, Path]]:
     ]
 
 
-def part_digest(part: Part) -> str:
+def part_digest(part: ArtifactPart) -> str:
     """Return the cache key of a part. It omits the Go version, so updating Go rebuilds nothing."""
     values = {"recipe": PART_RECIPE, "machine": platform.machine(), **asdict(part)}
     # The time estimate and the package hint do not affect the output, and a download has the same

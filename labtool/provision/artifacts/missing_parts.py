@@ -16,7 +16,12 @@ from labtool.model.plan.runtimes import CONTAINERD, CRI_O, Runtime
 from labtool.model.spec.versions import DEFAULT_CNI, Versions
 from labtool.provision.artifacts.binaries import builder, prefetch, toolchain
 from labtool.provision.artifacts.binaries.build_time import BuildTime
-from labtool.provision.artifacts.binaries.parts import Part, cri_o_part, kubernetes_part, parts
+from labtool.provision.artifacts.binaries.parts import (
+    ArtifactPart,
+    cri_o_part,
+    kubernetes_part,
+    parts,
+)
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.cache.store import Entry, format_minutes
 from labtool.provision.artifacts.container_images import engine_images as engines
@@ -37,17 +42,17 @@ def binary_path(versions: Versions, part: str, binary: str) -> Path:
     raise ArtifactError(f"unknown artifact {part}")
 
 
-def missing_parts(versions: Versions) -> list[Part]:
+def missing_parts(versions: Versions) -> list[ArtifactPart]:
     """Return the uncached parts, quickest to build first, so that failures show up early."""
     return _missing(parts(versions))
 
 
-def _missing(wanted: Iterable[Part]) -> list[Part]:
+def _missing(wanted: Iterable[ArtifactPart]) -> list[ArtifactPart]:
     missing = [part for part in wanted if not builder.entry(part).present]
     return sorted(missing, key=lambda part: part.seconds)
 
 
-def parts_to_build(versions: Versions) -> dict[Part, str]:
+def parts_to_build(versions: Versions) -> dict[ArtifactPart, str]:
     """Return the parts that must be built because they cannot be downloaded, with the reasons."""
     missing = missing_parts(versions)
     if not missing:
@@ -70,7 +75,7 @@ def build_parts(versions: Versions, console: Console, runtime: Runtime = CONTAIN
     obtain_parts((*parts(versions), *([cri_o_part(versions)] if runtime is CRI_O else [])), console)
 
 
-def _require_same_downloads(part: Part) -> None:
+def _require_same_downloads(part: ArtifactPart) -> None:
     """Reject cached binaries whose digests differ from those that the lab recorded."""
     entry = builder.entry(part)
     cached = entry.checksums() if entry.present else {}
@@ -83,7 +88,7 @@ def _require_same_downloads(part: Part) -> None:
             )
 
 
-def obtain_parts(wanted: Collection[Part], console: Console) -> None:
+def obtain_parts(wanted: Collection[ArtifactPart], console: Console) -> None:
     """Download the parts from upstream releases, and build the rest one at a time.
 
     Raises:
@@ -149,7 +154,7 @@ def update_rootfs(console: Console) -> None:
         )
 
 
-def _require_compilers(to_build: Mapping[Part, str]) -> None:
+def _require_compilers(to_build: Mapping[ArtifactPart, str]) -> None:
     """Check the compilers up front. If one is missing, explain why a build is necessary."""
     if not to_build:
         return
@@ -160,7 +165,9 @@ def _require_compilers(to_build: Mapping[Part, str]) -> None:
         raise
 
 
-def _build(to_build: Mapping[Part, str], console: Console, on_start: Callable[[str], None]) -> None:
+def _build(
+    to_build: Mapping[ArtifactPart, str], console: Console, on_start: Callable[[str], None]
+) -> None:
     """Build parts one at a time, quickest first, after printing why they were not downloaded."""
     if not to_build:
         return
@@ -173,7 +180,7 @@ def _build(to_build: Mapping[Part, str], console: Console, on_start: Callable[[s
     subject = f"{len(ordered)} artifacts" if len(ordered) > 1 else ordered[0].name
     console.info(f"Building {subject} from source, about {format_minutes(times.estimate(ordered))}")
 
-    def build(part: Part) -> None:
+    def build(part: ArtifactPart) -> None:
         on_start(f"{part.name} {part.version}")
         title = f"Build {part.name} {part.version} ({ordered.index(part) + 1} of {len(ordered)})"
         started = time.monotonic()

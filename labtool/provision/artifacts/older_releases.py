@@ -20,7 +20,7 @@ from labtool.model.plan.cni import NETWORKS
 from labtool.model.spec.versions import RELEASES, Versions, successor
 from labtool.provision.artifacts import missing_parts
 from labtool.provision.artifacts.binaries import builder
-from labtool.provision.artifacts.binaries.parts import Part, cri_o_part, parts
+from labtool.provision.artifacts.binaries.parts import ArtifactPart, cri_o_part, parts
 from labtool.provision.artifacts.container_images import engine_images as engines
 from labtool.provision.artifacts.container_images.images import images
 
@@ -114,7 +114,7 @@ def artifacts_in_use(labs: Iterable[Versions]) -> Iterator[str]:
                 yield tool_path(versions, part, binary).parent.name
 
 
-def _part(versions: Versions, name: str) -> Part:
+def _part(versions: Versions, name: str) -> ArtifactPart:
     for part in (*parts(versions), cri_o_part(versions)):
         if part.name == name:
             return part

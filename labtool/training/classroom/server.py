@@ -21,8 +21,8 @@ from tornado.routing import Router
 from tornado.web import Application
 
 from labtool import parallel
-from labtool.clients.kube.json_client import Json
 from labtool.errors import UsageError
+from labtool.model import Json
 from labtool.model.state import lab
 from labtool.provision.providers import Provider
 from labtool.training.classroom import overview, record
@@ -30,7 +30,7 @@ from labtool.training.classroom.record import Classroom, Student
 from labtool.training.ui import server
 from labtool.training.ui.jobs import Jobs
 from labtool.training.ui.security import Guarded, link, path_prefix
-from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.session import Parameters, UiSession
 from labtool.training.ui.site import Site
 
 STATIC = Path(__file__).with_name("static")
@@ -45,7 +45,7 @@ class _Seat:
     """Holds the session and the application that serve a student's current lab."""
 
     student: Student
-    session: Session
+    session: UiSession
     application: Application
 
 
@@ -97,7 +97,7 @@ class ClassServer(Router):
             with suppress(UsageError):  # the lab was just deleted
                 if student.lab not in self._seats:
                     course = Path(self._classroom.course) if self._classroom.course else None
-                    session = Session(
+                    session = UiSession(
                         lab.find(student.lab), self._provider, self._language, self._xterm, course
                     )
                     pages = server.application(session, student.token, self._site, denied=_DENIED)

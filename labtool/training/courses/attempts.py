@@ -17,7 +17,7 @@ from pydantic import TypeAdapter
 from labtool import paths
 from labtool.errors import UsageError
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.training.courses.model import Page, Scenario
 from labtool.training.scenarios.attempts import COURSE_FORMAT
 
@@ -94,7 +94,7 @@ def _scenario_file(lab: str) -> Path:
 
 def _save(attempt: Attempt) -> Attempt:
     stored = {key: value for key, value in asdict(attempt).items() if key != "lab"}
-    operations.record(attempt.lab, Kind.SCENARIO, {"format": COURSE_FORMAT, **stored})
+    operations.record(attempt.lab, OperationKind.SCENARIO, {"format": COURSE_FORMAT, **stored})
     return attempt
 
 
@@ -116,7 +116,7 @@ def update(lab: str, change: Callable[[Attempt], Attempt]) -> Attempt:
 
 def current(lab: str) -> Attempt | None:
     """Return the lab's running course scenario, or None."""
-    operation = operations.find(lab, Kind.SCENARIO)
+    operation = operations.find(lab, OperationKind.SCENARIO)
     if operation is None or operation.data.get("format") != COURSE_FORMAT:
         return None
     known = {field.name for field in fields(Attempt)} & operation.data.keys()

@@ -13,17 +13,17 @@ from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations.saves import catalog as saves
 from labtool.provision.providers import Provider, require_running
 from labtool.training.courses import attempts, baseline, environment, loader, offline, scripts
 from labtool.training.courses.attempts import Attempt
 from labtool.training.courses.model import NODE_NAMES, Page, Scenario
-from labtool.training.courses.scripts import Outcome, Runner, ScriptKind
+from labtool.training.courses.scripts import Runner, ScriptKind, ScriptResult
 from labtool.training.scenarios import progress
 from labtool.training.scenarios.attempts import seconds_since
 
-_CONFLICTS = frozenset({Kind.SCENARIO, Kind.ROTATION})
+_CONFLICTS = frozenset({OperationKind.SCENARIO, OperationKind.ROTATION})
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,7 +152,7 @@ def wait_for_setup(  # noqa: PLR0913 - two are options
     *,
     seconds: float | None = None,
     run_foreground: bool = True,
-) -> list[Outcome]:
+) -> list[ScriptResult]:
     """Run a newly opened page's foreground script, and wait for it and the background script.
 
     After `seconds`, the foreground script is stopped. The background script keeps running, because
@@ -175,7 +175,7 @@ def wait_for_setup(  # noqa: PLR0913 - two are options
     return outcomes
 
 
-def background_outcome(topology: Topology, provider: Provider, page: Page) -> Outcome | None:
+def background_outcome(topology: Topology, provider: Provider, page: Page) -> ScriptResult | None:
     """Return the state of an opened page's background script, or None if it has none."""
     return Runner(topology, provider).outcome(page, "background") if page.background else None
 
@@ -251,7 +251,7 @@ def _record_if_solved(attempt: Attempt, scenario: Scenario) -> Attempt:
 
 def can_reset(lab: str) -> bool:
     """Return whether a course scenario is running, or its reset was interrupted."""
-    load = operations.find(lab, Kind.LOAD)
+    load = operations.find(lab, OperationKind.LOAD)
     return attempts.current(lab) is not None or (load is not None and load.data == baseline.NAME)
 
 
@@ -267,7 +267,7 @@ def reset(lab: str, console: Console) -> Topology:
     interrupted = attempts.current(lab) is None and can_reset(lab)
     save = baseline.NAME if interrupted else attempts.require_started(lab).baseline
     if save not in saves.names(lab):
-        operations.finish(lab, Kind.SCENARIO)
+        operations.finish(lab, OperationKind.SCENARIO)
         raise UsageError(
             f"the scenario has ended, but lab {lab} was not restored: its save {save} is missing",
             next_step=f"load another save (labtool saves list {lab}), or delete and create the lab",

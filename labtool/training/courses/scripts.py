@@ -37,7 +37,7 @@ _ENDS_SHELL = re.compile(r"\b(exit|exec|trap|set\s+-\w*[euo])")
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class ScriptResult:
     """Describes the current state and output of a script.
 
     Attributes:
@@ -121,14 +121,14 @@ class Runner:
         job = shlex.quote(_job(page, kind, seconds, _log(page, kind), status))
         self.shell(f"rm -f {status}; setsid -f bash -c {job} </dev/null >/dev/null 2>&1")
 
-    def outcome(self, page: Page, kind: ScriptKind) -> Outcome:
+    def outcome(self, page: Page, kind: ScriptKind) -> ScriptResult:
         """Return the state of a script that `launch` started."""
         report = _report(_log(page, kind), f"{path(page, kind)}.status")
         return _parse(page, kind, self.shell(report))
 
     def wait(
         self, page: Page, kind: ScriptKind, seconds: float, progress: Callable[[str], None]
-    ) -> Outcome:
+    ) -> ScriptResult:
         """Wait up to `seconds` for a script to end, and pass its last line to `progress`."""
         deadline, pause = time.monotonic() + seconds, 0.1
         while (outcome := self.outcome(page, kind)).state == "running":
@@ -138,7 +138,7 @@ class Runner:
             time.sleep(pause := min(pause * 1.5, 1))
         return outcome
 
-    def verify(self, page: Page, seconds: float) -> Outcome:
+    def verify(self, page: Page, seconds: float) -> ScriptResult:
         """Run a step's verify script to its end, or for `seconds`."""
         # Each run has its own files, because the web UI and the command line can check at once.
         script = f"""
@@ -172,10 +172,10 @@ def _report(log: str, status: str) -> str:
     return f'echo "$(cat {status} 2>/dev/null)"; tail -c {_OUTPUT_BYTES} {log} 2>/dev/null; true'
 
 
-def _parse(page: Page, kind: ScriptKind, report: str) -> Outcome:
+def _parse(page: Page, kind: ScriptKind, report: str) -> ScriptResult:
     status, _, output = report.partition("\n")
     code = int(status) if status.isdecimal() else None
-    return Outcome(
+    return ScriptResult(
         kind=kind,
         file=files.printable(of_page(page)[kind].file),
         state="exited" if code is not None else "timed out" if status else "running",

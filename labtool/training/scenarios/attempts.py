@@ -13,7 +13,7 @@ from typing import Any
 from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.training.scenarios import library
 from labtool.training.scenarios.model import Scenario
 
@@ -57,13 +57,13 @@ class Attempt:
 
     def save(self, lab: str) -> Attempt:
         """Store this attempt as the lab's running scenario, and return it."""
-        operations.record(lab, Kind.SCENARIO, asdict(self))
+        operations.record(lab, OperationKind.SCENARIO, asdict(self))
         return self
 
 
 def current(lab: str) -> Attempt | None:
     """Return the lab's running scenario, or None if there is none or it belongs to a course."""
-    operation = operations.find(lab, Kind.SCENARIO)
+    operation = operations.find(lab, OperationKind.SCENARIO)
     if operation is None or operation.data.get("format") == COURSE_FORMAT:
         return None
     return from_dict(operation.data)

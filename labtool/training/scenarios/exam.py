@@ -23,15 +23,15 @@ from labtool.console import Console
 from labtool.errors import LabBusyError, LabtoolError, UsageError
 from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.provision.providers import Provider, require_running
 from labtool.training.scenarios import attempts, library, play
 from labtool.training.scenarios.aliases import current_id
 from labtool.training.scenarios.attempts import Attempt
 from labtool.training.scenarios.curriculum import WEIGHTS
-from labtool.training.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, State
+from labtool.training.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, CheckState
 from labtool.training.scenarios.model import Scenario
-from labtool.training.scenarios.script_runner import Stage
+from labtool.training.scenarios.script_runner import ScriptRunner
 
 # Two hours for sixteen tasks.
 MINUTES_PER_TASK = 7.5
@@ -41,7 +41,7 @@ _SEED_LIMIT = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
-class Result:
+class TaskGrade:
     """The grade of one task, as stored in exam.json.
 
     Attributes:
@@ -100,7 +100,7 @@ class Exam:
     seed: int
     minutes: float
     tasks: tuple[str, ...]
-    results: tuple[Result, ...] = ()
+    results: tuple[TaskGrade, ...] = ()
     spent: float = 0.0
     given: tuple[int, ...] = ()
     began: float = 0.0
@@ -108,7 +108,7 @@ class Exam:
     flagged: tuple[int, ...] = ()
     parked: dict[int, Parked] = field(default_factory=dict)
 
-    def result(self, number: int) -> Result | None:
+    def result(self, number: int) -> TaskGrade | None:
         """Return the best result of a task so far."""
         task_id = _task_id(self.tasks[number - 1])
         return next((result for result in self.results if _task_id(result.folder) == task_id), None)
@@ -183,7 +183,7 @@ def current(lab: str) -> Exam | None:
     except OSError:
         return None
     results = tuple(
-        Result(**{**entry, "wrong": tuple(entry["wrong"])}) for entry in data["results"]
+        TaskGrade(**{**entry, "wrong": tuple(entry["wrong"])}) for entry in data["results"]
     )
     lists = {key: tuple(data.get(key, ())) for key in ("tasks", "given", "flagged")}
     # Exams from releases with a fixed task order have no number.
@@ -249,10 +249,10 @@ def start(  # noqa: PLR0913 - the options of `exam start`
         clear_interrupted_start(topology, provider, console)
         # not used for security
         seed = random.randrange(_SEED_LIMIT) if seed is None else seed  # noqa: S311
-        # `Stage` tests the lab against a scenario's requirements, which needs no namespace.
-        stage = Stage(topology, provider, "")
+        # `ScriptRunner` tests the lab against a scenario's requirements, which needs no namespace.
+        runner = ScriptRunner(topology, provider, "")
         drawn = draw(
-            [scenario for scenario in scenarios if not stage.unmet_requirements(scenario)],
+            [scenario for scenario in scenarios if not runner.unmet_requirements(scenario)],
             tasks,
             seed,
         )
@@ -418,7 +418,7 @@ def begin_task(topology: Topology, provider: Provider, exam: Exam, console: Cons
     attempt = play.start(topology, provider, exam.task, console)
     check_results = play.check(topology, provider, attempt)
     initially_passing = tuple(
-        n for n, check_result in enumerate(check_results) if check_result.state is State.PASSED
+        n for n, check_result in enumerate(check_results) if check_result.state is CheckState.PASSED
     )
     began = replace(attempt, began=time.time()).save(topology.name).began
     return save(topology.name, replace(exam, given=initially_passing, began=began))
@@ -428,7 +428,7 @@ def _resume(lab: str, exam: Exam, began: float) -> tuple[Exam, Attempt]:
     """Make the current task, which is parked, the lab's running scenario."""
     still_parked = dict(exam.parked)
     task = still_parked.pop(exam.number)
-    with operations.lock(lab, conflicts={Kind.SCENARIO}):
+    with operations.lock(lab, conflicts={OperationKind.SCENARIO}):
         attempt = task.game.save(lab)
     return save(lab, replace(exam, parked=still_parked, given=task.given, began=began)), attempt
 
@@ -455,7 +455,7 @@ def submit(topology: Topology, provider: Provider, exam: Exam, console: Console)
     if attempt := attempts.current(lab):
         parked = {(entry.game.folder, entry.game.namespace) for entry in exam.parked.values()}
         if (attempt.folder, attempt.namespace) in parked:
-            operations.finish(lab, Kind.SCENARIO)
+            operations.finish(lab, OperationKind.SCENARIO)
         # After an interrupted start, the learner may have started an unrelated scenario.
         elif was_open or _task_id(attempt.folder) in map(_task_id, exam.tasks):
             play.reset(topology, provider, attempt, console)
@@ -473,7 +473,7 @@ def _grade_parked(topology: Topology, provider: Provider, exam: Exam, console: C
     return save(topology.name, exam)
 
 
-def _record(exam: Exam, number: int, result: Result, seconds: float) -> Exam:
+def _record(exam: Exam, number: int, result: TaskGrade, seconds: float) -> Exam:
     """Keep a task's best result and add to the time spent on it."""
     best = replace(result, late=exam.left < 0)
     if earlier := exam.result(number):
@@ -485,10 +485,10 @@ def _record(exam: Exam, number: int, result: Result, seconds: float) -> Exam:
     return replace(exam, results=tuple(entry for entry in results.values() if entry))
 
 
-def _grade(topology: Topology, provider: Provider, task: Parked) -> Result:
+def _grade(topology: Topology, provider: Provider, task: Parked) -> TaskGrade:
     require_running(topology, provider, [node.name for node in topology.nodes])
     check_results = play.check(topology, provider, task.game)
-    return Result(
+    return TaskGrade(
         folder=task.game.folder,
         reached=_earned_points(check_results, task.given),
         points=task.game.scenario.points,
@@ -496,7 +496,7 @@ def _grade(topology: Topology, provider: Provider, task: Parked) -> Result:
         wrong=tuple(
             _describe_failure(check_result)
             for check_result in check_results
-            if check_result.state is not State.PASSED
+            if check_result.state is not CheckState.PASSED
         ),
     )
 
@@ -510,7 +510,7 @@ def _earned_points(check_results: Sequence[CheckResult], initially_passing: Sequ
     passing = {
         index: result.check.points
         for index, result in enumerate(check_results)
-        if result.check and result.state is State.PASSED
+        if result.check and result.state is CheckState.PASSED
     }
     return (
         sum(passing.values())
@@ -523,7 +523,7 @@ def _protected_objects_intact(check_results: Sequence[CheckResult]) -> bool:
     """Return whether all protected objects still exist. Recreating one is not a repair."""
     # The result for the protected objects is the one without a `check`.
     return not any(
-        check_result.check is None and check_result.state is State.FAILED
+        check_result.check is None and check_result.state is CheckState.FAILED
         for check_result in check_results
     )
 

@@ -1,7 +1,7 @@
 """Grades the learner's work on a practice scenario by running one of the scenario's checks.
 
 A check is either a shell script (`look` in scenario.yaml) that runs on the nodes that `where`
-selects, or a list of `labtool verify` checks. A `Stage` runs the scripts on the lab's nodes.
+selects, or a list of `labtool verify` checks. A `ScriptRunner` runs the scripts on the lab's nodes.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from enum import StrEnum
 from labtool import verify
 from labtool.console import Console
 from labtool.errors import LabBusyError, PreflightError, ProviderError
-from labtool.training.scenarios.model import Check
-from labtool.training.scenarios.script_runner import TIMED_OUT, Stage
+from labtool.training.scenarios.model import TaskCheck
+from labtool.training.scenarios.script_runner import TIMED_OUT, ScriptRunner
 from labtool.verify.model import VerifyError
 
 CHECK_SECONDS = 30
@@ -27,7 +27,7 @@ EXIT_CANNOT_CHECK = 75
 _VERIFY_LOCK = threading.Lock()
 
 
-class State(StrEnum):
+class CheckState(StrEnum):
     """The outcome of a check. The values appear in JSON output."""
 
     PASSED = "right"
@@ -44,38 +44,39 @@ class CheckResult:
         detail: what was observed instead, or why the check could not run.
     """
 
-    check: Check | None
-    state: State
+    check: TaskCheck | None
+    state: CheckState
     detail: str = ""
 
 
-def run_check(stage: Stage, check: Check) -> CheckResult:
+def run_check(runner: ScriptRunner, check: TaskCheck) -> CheckResult:
     """Run a check without changing the lab."""
     try:
-        return _run_verify(stage, check) if check.verify else _run_script(stage, check)
+        return _run_verify(runner, check) if check.verify else _run_script(runner, check)
     except (ProviderError, VerifyError, LabBusyError, PreflightError) as error:
-        return CheckResult(check, State.UNKNOWN, error.what)
+        return CheckResult(check, CheckState.UNKNOWN, error.what)
 
 
-def _run_script(stage: Stage, check: Check) -> CheckResult:
-    for node in stage.nodes(check.where):
-        result = stage.run(node, check.look, CHECK_SECONDS)
+def _run_script(runner: ScriptRunner, check: TaskCheck) -> CheckResult:
+    for node in runner.nodes(check.where):
+        result = runner.run(node, check.look, CHECK_SECONDS)
         if result.code == 0:
             continue
         lines = (result.output + result.error).strip().splitlines()
         message = lines[-1] if lines else ""
         if result.code in TIMED_OUT:
-            # `patience` is the lab's timeout multiplier.
-            message = f"timed out after {CHECK_SECONDS * stage.topology.patience} s"
-        state = State.UNKNOWN if result.code == EXIT_CANNOT_CHECK else State.FAILED
+            message = f"timed out after {CHECK_SECONDS * runner.topology.patience} s"
+        state = CheckState.UNKNOWN if result.code == EXIT_CANNOT_CHECK else CheckState.FAILED
         return CheckResult(check, state, f"{node.name}: {message}")
-    return CheckResult(check, State.PASSED)
+    return CheckResult(check, CheckState.PASSED)
 
 
-def _run_verify(stage: Stage, check: Check) -> CheckResult:
+def _run_verify(runner: ScriptRunner, check: TaskCheck) -> CheckResult:
     with _VERIFY_LOCK:
-        report = verify.run(stage.topology, check.verify, Console(quiet=True))
+        report = verify.run(runner.topology, check.verify, Console(quiet=True))
     failed = [result.failure.what for result in report.results if result.failure]
     return (
-        CheckResult(check, State.FAILED, failed[0]) if failed else CheckResult(check, State.PASSED)
+        CheckResult(check, CheckState.FAILED, failed[0])
+        if failed
+        else CheckResult(check, CheckState.PASSED)
     )

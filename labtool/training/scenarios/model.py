@@ -60,7 +60,7 @@ class LocalizedText(Strict):
         return (self.ru if language == "ru" else "").strip() or self.en
 
 
-class Step(Strict):
+class ScriptStep(Strict):
     """A script and the nodes to run it on. It may use the functions in scenarios/words.sh."""
 
     where: str = Field(description="node names, or masters, workers, balancers, nodes")
@@ -77,7 +77,7 @@ class Cleanup(Strict):
     )
 
 
-class Fault(Step, Cleanup):
+class Fault(ScriptStep, Cleanup):
     """A step that breaks something, together with its cleanup."""
 
 
@@ -88,7 +88,7 @@ class Symptom(Strict):
     shows: Line = Field(description="script that succeeds once the symptom is visible")
 
 
-class Check(Strict):
+class TaskCheck(Strict):
     """A condition that must be true when the task is solved."""
 
     points: int = Field(1, ge=1)
@@ -99,7 +99,7 @@ class Check(Strict):
     advice: LocalizedText = Field(description="what to inspect if the check fails")
 
     @model_validator(mode="after")
-    def _validate_method(self) -> Check:
+    def _validate_method(self) -> TaskCheck:
         if bool(self.look) == bool(self.verify):
             raise ValueError("a check requires either `look` or `verify`")
         if self.look and not self.where:
@@ -111,7 +111,7 @@ class Solution(Strict):
     """One way to solve the task, as a sequence of steps."""
 
     name: LocalizedText
-    steps: tuple[Step, ...] = Field(min_length=1)
+    steps: tuple[ScriptStep, ...] = Field(min_length=1)
 
 
 class Mistake(Solution):
@@ -141,13 +141,15 @@ class Scenario(Strict):
     isolated: bool = Field(default=False, description="can stay set up during other exam tasks")
     minutes: int = Field(ge=1, le=60)
     begin: str = Field(description="node on which the learner starts")
-    requires: tuple[Step, ...] = Field((), description="preconditions, tested before any change")
-    prepare: tuple[Step, ...] = Field((), description="steps that create the initial state")
+    requires: tuple[ScriptStep, ...] = Field(
+        (), description="preconditions, tested before any change"
+    )
+    prepare: tuple[ScriptStep, ...] = Field((), description="steps that create the initial state")
     keeps: tuple[str, ...] = Field((), description="objects that must not be deleted")
     faults: tuple[Fault, ...] = ()
     symptom: Symptom | None = None
     cleanup: tuple[Cleanup, ...] = ()
-    checks: tuple[Check, ...] = Field(min_length=1)
+    checks: tuple[TaskCheck, ...] = Field(min_length=1)
     hints: tuple[LocalizedText, ...] = Field(min_length=1)
     solutions: tuple[Solution, ...] = Field(min_length=2)
     mistakes: tuple[Mistake, ...] = ()

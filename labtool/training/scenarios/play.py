@@ -1,7 +1,7 @@
 """Implements `labtool scenario start`, `check` and `reset` for practice scenarios.
 
 `start` prepares the lab and injects the scenario's faults, `check` grades the learner's work, and
-`reset` reverts everything. Scripts run on the nodes through a `Stage`, and can use the shell
+`reset` reverts everything. Scripts run on the nodes through a `ScriptRunner`, and can use the shell
 helpers in scenarios/words.sh, such as `kc` (kubectl). An `Attempt` is the stored state of the run.
 """
 
@@ -19,14 +19,14 @@ from labtool.errors import LabtoolError, UsageError
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations.upgrade import packages
 from labtool.provision.providers import Provider, require_running
 from labtool.training.scenarios import attempts, grading, library, progress
 from labtool.training.scenarios.attempts import Attempt
-from labtool.training.scenarios.grading import CHECK_SECONDS, CheckResult, State
-from labtool.training.scenarios.model import FILE, NAMESPACE, Check, Cleanup, Scenario, Symptom
-from labtool.training.scenarios.script_runner import Stage
+from labtool.training.scenarios.grading import CHECK_SECONDS, CheckResult, CheckState
+from labtool.training.scenarios.model import FILE, NAMESPACE, Cleanup, Scenario, Symptom, TaskCheck
+from labtool.training.scenarios.script_runner import ScriptRunner
 from labtool.wait import poll
 
 # The symptom must be seen this many times in a row; a transient one would not match the title.
@@ -56,51 +56,51 @@ def start(topology: Topology, provider: Provider, scenario: Scenario, console: C
         LabtoolError: the setup failed and was reverted.
     """
     # During a CA rotation, reset would later restore files from a CA that is no longer trusted.
-    with operations.lock(topology.name, conflicts={Kind.SCENARIO, Kind.ROTATION}):
+    with operations.lock(topology.name, conflicts={OperationKind.SCENARIO, OperationKind.ROTATION}):
         require_running(topology, provider, [node.name for node in topology.nodes])
-        stage = Stage(topology, provider, "")
-        if unmet := stage.unmet_requirements(scenario):
+        runner = ScriptRunner(topology, provider, "")
+        if unmet := runner.unmet_requirements(scenario):
             raise UsageError(
                 f"{scenario.id} requires a lab like {scenario.lab}: {topology.name} has {unmet}",
-                next_step=stage.remedy(scenario),
+                next_step=runner.remedy(scenario),
             )
         with console.step("Find a free namespace"):
-            stage = replace(stage, namespace=_free_namespace(stage))
-        _check_preconditions(stage, scenario)
-        if scenario.previous_version and stage.previous:
-            packages.add(topology, provider, console, stage.previous)
+            runner = replace(runner, namespace=_free_namespace(runner))
+        _check_preconditions(runner, scenario)
+        if scenario.previous_version and runner.previous:
+            packages.add(topology, provider, console, runner.previous)
         library.copy_to_lab(topology.name, scenario.directory)
-        attempt = Attempt(str(scenario.directory), stage.namespace).save(topology.name)
+        attempt = Attempt(str(scenario.directory), runner.namespace).save(topology.name)
         try:
             with console.step("Prepare the lab"):
-                attempt = _prepare(stage, scenario, attempt).save(topology.name)
+                attempt = _prepare(runner, scenario, attempt).save(topology.name)
             if scenario.symptom:
                 with console.step("Wait for the symptom") as step:
                     for fault in scenario.faults:
-                        stage.run_step(fault)
-                    _wait_for_symptom(stage, scenario, scenario.symptom, step)
+                        runner.run_step(fault)
+                    _wait_for_symptom(runner, scenario, scenario.symptom, step)
         except BaseException:
             console.info("   Setup failed; reverting changes")
-            _undo(stage, scenario, attempt)
-            operations.finish(topology.name, Kind.SCENARIO)
+            _undo(runner, scenario, attempt)
+            operations.finish(topology.name, OperationKind.SCENARIO)
             raise
         return replace(attempt, began=time.time()).save(topology.name)
 
 
-def _check_preconditions(stage: Stage, scenario: Scenario) -> None:
+def _check_preconditions(runner: ScriptRunner, scenario: Scenario) -> None:
     """Stop before any change if the setup or the cleanup would destroy the user's work."""
     scripts = [("nodes", "expect_unused_node")] if scenario.blank else []
     for where, script in scripts + [(step.where, step.do) for step in scenario.requires]:
-        for node in stage.nodes(where):
-            if (result := stage.run(node, script, CHECK_SECONDS)).code:
+        for node in runner.nodes(where):
+            if (result := runner.run(node, script, CHECK_SECONDS)).code:
                 raise UsageError(
-                    f"cannot start {scenario.id} on lab {stage.topology.name}",
+                    f"cannot start {scenario.id} on lab {runner.topology.name}",
                     cause=f"{node.name}: {(result.output + result.error).strip()}",
                     next_step=f"labtool create {scenario.lab} --name practice",
                 )
 
 
-def _free_namespace(stage: Stage) -> str:
+def _free_namespace(runner: ScriptRunner) -> str:
     """Return the first name that is neither a namespace nor a directory in /srv.
 
     Waits for the previous scenario's namespace, which disappears a few seconds after its reset, and
@@ -114,15 +114,15 @@ def _free_namespace(stage: Stage) -> str:
         f'soon {NAMESPACE_DELETION_SECONDS} "{none_terminating}" >/dev/null || true\n'
         "kc get namespaces -o name"
     )
-    result = stage.run(stage.topology.masters[0], "true" if stage.topology.blank else script)
+    result = runner.run(runner.topology.masters[0], "true" if runner.topology.blank else script)
     if result.code:
-        name = stage.topology.name
+        name = runner.topology.name
         raise LabtoolError(
             f"the API server of lab {name} is not responding", cause=result.output.strip()[-400:],
             next_step=f"labtool status {name}",
         )  # fmt: skip
     srv_listings = parallel.each(
-        lambda node: stage.run(node, "ls /srv 2>/dev/null || true").output, stage.nodes("nodes")
+        lambda node: runner.run(node, "ls /srv 2>/dev/null || true").output, runner.nodes("nodes")
     )
     taken = {line.removeprefix("namespace/") for line in result.output.split()}
     taken |= {name for listing in srv_listings for name in listing.split()}
@@ -130,16 +130,16 @@ def _free_namespace(stage: Stage) -> str:
     return next(name for name in names if name not in taken)
 
 
-def _prepare(stage: Stage, scenario: Scenario, attempt: Attempt) -> Attempt:
+def _prepare(runner: ScriptRunner, scenario: Scenario, attempt: Attempt) -> Attempt:
     """Create the initial state, and record what reset must restore."""
     if scenario.has_namespace:
-        stage.run_checked(stage.topology.masters[0], 'kc create namespace "$NS"')
+        runner.run_checked(runner.topology.masters[0], 'kc create namespace "$NS"')
     if scenario.kind == "build":
-        stage.run_checked(stage.nodes(scenario.begin)[0], 'mkdir -p "/srv/$NS"')
+        runner.run_checked(runner.nodes(scenario.begin)[0], 'mkdir -p "/srv/$NS"')
     for step in scenario.prepare:
-        stage.run_step(step)
+        runner.run_step(step)
     backups = tuple(
-        {node.name: stage.pack(node, fault.files) for node in stage.nodes(fault.where)}
+        {node.name: runner.pack(node, fault.files) for node in runner.nodes(fault.where)}
         if fault.files
         else {}
         for fault in scenario.reverted
@@ -152,26 +152,30 @@ def _prepare(stage: Stage, scenario: Scenario, attempt: Attempt) -> Attempt:
     if scenario.blank:  # reset deletes the cluster
         cluster_checks = []
     passing = tuple(
-        n for n, item in cluster_checks if grading.run_check(stage, item).state is State.PASSED
+        n
+        for n, item in cluster_checks
+        if grading.run_check(runner, item).state is CheckState.PASSED
     )
-    return replace(attempt, kept=backups, held=passing, uids=_uids(stage, scenario.keeps))
+    return replace(attempt, kept=backups, held=passing, uids=_uids(runner, scenario.keeps))
 
 
-def _uids(stage: Stage, keeps: Sequence[str]) -> dict[str, str]:
+def _uids(runner: ScriptRunner, keeps: Sequence[str]) -> dict[str, str]:
     """Return the UID of each object, or an empty string if it does not exist."""
     if not keeps:
         return {}
     get_uid = "kc -n \"$NS\" get $one -o 'jsonpath={.metadata.uid}'"
     script = f'any_api\nfor one in {" ".join(keeps)}; do echo "$one $({get_uid})"; done'
-    result = stage.run(stage.topology.masters[0], script, CHECK_SECONDS)
+    result = runner.run(runner.topology.masters[0], script, CHECK_SECONDS)
     if result.code:
         raise LabtoolError("failed to read the scenario's objects", cause=result.output.strip())
     rows = [row.partition(" ") for row in result.output.splitlines()]
     return {name: uid for name, _, uid in rows if name in keeps}
 
 
-def _wait_for_symptom(stage: Stage, scenario: Scenario, symptom: Symptom, step: Step) -> None:
-    node, *others = stage.nodes(symptom.where)
+def _wait_for_symptom(
+    runner: ScriptRunner, scenario: Scenario, symptom: Symptom, step: Step
+) -> None:
+    node, *others = runner.nodes(symptom.where)
     if others:
         raise UsageError(
             f"the symptom of {scenario.id} must be checked on one node, but `where` selects "
@@ -179,8 +183,8 @@ def _wait_for_symptom(stage: Stage, scenario: Scenario, symptom: Symptom, step: 
             next_step=f"edit {scenario.directory / FILE}",
         )
     seen, output = 0, ""
-    for _ in poll(SYMPTOM_SECONDS * stage.topology.patience, every=1):
-        result = stage.run(node, symptom.shows, CHECK_SECONDS)
+    for _ in poll(SYMPTOM_SECONDS * runner.topology.patience, every=1):
+        result = runner.run(node, symptom.shows, CHECK_SECONDS)
         seen, output = (seen + 1 if result.code == 0 else 0), result.output
         step.update(f"seen {seen} of {REQUIRED_SIGHTINGS} times")
         if seen == REQUIRED_SIGHTINGS:
@@ -196,16 +200,16 @@ def _wait_for_symptom(stage: Stage, scenario: Scenario, symptom: Symptom, step: 
 
 def check(topology: Topology, provider: Provider, attempt: Attempt) -> list[CheckResult]:
     """Run the scenario's checks without changing the lab, and record a first success."""
-    stage, scenario = Stage(topology, provider, attempt.namespace), attempt.scenario
+    runner, scenario = ScriptRunner(topology, provider, attempt.namespace), attempt.scenario
     jobs: list[Callable[[], CheckResult]] = [
-        lambda item=item: grading.run_check(stage, item)  # type: ignore[misc]
+        lambda item=item: grading.run_check(runner, item)  # type: ignore[misc]
         for item in scenario.checks
     ]
     if attempt.uids:
-        jobs.append(lambda: _check_protected_objects(stage, attempt.uids))
+        jobs.append(lambda: _check_protected_objects(runner, attempt.uids))
     results = parallel.each(lambda job: job(), jobs)
     if (
-        all(result.state is State.PASSED for result in results)
+        all(result.state is CheckState.PASSED for result in results)
         and not attempt.solved
         and attempt.began
     ):
@@ -216,17 +220,17 @@ def check(topology: Topology, provider: Provider, attempt: Attempt) -> list[Chec
     return results
 
 
-def _check_protected_objects(stage: Stage, uids: dict[str, str]) -> CheckResult:
+def _check_protected_objects(runner: ScriptRunner, uids: dict[str, str]) -> CheckResult:
     """Check that no protected object was deleted or recreated."""
     try:
-        current = _uids(stage, tuple(uids))
+        current = _uids(runner, tuple(uids))
     except LabtoolError as error:
-        return CheckResult(None, State.UNKNOWN, error.cause or error.what)
+        return CheckResult(None, CheckState.UNKNOWN, error.cause or error.what)
     replaced = [name for name, uid in uids.items() if current.get(name) != uid]
     return (
-        CheckResult(None, State.FAILED, ", ".join(replaced))
+        CheckResult(None, CheckState.FAILED, ", ".join(replaced))
         if replaced
-        else CheckResult(None, State.PASSED)
+        else CheckResult(None, CheckState.PASSED)
     )
 
 
@@ -244,11 +248,11 @@ def reset(topology: Topology, provider: Provider, attempt: Attempt, console: Con
     """
     started = time.monotonic()
     with operations.lock(topology.name):
-        stage, scenario = Stage(topology, provider, attempt.namespace), attempt.scenario
+        runner, scenario = ScriptRunner(topology, provider, attempt.namespace), attempt.scenario
         with _suggest_repair(topology, provider), console.step("Reset the scenario") as step:
-            _undo(stage, scenario, attempt)
-            _wait_for_recovery(stage, _baseline_checks(stage, scenario, attempt), step)
-        operations.finish(topology.name, Kind.SCENARIO)
+            _undo(runner, scenario, attempt)
+            _wait_for_recovery(runner, _baseline_checks(runner, scenario, attempt), step)
+        operations.finish(topology.name, OperationKind.SCENARIO)
     return time.monotonic() - started
 
 
@@ -266,7 +270,7 @@ def _suggest_repair(topology: Topology, provider: Provider) -> Iterator[None]:
         raise
 
 
-def _undo(stage: Stage, scenario: Scenario, attempt: Attempt) -> None:
+def _undo(runner: ScriptRunner, scenario: Scenario, attempt: Attempt) -> None:
     """Revert the faults in reverse order, then delete what was created for the scenario."""
     for number in reversed(range(len(scenario.reverted))):
         # There is no backup if the setup failed, or if the author has since added a fault.
@@ -274,37 +278,37 @@ def _undo(stage: Stage, scenario: Scenario, attempt: Attempt) -> None:
         fault = scenario.reverted[number]
 
         def revert(node: Node, fault: Cleanup = fault, backup: dict[str, str] = backup) -> None:
-            changed = node.name in backup and stage.unpack(node, backup[node.name])
+            changed = node.name in backup and runner.unpack(node, backup[node.name])
             if fault.undo:
-                stage.run_checked(node, f"CHANGED={int(changed)}\n{fault.undo}")
+                runner.run_checked(node, f"CHANGED={int(changed)}\n{fault.undo}")
 
-        parallel.each(revert, stage.existing_nodes(fault.where))
+        parallel.each(revert, runner.existing_nodes(fault.where))
     if scenario.blank:
         parallel.each(
-            lambda node: stage.run_checked(node, "reset_node"), stage.existing_nodes("nodes")
+            lambda node: runner.run_checked(node, "reset_node"), runner.existing_nodes("nodes")
         )
     if scenario.kind == "build":
-        for node in stage.existing_nodes(scenario.begin):
-            stage.run_checked(node, 'rm -rf "/srv/${NS:?}"')
+        for node in runner.existing_nodes(scenario.begin):
+            runner.run_checked(node, 'rm -rf "/srv/${NS:?}"')
     if scenario.has_namespace:
-        stage.run_checked(stage.topology.masters[0], _DELETE_NAMESPACE)
+        runner.run_checked(runner.topology.masters[0], _DELETE_NAMESPACE)
 
 
-def _baseline_checks(stage: Stage, scenario: Scenario, attempt: Attempt) -> list[Check]:
+def _baseline_checks(runner: ScriptRunner, scenario: Scenario, attempt: Attempt) -> list[TaskCheck]:
     """Return the checks that passed initially, except for removed checks and nodes."""
     passing = [item for number, item in enumerate(scenario.checks) if number in attempt.held]
-    return [item for item in passing if item.verify or stage.existing_nodes(item.where)]
+    return [item for item in passing if item.verify or runner.existing_nodes(item.where)]
 
 
-def _wait_for_recovery(stage: Stage, checks: Sequence[Check], step: Step) -> None:
+def _wait_for_recovery(runner: ScriptRunner, checks: Sequence[TaskCheck], step: Step) -> None:
     """Wait until the checks that passed before the faults were injected pass again."""
     pending = list(checks)
     detail = ""
-    for _ in poll(RESET_SECONDS * stage.topology.patience, every=1):
+    for _ in poll(RESET_SECONDS * runner.topology.patience, every=1):
         failing = [
             outcome
             for item in pending
-            if (outcome := grading.run_check(stage, item)).state is not State.PASSED
+            if (outcome := grading.run_check(runner, item)).state is not CheckState.PASSED
         ]
         pending = [result.check for result in failing if result.check]
         if checks:

@@ -9,12 +9,12 @@ from typing import Any
 from rich.text import Text
 
 from labtool.training.scenarios import pages
-from labtool.training.scenarios.exam import PASSING_PERCENT, Exam, Result
+from labtool.training.scenarios.exam import PASSING_PERCENT, Exam, TaskGrade
 
 
-def by_domain(exam: Exam) -> dict[str, list[Result]]:
+def by_domain(exam: Exam) -> dict[str, list[TaskGrade]]:
     """Group the exam's results by CKA domain."""
-    grouped: dict[str, list[Result]] = {}
+    grouped: dict[str, list[TaskGrade]] = {}
     for result in exam.results:
         grouped.setdefault(result.scenario.domain, []).append(result)
     return grouped

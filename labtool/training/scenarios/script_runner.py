@@ -1,8 +1,8 @@
 """Runs a practice scenario's shell scripts on a lab's nodes.
 
-`Stage` also tests whether the lab meets the scenario's requirements, and backs up the files that
-the scenario changes. Scripts can use the helper functions in scenarios/words.sh. Their timeouts are
-scaled by `topology.patience`, the lab's timeout multiplier.
+`ScriptRunner` also tests whether the lab meets the scenario's requirements, and backs up the files
+that the scenario changes. Scripts can use the helper functions in scenarios/words.sh. Their
+timeouts are scaled by `topology.patience`, the lab's timeout multiplier.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from labtool.model.spec.topology_name import parse_topology
 from labtool.model.spec.versions import RELEASES, Versions, minor
 from labtool.process import ExecResult
 from labtool.provision.providers import Provider, files
-from labtool.training.scenarios.model import Scenario, Step, Trait
+from labtool.training.scenarios.model import Scenario, ScriptStep, Trait
 from labtool.verify.resources.objects import agnhost
 
 STEP_SECONDS = 600  # long enough for `kubeadm upgrade apply`
@@ -76,7 +76,7 @@ def _words(value: object) -> Iterator[str]:
 
 
 @dataclass(frozen=True, slots=True)
-class Stage:
+class ScriptRunner:
     """The lab on which a scenario runs.
 
     Attributes:
@@ -195,7 +195,7 @@ class Stage:
         limit = seconds * self.topology.patience
         return ["timeout", "-k", "2", f"{limit:.0f}", "bash", "-c", script]
 
-    def run_step(self, step: Step) -> None:
+    def run_step(self, step: ScriptStep) -> None:
         """Run a step on all its nodes in parallel.
 
         Raises:

@@ -16,9 +16,9 @@ from labtool.model.plan.topology import Topology
 from labtool.provision.providers import Provider
 from labtool.training.scenarios import play
 from labtool.training.scenarios.attempts import Attempt
-from labtool.training.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, State
+from labtool.training.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, CheckState
 from labtool.training.scenarios.model import Mistake, Scenario, Solution
-from labtool.training.scenarios.script_runner import Stage
+from labtool.training.scenarios.script_runner import ScriptRunner
 from labtool.wait import poll
 
 # How long a solution may take to have an effect after its last step.
@@ -26,7 +26,7 @@ SETTLE_SECONDS = 90
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class SelftestResult:
     """The result of testing one solution or mistake.
 
     Attributes:
@@ -46,7 +46,7 @@ class Outcome:
 
 def run_all(
     topology: Topology, provider: Provider, scenario: Scenario, console: Console
-) -> Iterator[Outcome]:
+) -> Iterator[SelftestResult]:
     """Run a scenario once per solution and mistake. The initial state must never pass."""
     for solution in (*scenario.solutions, *scenario.mistakes):
         fails = set(solution.fails) if isinstance(solution, Mistake) else set()
@@ -65,7 +65,7 @@ def run_all(
         finally:
             reset_seconds = play.reset(topology, provider, attempt, console)
         seconds = (round(start_seconds, 1), round(reset_seconds, 1))
-        yield Outcome(solution.name.en, problem, seconds, bool(fails), messages)
+        yield SelftestResult(solution.name.en, problem, seconds, bool(fails), messages)
 
 
 def solve(
@@ -76,18 +76,17 @@ def solve(
     console: Console,
 ) -> None:
     """Run all steps of a solution."""
-    # A `Stage` runs the scenario's scripts on the lab's nodes.
-    stage = Stage(topology, provider, attempt.namespace)
+    runner = ScriptRunner(topology, provider, attempt.namespace)
     for number, step in enumerate(solution.steps, start=1):
         with console.step(f"Step {number} of {len(solution.steps)}, on {step.where}"):
-            stage.run_step(step)
+            runner.run_step(step)
 
 
 def _initial_state_problem(results: list[CheckResult]) -> str:
     """Describe a problem in the initial state: a check cannot run, or all checks pass."""
-    if inconclusive := [result for result in results if result.state is State.UNKNOWN]:
+    if inconclusive := [result for result in results if result.state is CheckState.UNKNOWN]:
         return f"a check cannot run in the initial state: {inconclusive[0].detail}"
-    if all(result.state is State.PASSED for result in results):
+    if all(result.state is CheckState.PASSED for result in results):
         return "all checks pass in the initial state"
     return ""
 
@@ -101,12 +100,11 @@ def _wait_for_results(
         The discrepancy on timeout, and otherwise the messages of the failing checks.
     """
     streak, problem = 0, ""
-    # `patience` is the lab's timeout multiplier.
     for _ in poll(SETTLE_SECONDS * topology.patience, every=2):
         streak += 1
         results = play.check(topology, provider, attempt)
         for number, result in enumerate(results, start=1):
-            if result.state is not (State.FAILED if number in fails else State.PASSED):
+            if result.state is not (CheckState.FAILED if number in fails else CheckState.PASSED):
                 claim = result.check.claim.en if result.check else PROTECTED_OBJECTS_CLAIM
                 expected = "fail" if number in fails else "pass"
                 streak = 0

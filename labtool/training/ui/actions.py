@@ -8,23 +8,23 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from labtool.clients.kube.json_client import Json
 from labtool.etcd.drill import faults
 from labtool.etcd.drill.faults import vm_faults
+from labtool.model import Json
 from labtool.training.scenarios import aliases, library
 from labtool.training.ui import courses
-from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.session import Parameters, UiSession
 from labtool.verify import check_registry
 
 _TASK_NUMBERS = tuple(map(str, range(1, 100)))
 
 
-def report_options(session: Session, _: Parameters) -> Json:
+def report_options(session: UiSession, _: Parameters) -> Json:
     """Return the check areas and drill faults that the Reports view offers."""
     return {"areas": _areas(session), "faults": _faults(session)}
 
 
-def _faults(session: Session) -> dict[str, str]:
+def _faults(session: UiSession) -> dict[str, str]:
     """Return the title of each `etcd drill` fault that applies to the lab, by ID."""
     members = len(session.topology.etcd_members)
     # No fault is requested by name (`()`), and the members are not grouped into sites (`None`).
@@ -39,20 +39,20 @@ def _faults(session: Session) -> dict[str, str]:
     return {fault.id: fault.title for fault in applicable}
 
 
-def _areas(session: Session) -> list[str]:
+def _areas(session: UiSession) -> list[str]:
     """Return the first words of the names of the lab's `verify` checks, such as `etcd`."""
     rows = check_registry.rows(session.topology)
     return sorted({row.check.name.partition("-")[0] for row in rows})
 
 
-def _trace_arguments(session: Session, parameters: Parameters) -> list[str]:
+def _trace_arguments(session: UiSession, parameters: Parameters) -> list[str]:
     sources = {"pod": [], "deployment": ["--deployment"], "manifest": ["--file=-"]}
     source = sources[parameters.choice("action", sources)]
     namespace = f"--namespace={parameters['namespace']}"
     return ["trace", session.topology.name, *source, namespace, "--json"]
 
 
-def _report_arguments(session: Session, parameters: Parameters) -> list[str]:
+def _report_arguments(session: UiSession, parameters: Parameters) -> list[str]:
     lab = session.topology.name
     if parameters.choice("action", ("verify", "drill")) == "drill":
         fault = parameters.choice("fault", _faults(session))
@@ -65,7 +65,7 @@ def _scenario_id(parameters: Parameters) -> str:
     return parameters.choice("scenario", {*library.directories(), *aliases.RENAMED})
 
 
-def _practice_arguments(session: Session, parameters: Parameters) -> list[str]:
+def _practice_arguments(session: UiSession, parameters: Parameters) -> list[str]:
     lab, language = session.topology.name, f"--lang={parameters.language}"
     commands: dict[str, Callable[[], list[str]]] = {
         "start": lambda: ["scenario", "start", lab, _scenario_id(parameters)],
@@ -92,7 +92,7 @@ COMMANDS = {
 }
 
 
-def start(view: str, session: Session, parameters: Parameters) -> Json:
+def start(view: str, session: UiSession, parameters: Parameters) -> Json:
     """Start the command that the page asks for."""
     arguments = COMMANDS[view](session, parameters)
     return session.jobs.start(
@@ -100,13 +100,13 @@ def start(view: str, session: Session, parameters: Parameters) -> Json:
     ).as_dict()
 
 
-def status(view: str, session: Session, _: Parameters) -> Json:
+def status(view: str, session: UiSession, _: Parameters) -> Json:
     """Return the view's latest job, or an empty object if there is none."""
     job = session.jobs.latest.get(view)
     return job.as_dict() if job else {}
 
 
-def cancel(view: str, session: Session, _: Parameters) -> Json:
+def cancel(view: str, session: UiSession, _: Parameters) -> Json:
     """Interrupt the view's job."""
     if job := session.jobs.latest.get(view):
         job.cancel()

@@ -11,32 +11,32 @@ from dataclasses import asdict
 from functools import partial
 
 from labtool import parallel
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis import logs
 from labtool.diagnosis.diagram import explain
 from labtool.diagnosis.diagram.diagram_svg import as_svg
 from labtool.errors import ProviderError, UsageError
+from labtool.model import Json
 from labtool.model.plan.components import RunsAs
 from labtool.model.state import operations
 from labtool.provision.providers import guest_faults
 from labtool.provision.providers.docker import DockerProvider
 from labtool.provision.providers.guest_faults import GuestFault
 from labtool.training.ui import dashboard
-from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.session import Parameters, UiSession
 
 
-def snapshot(session: Session, parameters: Parameters) -> Json:
+def snapshot(session: UiSession, parameters: Parameters) -> Json:
     """Wait for the next snapshot and its diagram. Return an empty object if nothing changes."""
     version, latest = session.live.newer_than(parameters["after"])
     return {"version": version, "svg": as_svg(latest), **latest.as_dict()} if latest else {}
 
 
-def diagnosis(session: Session, _: Parameters, *, force: bool = False) -> Json:
+def diagnosis(session: UiSession, _: Parameters, *, force: bool = False) -> Json:
     """Return the latest diagnosis, and start the next one if it is due or `force` is set."""
     return session.diagnoser.poll(session.live.snapshot, force=force)
 
 
-def explanation(session: Session, parameters: Parameters) -> Json:
+def explanation(session: UiSession, parameters: Parameters) -> Json:
     """Return what `labtool explain` prints, except for what the page has in its snapshot."""
     topology = session.topology
     component = explain.find_component(parameters["component"], topology)
@@ -46,7 +46,7 @@ def explanation(session: Session, parameters: Parameters) -> Json:
     return asdict(explain.explain(component, parameters.language, certificates=tuple(certificates)))
 
 
-def manifest(session: Session, parameters: Parameters) -> Json:
+def manifest(session: UiSession, parameters: Parameters) -> Json:
     """Return a component's file on its node, or its workload in the API."""
     component = explain.find_component(parameters["component"], session.topology)
     if component.runs_as in {RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT}:
@@ -56,7 +56,7 @@ def manifest(session: Session, parameters: Parameters) -> Json:
     return _output(session, parameters["node"], ["head", "-c", "1M", component.where])
 
 
-def log(session: Session, parameters: Parameters) -> Json:
+def log(session: UiSession, parameters: Parameters) -> Json:
     """Return what `labtool logs` prints."""
     topology = session.topology
     node = topology.node(parameters["node"])
@@ -66,7 +66,7 @@ def log(session: Session, parameters: Parameters) -> Json:
     return _output(session, node.name, command)
 
 
-def _output(session: Session, node: str, command: list[str]) -> Json:
+def _output(session: UiSession, node: str, command: list[str]) -> Json:
     topology = session.topology
     result = session.provider.execute(topology, topology.node(node), command)
     if result.code:
@@ -74,7 +74,7 @@ def _output(session: Session, node: str, command: list[str]) -> Json:
     return {"text": result.output}
 
 
-def faults(session: Session, _: Parameters) -> Json:
+def faults(session: UiSession, _: Parameters) -> Json:
     """Return the hardware faults that each VM can have and has now, by node name."""
     topology = session.topology
     active = parallel.each(guest_faults.active, topology.vm_nodes)
@@ -84,7 +84,7 @@ def faults(session: Session, _: Parameters) -> Json:
     }
 
 
-def power(session: Session, parameters: Parameters) -> Json:
+def power(session: UiSession, parameters: Parameters) -> Json:
     """Inject a fault into a node, or restore the node."""
     topology, provider = session.topology, session.provider
     node = topology.node(parameters["node"])

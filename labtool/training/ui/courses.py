@@ -16,8 +16,8 @@ from pathlib import Path, PurePosixPath
 
 from tornado.web import HTTPError
 
-from labtool.clients.kube.json_client import Json
 from labtool.errors import UsageError
+from labtool.model import Json
 from labtool.training.courses import (
     attempts,
     catalog,
@@ -31,7 +31,7 @@ from labtool.training.courses import (
 from labtool.training.courses.model import CourseError, Page, Scenario
 from labtool.training.ui import document
 from labtool.training.ui.security import Guarded
-from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.session import Parameters, UiSession
 
 _MAX_IMAGE_BYTES = 16 << 20
 _IMAGE_TYPES = {
@@ -45,12 +45,12 @@ _IMAGE_TYPES = {
 }
 
 
-def _course(session: Session) -> catalog.Course | None:
+def _course(session: UiSession) -> catalog.Course | None:
     directory = session.course
     return catalog.load(directory) if directory else None
 
 
-def listing(session: Session, _: Parameters) -> Json:
+def listing(session: UiSession, _: Parameters) -> Json:
     """List the course's scenarios, including those that cannot be loaded."""
     if (course := _course(session)) is None:
         return {"name": "", "entries": []}
@@ -69,13 +69,13 @@ def listing(session: Session, _: Parameters) -> Json:
     return {"name": course.directory.name, "entries": entries}
 
 
-def _selected(session: Session, parameters: Parameters) -> Scenario:
+def _selected(session: UiSession, parameters: Parameters) -> Scenario:
     course = _course(session)
     scenarios = {e.path: e.scenario for e in (course.entries if course else ()) if e.scenario}
     return scenarios[parameters.choice("entry", scenarios)]
 
 
-def needs(session: Session, parameters: Parameters) -> Json:
+def needs(session: UiSession, parameters: Parameters) -> Json:
     """Return what the user sees before agreeing to run a scenario's scripts."""
     scenario, topology = _selected(session, parameters), session.topology
     play.require_startable(topology, session.provider, scenario)
@@ -89,7 +89,7 @@ def needs(session: Session, parameters: Parameters) -> Json:
     }
 
 
-def start_arguments(session: Session, parameters: Parameters) -> list[str]:
+def start_arguments(session: UiSession, parameters: Parameters) -> list[str]:
     """Return the command that sets a scenario up. The page opens its first page afterwards."""
     parameters.choice("consent", ("yes",))
     blocked = parameters.choice("offline", ("true", "false")) == "true"
@@ -98,7 +98,7 @@ def start_arguments(session: Session, parameters: Parameters) -> list[str]:
     return ["scenario", "start", session.topology.name, directory, *options]
 
 
-def running(session: Session) -> Json | None:
+def running(session: UiSession) -> Json | None:
     """Return the progress in the running scenario, whether started here or on the command line."""
     if (attempt := attempts.current(session.topology.name)) is None:
         return None
@@ -109,13 +109,13 @@ def running(session: Session) -> Json | None:
     return state | {"began": attempt.began, "hosts": hosts}
 
 
-def _opened_page(session: Session, parameters: Parameters) -> tuple[Scenario, Page]:
+def _opened_page(session: UiSession, parameters: Parameters) -> tuple[Scenario, Page]:
     attempt = attempts.require_ready(session.topology.name)
     scenario = attempt.scenario
     return scenario, scenario.page(parameters.choice("page", attempt.opened))
 
 
-def text(session: Session, parameters: Parameters) -> Json:
+def text(session: UiSession, parameters: Parameters) -> Json:
     """Return the sanitized text of a page that has been opened."""
     scenario, page = _opened_page(session, parameters)
     hosts = environment.hosts(session.topology)
@@ -124,27 +124,27 @@ def text(session: Session, parameters: Parameters) -> Json:
     )
 
 
-def open_page(session: Session, parameters: Parameters) -> Json:
+def open_page(session: UiSession, parameters: Parameters) -> Json:
     """Open a page. Only the first request gets the command that runs its foreground script."""
     opened = play.open_page(session.topology, session.provider, parameters["page"] or None)
     return {"command": opened.terminal_command}
 
 
-def background(session: Session, parameters: Parameters) -> Json:
+def background(session: UiSession, parameters: Parameters) -> Json:
     """Return the state of a page's background script, or an empty object if it has none."""
     _, page = _opened_page(session, parameters)
     outcome = play.background_outcome(session.topology, session.provider, page)
     return asdict(outcome) if outcome else {}
 
 
-def check(session: Session, parameters: Parameters) -> Json:
+def check(session: UiSession, parameters: Parameters) -> Json:
     """Run a step's verify script."""
     _, page = _opened_page(session, parameters)
     result = play.check(session.topology, session.provider, page.name)
     return {"passed": result.passed, "output": result.output}
 
 
-def _image_root(session: Session, scenario: Scenario) -> Path:
+def _image_root(session: UiSession, scenario: Scenario) -> Path:
     """Return the course's directory if the scenario belongs to it, or else the scenario's own."""
     course = session.course and Path(os.path.realpath(session.course))
     return course if course and scenario.directory.is_relative_to(course) else scenario.directory
@@ -158,7 +158,7 @@ def _image_file(root: Path, scenario: Scenario, relative: str) -> Path | None:
     return None
 
 
-def _find_image(session: Session, scenario: Scenario, page: Page, source: str) -> str | None:
+def _find_image(session: UiSession, scenario: Scenario, page: Page, source: str) -> str | None:
     """Look for an image next to the page's file, and then from the scenario's directory."""
     root = _image_root(session, scenario)
     for relative in (str(PurePosixPath(page.file).parent / source), source.lstrip("/")):

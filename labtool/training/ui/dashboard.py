@@ -10,9 +10,10 @@ from contextlib import closing
 import yaml
 
 from labtool.clients.kube import blank
-from labtool.clients.kube.json_client import Api, Json, message_of, resource_path
+from labtool.clients.kube.json_client import Api, message_of, resource_path
 from labtool.errors import UsageError
-from labtool.training.ui.session import Parameters, Session
+from labtool.model import Json
+from labtool.training.ui.session import Parameters, UiSession
 
 LOG_LINES = 300
 HIDDEN = "(hidden)"
@@ -53,7 +54,7 @@ class _Dumper(yaml.SafeDumper):
 _Dumper.add_representer(str, _Dumper.represent_text)
 
 
-def _api(session: Session) -> closing[Api]:
+def _api(session: UiSession) -> closing[Api]:
     topology = session.topology
     if topology.blank:  # the user may run `kubeadm init` while the page is open
         blank.require_cluster(topology, session.provider)
@@ -69,7 +70,7 @@ def _path(parameters: Parameters, *, single: bool) -> str:
     return resource_path(_API_VERSIONS[resource], resource, namespace, name)
 
 
-def listing(session: Session, parameters: Parameters) -> Json:
+def listing(session: UiSession, parameters: Parameters) -> Json:
     """Return the objects of one resource as a table, and the namespaces to choose from."""
     path = _path(parameters, single=False)
     with _api(session) as api:
@@ -97,7 +98,7 @@ def listing(session: Session, parameters: Parameters) -> Json:
     }
 
 
-def object_yaml(session: Session, parameters: Parameters) -> Json:
+def object_yaml(session: UiSession, parameters: Parameters) -> Json:
     """Return one object as YAML, with the values of Secrets hidden."""
     path = _path(parameters, single=True)
     with _api(session) as api:
@@ -110,7 +111,7 @@ def object_yaml(session: Session, parameters: Parameters) -> Json:
     return {"text": yaml.dump(manifest, Dumper=_Dumper, allow_unicode=True)}
 
 
-def pod_log(session: Session, parameters: Parameters) -> Json:
+def pod_log(session: UiSession, parameters: Parameters) -> Json:
     """Return the last log lines of each container of a pod."""
     path = _path(Parameters(parameters, resource="pods"), single=True)
     parts = []

@@ -14,10 +14,10 @@ from concurrent.futures import Future
 from dataclasses import asdict
 
 from labtool import parallel
-from labtool.clients.kube.json_client import Json
 from labtool.diagnosis.diagram.snapshot import LinkState, Snapshot
 from labtool.diagnosis.root_cause import examine
 from labtool.errors import LabtoolError
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.provision.providers import Provider
 

@@ -21,8 +21,8 @@ from urllib.parse import unquote, urlsplit
 
 import nh3
 
-from labtool.clients.kube.json_client import Json
 from labtool.errors import UsageError
+from labtool.model import Json
 from labtool.model.plan.node import Node
 from labtool.training.ui import markdown
 

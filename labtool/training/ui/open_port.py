@@ -10,7 +10,7 @@ from typing import Any
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.plan.host import in_controller
 from labtool.training.ui.security import Guarded
-from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.session import Parameters, UiSession
 
 _MAX_PORT = 65535
 # The controller container notices a new listener within half a second, and then forwards it.
@@ -22,7 +22,7 @@ class OpenPort(Guarded):
 
     async def post(self) -> None:
         """Respond with the listener's port and entry path."""
-        session: Session = self.settings["session"]
+        session: UiSession = self.settings["session"]
         nodes = {node.name: node for node in session.topology.cluster_nodes}
         parameters = Parameters({name: self.get_argument(name, "") for name in ("node", "port")})
         connection: Any = self.request.connection

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from labtool.clients.kube.json_client import Json
 from labtool.errors import LabtoolError
+from labtool.model import Json
 from labtool.training.scenarios import attempts, exam, library, phrases, progress, score_history
 from labtool.training.scenarios.aliases import current_id
 from labtool.training.scenarios.attempts import Attempt
-from labtool.training.scenarios.script_runner import Stage
+from labtool.training.scenarios.script_runner import ScriptRunner
 from labtool.training.ui import courses
-from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.session import Parameters, UiSession
 
 _DIAGNOSING_VIEWS = ("cluster", "trace", "reports")
 
@@ -27,10 +27,10 @@ def hidden_views(lab: str) -> tuple[str, ...]:
     return _DIAGNOSING_VIEWS if attempt and not attempt.solved else ()
 
 
-def catalog(session: Session, parameters: Parameters) -> Json:
+def catalog(session: UiSession, parameters: Parameters) -> Json:
     """List every scenario, with the command that would make the lab support it, and exam scores."""
-    # `Stage` tests the lab against a scenario's requirements, which needs no namespace.
-    stage = Stage(session.topology, session.provider, "")
+    # `ScriptRunner` tests the lab against a scenario's requirements, which needs no namespace.
+    runner = ScriptRunner(session.topology, session.provider, "")
     solved = progress.solved(session.topology.name)
     return {
         "scenarios": [
@@ -40,7 +40,7 @@ def catalog(session: Session, parameters: Parameters) -> Json:
                 "domain": scenario.domain,
                 "minutes": scenario.minutes,
                 "solved": current_id(scenario.id) in solved,
-                "requires": stage.remedy(scenario) if stage.unmet_requirements(scenario) else "",
+                "requires": runner.remedy(scenario) if runner.unmet_requirements(scenario) else "",
             }
             for scenario in library.all_scenarios()
         ],
@@ -64,7 +64,7 @@ def _scores(lab: str) -> list[Json]:
     return scores
 
 
-def state(session: Session, parameters: Parameters) -> Json:
+def state(session: UiSession, parameters: Parameters) -> Json:
     """Return the current task and exam, whether started here or on the command line."""
     lab, language = session.topology.name, parameters.language
     attempt, running_exam = attempts.current(lab), exam.current(lab)
@@ -75,7 +75,7 @@ def state(session: Session, parameters: Parameters) -> Json:
     }
 
 
-def _task(session: Session, attempt: Attempt, language: str, *, in_exam: bool) -> Json:
+def _task(session: UiSession, attempt: Attempt, language: str, *, in_exam: bool) -> Json:
     scenario = attempt.scenario
     task = {
         "id": scenario.id,

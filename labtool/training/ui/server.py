@@ -25,15 +25,15 @@ from tornado.iostream import IOStream
 from tornado.routing import Router
 from tornado.web import Application, HTTPError, StaticFileHandler, stream_request_body
 
-from labtool.clients.kube.json_client import Json
 from labtool.console import Console
 from labtool.diagnosis.translations import RUSSIAN
 from labtool.errors import LabtoolError, UsageError
+from labtool.model import Json
 from labtool.training.ui import actions, cluster, courses, dashboard, practice
 from labtool.training.ui.connections import Connection
 from labtool.training.ui.open_port import OpenPort
 from labtool.training.ui.security import Guarded, has_token, link, new_token, path_prefix
-from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.session import Parameters, UiSession
 from labtool.training.ui.site import Site
 from labtool.training.ui.terminal import Terminal
 
@@ -45,7 +45,7 @@ _THREADS = 512
 _SILENCE_SECONDS = 120
 
 
-def _about(session: Session, _: Parameters) -> Json:
+def _about(session: UiSession, _: Parameters) -> Json:
     topology = session.topology
     return {
         "name": topology.name,
@@ -63,7 +63,7 @@ def _about(session: Session, _: Parameters) -> Json:
 
 
 # The first segment of a path is its view. GET changes nothing.
-ENDPOINTS: dict[str, Callable[[Session, Parameters], Json]] = {
+ENDPOINTS: dict[str, Callable[[UiSession, Parameters], Json]] = {
     "GET lab": _about,
     "GET cluster/snapshot": cluster.snapshot,
     "GET cluster/diagnosis": cluster.diagnosis,
@@ -198,7 +198,7 @@ def shared_files(prefix: str) -> list[Any]:
     ]
 
 
-def application(session: Session, token: str, site: Site, **settings: Any) -> Application:
+def application(session: UiSession, token: str, site: Site, **settings: Any) -> Application:
     """Return the Tornado application for one lab. Its handlers see no other lab or token."""
     prefix = path_prefix(token)
     routes = [
@@ -215,7 +215,7 @@ def application(session: Session, token: str, site: Site, **settings: Any) -> Ap
     )
 
 
-def serve(session: Session, port: int, console: Console, *, browser: bool) -> None:
+def serve(session: UiSession, port: int, console: Console, *, browser: bool) -> None:
     """Print the URL and serve on 127.0.0.1 until interrupted.
 
     Raises:

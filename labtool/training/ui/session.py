@@ -39,7 +39,7 @@ class Parameters(dict[str, str]):
         return self.choice("lang", ("", *LANGUAGES)) or "en"
 
 
-class Session:
+class UiSession:
     """A lab, and what is running for the pages that show it.
 
     Attributes:

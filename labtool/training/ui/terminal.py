@@ -22,7 +22,7 @@ from tornado.websocket import WebSocketClosedError, WebSocketHandler
 from labtool import process
 from labtool.errors import ProviderError
 from labtool.training.ui.security import Guarded
-from labtool.training.ui.session import Session
+from labtool.training.ui.session import UiSession
 
 # Docker leaves a shell running when its client disconnects. So _SHELL writes its PID to the file
 # named by $0, and _HANG_UP later sends SIGHUP to that PID.
@@ -38,7 +38,7 @@ class Terminal(Guarded, WebSocketHandler):
     def prepare(self) -> None:
         """Accept only the lab's nodes."""
         super().prepare()
-        self._session: Session = self.settings["session"]
+        self._session: UiSession = self.settings["session"]
         nodes = {node.name: node for node in self._session.topology.nodes}
         if (name := self.get_query_argument("node", "")) not in nodes:
             raise HTTPError(HTTPStatus.NOT_FOUND)

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from labtool.verify.cluster.api import Api, Json
+from labtool.model import Json
+from labtool.verify.cluster.api import Api
 from labtool.verify.model import CheckFailed
 from labtool.verify.resources.objects import NAMESPACE
 

@@ -22,13 +22,13 @@ from labtool.clients.kube.json_client import message_of
 from labtool.diagnosis.root_cause.model import API, KUBELET, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import error_kind, status_kind
 from labtool.errors import LabtoolError
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import node_settings
 from labtool.verify.cluster import pod_streams
 from labtool.verify.cluster.pod_streams import EXEC_PROTOCOL, FORWARD_PROTOCOL
 from labtool.verify.model import CheckFailed
 
-Json = dict[str, Any]
 _TIMEOUT_SECONDS = 8.0
 # The API server waits 10 s for a webhook by default, and then reports which one timed out.
 _CREATE_SECONDS = 12.0

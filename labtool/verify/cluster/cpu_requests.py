@@ -12,7 +12,8 @@ from collections.abc import Iterable
 
 from lightkube.utils.quantity import parse_quantity
 
-from labtool.verify.cluster.api import Api, Json
+from labtool.model import Json
+from labtool.verify.cluster.api import Api
 
 _MILLICORES = 50
 _RUNNING_PODS = "/api/v1/pods?fieldSelector=status.phase!=Succeeded,status.phase!=Failed"

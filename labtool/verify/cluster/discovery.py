@@ -13,9 +13,10 @@ from typing import Any
 
 import yaml
 
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import networks
-from labtool.verify.cluster.api import Api, Json
+from labtool.verify.cluster.api import Api
 from labtool.verify.model import CheckFailed
 
 _CONFIG_MAPS = "/api/v1/namespaces/kube-system/configmaps"

@@ -22,11 +22,12 @@ from labtool.diagnosis.root_cause.upstream_errors import (
     NOT_STARTED,
     error_kind,
 )
+from labtool.model import Json
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import networks
 from labtool.verify.cluster import pod_state, reachability_jobs
-from labtool.verify.cluster.api import Api, ApiRejected, Json
+from labtool.verify.cluster.api import Api, ApiRejected
 from labtool.verify.cluster.object_manager import START_SECONDS, ObjectManager
 from labtool.verify.cluster.pod_watch import PodWatch
 from labtool.verify.model import POD_NETWORK, RUNTIME, CheckFailed

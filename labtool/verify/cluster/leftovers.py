@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
 
-from labtool.verify.cluster.api import Api, Json
+from labtool.model import Json
+from labtool.verify.cluster.api import Api
 from labtool.verify.resources import webhook
 from labtool.verify.resources.objects import CORE, LIMITS, NAMESPACE
 from labtool.verify.waits import wait

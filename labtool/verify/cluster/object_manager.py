@@ -13,13 +13,14 @@ from concurrent import futures
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 
+from labtool import parallel
 from labtool.diagnosis.root_cause.model import Kind
 from labtool.diagnosis.root_cause.upstream_errors import rejected_by
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.verify.cluster import admission, cpu_requests, leftovers
-from labtool.verify.cluster.api import Api, ApiRejected, Json
+from labtool.verify.cluster.api import Api, ApiRejected
 from labtool.verify.model import CheckFailed
-from labtool.verify.node.connect import background
 from labtool.verify.resources import manifests
 from labtool.verify.resources.objects import CORE, avoid
 from labtool.verify.waits import STEP, wait
@@ -94,7 +95,7 @@ class ObjectManager:
         """Start creating the objects in the background."""
         if self._creation is None and self.uses:
             self._started_at = time.monotonic()
-            self._creation = background(self._create_all)
+            self._creation = parallel.start(self._create_all)
 
     def wait_until_created(self) -> None:
         """Wait until all objects have been created.

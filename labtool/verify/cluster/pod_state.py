@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labtool.verify.cluster.api import Json
+from labtool.model import Json
 
 
 def is_ready(pod: Json) -> bool:

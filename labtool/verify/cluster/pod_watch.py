@@ -9,8 +9,9 @@ import threading
 import time
 from concurrent.futures import Future
 
-from labtool.verify.cluster.api import Api, Json
-from labtool.verify.node.connect import background
+from labtool import parallel
+from labtool.model import Json
+from labtool.verify.cluster.api import Api
 from labtool.verify.resources.objects import CORE
 from labtool.verify.waits import STEP
 
@@ -34,7 +35,7 @@ class PodWatch:
             if self._watching is None or self._watching.done():
                 listed = self._api.get(f"{CORE}/pods")
                 self._pods = {pod["metadata"]["name"]: pod for pod in listed["items"]}
-                self._watching = background(self._watch, listed)
+                self._watching = parallel.start(self._watch, listed)
             return self._pods.copy()
 
     def _watch(self, listed: Json) -> None:

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import threading
-from collections.abc import Callable
-from concurrent.futures import Future
-from typing import Any, TypeVar
+from typing import Any
 
 from testinfra.backend.base import BaseBackend, CommandResult
 from testinfra.host import Host
 
+from labtool import parallel
 from labtool.errors import ProviderError
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
@@ -17,7 +15,6 @@ from labtool.process import ExecResult
 from labtool.provision.host import container_exec
 from labtool.provision.providers.ssh import SshProvider
 
-Value = TypeVar("Value")
 _SSH = SshProvider()
 # The exit code for a failed connection, as in ssh, and the prefix that `tail` then returns.
 CONNECTION_FAILED = 255
@@ -87,27 +84,9 @@ def run(backend: BaseBackend, line: str) -> CommandResult:
         return backend.result(CONNECTION_FAILED, line.encode(), "", str(error))
 
 
-def background(function: Callable[..., Value], *arguments: Any) -> Future[Value]:
-    """Call a function in a background thread, and return its future.
-
-    This uses a daemon thread instead of a pool, so that an unresponsive node cannot prevent the
-    process from exiting.
-    """
-    future: Future[Value] = Future()
-
-    def target() -> None:
-        try:
-            future.set_result(function(*arguments))
-        except BaseException as error:  # noqa: BLE001 - raised by Future.result()
-            future.set_exception(error)
-
-    threading.Thread(target=target, daemon=True).start()
-    return future
-
-
 def tail(topology: Topology, node: Node, command: str, seconds: float) -> str:
     """Return the output of a shell command on a node, or the reason why it could not run."""
-    future = background(lambda: run(host_of(topology, node).backend, command))
+    future = parallel.start(lambda: run(host_of(topology, node).backend, command))
     try:
         result = future.result(timeout=seconds)
     except TimeoutError as error:

@@ -1,7 +1,6 @@
 """The `node` and `lab` arguments through which checks of `labtool verify` inspect nodes.
 
 The probe is a script that runs a batch of jobs on a node and returns their results by key.
-`patience` is the lab's timeout multiplier.
 
 Units, sockets, processes, files and sysctls are read with testinfra's modules. Requests, TLS
 handshakes and slow commands are probe jobs, which start on all nodes when the run begins.
@@ -24,6 +23,7 @@ from testinfra.backend.base import CommandResult
 from testinfra.host import Host
 from testinfra.modules.file import File
 
+from labtool import parallel
 from labtool.clients.nodes.probe_job import Jobs
 from labtool.diagnosis.root_cause.model import Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import command_kind
@@ -33,7 +33,7 @@ from labtool.model.plan.topology import Topology
 from labtool.node_scripts import loader, probe
 from labtool.verify.check_registry import declared_jobs
 from labtool.verify.model import CheckFailed, ProbeTarget
-from labtool.verify.node.connect import PYTEST_HOSTS, background, host_of, run
+from labtool.verify.node.connect import PYTEST_HOSTS, host_of, run
 from labtool.verify.node.effective import running_topology
 from labtool.verify.node.shell import CachingBackend, Shell, node_pipe, unreachable
 
@@ -79,7 +79,7 @@ class ProbeRun:
         self._node = node
         self._seconds = RESPONSE_SECONDS * topology.patience
         self._deadline = time.monotonic() + self._seconds
-        self._future = background(run_probe, topology, node, probe_jobs)
+        self._future = parallel.start(run_probe, topology, node, probe_jobs)
 
     def results(self, until: float = math.inf) -> dict[str, Any]:
         """Wait for the probe, and return its results by job key.

@@ -16,6 +16,7 @@ from typing import Any
 
 from testinfra.backend.base import BaseBackend, CommandResult
 
+from labtool import parallel
 from labtool.diagnosis.root_cause.model import NODE, Kind, Part
 from labtool.errors import ProviderError
 from labtool.model.plan.node import Node
@@ -26,7 +27,7 @@ from labtool.process import clean_environment
 from labtool.provision.host import container_exec
 from labtool.provision.providers.remote.connection import Connection
 from labtool.verify.model import CheckFailed
-from labtool.verify.node.connect import CONNECTION_FAILED, background, run
+from labtool.verify.node.connect import CONNECTION_FAILED, run
 
 # A function that writes to a shell, and the chunks of the shell's output.
 Pipe = tuple[Callable[[bytes], object], Iterator[bytes]]
@@ -149,7 +150,7 @@ class CachingBackend(BaseBackend):  # type: ignore[misc]
 
     def _fetch(self, line: str) -> None:
         try:
-            result = background(run, self._inner, line).result(self._seconds)
+            result = parallel.start(run, self._inner, line).result(self._seconds)
         except TimeoutError:
             self._connection_error = f"`{line}` timed out after {self._seconds:.0f} s"
             return

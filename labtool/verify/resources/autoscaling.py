@@ -5,11 +5,11 @@ One Deployment has a busy pod and must scale up. The other has two idle pods and
 
 from __future__ import annotations
 
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.verify.resources.objects import (
     APPS,
     NAMESPACE,
-    Json,
     Manifests,
     agnhost,
     meta,

@@ -8,8 +8,9 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterable
 
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
-from labtool.verify.resources.objects import Json, Manifests, service
+from labtool.verify.resources.objects import Manifests, service
 
 # The names of the two Services.
 ANY_ADDRESS, FIXED_ADDRESS = "outside", "outside-asking"

@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import networks
 from labtool.verify.resources import (
@@ -39,7 +40,6 @@ from labtool.verify.resources.objects import (
     NONCE,
     READY_FILE,
     SECRET_TEXT,
-    Json,
     Manifests,
     agnhost,
     meta,

@@ -11,10 +11,10 @@ from collections.abc import Collection
 from typing import Any
 
 from labtool.diagnosis.root_cause.parts import TEST_NAMESPACE
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.versions import images
 
-Json = dict[str, Any]
 Manifests = list[tuple[str, Json]]
 
 NAMESPACE = TEST_NAMESPACE

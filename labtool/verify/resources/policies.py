@@ -13,12 +13,12 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import networks
 from labtool.verify.resources.objects import (
     HTTP,
     NAMESPACE,
-    Json,
     Manifests,
     agnhost,
     meta,

@@ -10,8 +10,9 @@ import socket
 import ssl
 from typing import NamedTuple
 
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
-from labtool.verify.resources.objects import CORE, NAMESPACE, Json, Manifests, meta
+from labtool.verify.resources.objects import CORE, NAMESPACE, Manifests, meta
 from labtool.verify.resources.webhook import self_signed
 
 INGRESS, GATEWAY = "ingress", "gateway"

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.verify.resources.objects import (
     APPS,
     CORE,
     NETEXEC,
-    Json,
     Manifests,
     agnhost,
     meta,

@@ -13,11 +13,11 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
+from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.verify.resources.objects import (
     CORE,
     NAMESPACE,
-    Json,
     Manifests,
     agnhost,
     meta,

@@ -22,7 +22,7 @@ from labtool.model.plan.topology import Topology
 from labtool.verify import check_registry
 from labtool.verify.model import Row
 from labtool.verify.running.child import ORDER_VARIABLE
-from labtool.verify.running.session import Order, Session
+from labtool.verify.running.session import Instructions, Session
 
 _SUITE = Path(__file__).parents[1] / "suite"
 SESSION_KEY = pytest.StashKey[Session]()
@@ -74,8 +74,8 @@ def pytest_configure(config: pytest.Config) -> None:
     if SESSION_KEY not in config.stash:
         data = json.loads(Path(os.environ[ORDER_VARIABLE]).read_text(encoding="utf-8"))
         topology = Topology.from_dict(data.pop("topology"))
-        # An Order holds the instructions: the lab, the rows to run and the pipe for results.
-        config.stash[SESSION_KEY] = Session(Order(topology, **data))
+        # An Instructions holds the instructions: the lab, the rows to run and the pipe for results.
+        config.stash[SESSION_KEY] = Session(Instructions(topology, **data))
 
 
 def pytest_pycollect_makemodule(

@@ -1,7 +1,7 @@
 """Runs the checks of one `labtool verify` run, supplies their arguments and retries failures.
 
 A row is one run of a check on one target, such as a node. The probe is a script that runs a batch
-of commands and requests (jobs) on a node. `patience` is the lab's timeout multiplier.
+of commands and requests (jobs) on a node.
 
 Checks spend most of their time waiting, so they run in background threads, and pytest (`plugin.py`)
 collects their results.
@@ -21,6 +21,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from labtool import parallel
 from labtool.diagnosis.root_cause.model import Kind
 from labtool.model.plan.cni.pod_network import Tunnel
 from labtool.model.plan.node import Node
@@ -30,7 +31,6 @@ from labtool.verify.cluster import admission
 from labtool.verify.cluster.api import Api
 from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.model import MAX_FULL_MESH_NODES, CheckFailed, Row
-from labtool.verify.node.connect import background
 from labtool.verify.node.node_view import Lab, NodeView, RecordingView
 from labtool.verify.running.failures import Failures
 from labtool.verify.waits import BUDGET, CheckTimeout
@@ -48,7 +48,7 @@ RETRY_ROUND_SECONDS = 20.0
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
+class Instructions:
     """The instructions for a run.
 
     Attributes:
@@ -66,7 +66,7 @@ class Order:
 class Session:
     """Runs checks in background threads, and supplies their fixtures."""
 
-    def __init__(self, order: Order) -> None:
+    def __init__(self, order: Instructions) -> None:
         self.topology = order.topology
         # The budget limits the total time that checks spend on waits that time out.
         BUDGET.scale(order.topology.patience)
@@ -257,7 +257,7 @@ class Session:
         for _ in range(
             threads or (THREADS_ON_SLOW_NODES if self.topology.patience > 1 else THREADS)
         ):
-            background(self._worker, queue, until)
+            parallel.start(self._worker, queue, until)
 
     def _worker(self, queue: Iterator[tuple[Row, Future[float]]], until: float) -> None:
         while True:

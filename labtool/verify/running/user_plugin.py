@@ -39,7 +39,7 @@ TEST_SECONDS = 600
 _FIXTURE = "_testinfra_host"
 
 
-class Order:
+class UserTestInstructions:
     """The parent's instructions: the lab, the selected nodes and the pipe for results."""
 
     def __init__(self, text: str) -> None:
@@ -78,12 +78,12 @@ class Order:
         return tuple(node for node in lab.nodes if node.name in chosen)
 
 
-ORDER_KEY = pytest.StashKey[Order]()
+ORDER_KEY = pytest.StashKey[UserTestInstructions]()
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Read the instructions, and register the reporter in the main pytest process."""
-    order = Order(Path(os.environ[ORDER_VARIABLE]).read_text(encoding="utf-8"))
+    order = UserTestInstructions(Path(os.environ[ORDER_VARIABLE]).read_text(encoding="utf-8"))
     config.stash[ORDER_KEY] = order
     config.addinivalue_line(
         "markers", f"{HOSTS}(name, ...): run on these groups or nodes of the lab"

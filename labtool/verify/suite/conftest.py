@@ -18,7 +18,7 @@ from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
 from labtool.verify.node import connect
 from labtool.verify.running import plugin, runner
-from labtool.verify.running.session import Order, Session
+from labtool.verify.running.session import Instructions, Session
 
 # pytest-testinfra's connection options.
 _OPTIONS = (
@@ -42,8 +42,8 @@ def pytest_configure(config: pytest.Config) -> None:
     # With no selectors and no user tests, this selects all built-in checks.
     selection = runner.resolve_selection(topology, (), ())
     rows = {row.id for row in selection.rows if names.issuperset(row.nodes or all_names)}
-    # An Order holds the instructions for a run: the lab and the IDs of the rows.
-    config.stash[plugin.SESSION_KEY] = Session(Order(selection.topology, rows))
+    # An Instructions holds the instructions for a run: the lab and the IDs of the rows.
+    config.stash[plugin.SESSION_KEY] = Session(Instructions(selection.topology, rows))
     config.pluginmanager.register(plugin)
 
 

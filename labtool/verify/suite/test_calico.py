@@ -25,7 +25,8 @@ from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.resources.objects import pod_on
 
 if TYPE_CHECKING:
-    from labtool.verify.cluster.api import Api, Json
+    from labtool.model import Json
+    from labtool.verify.cluster.api import Api
     from labtool.verify.cluster.fixtures import Cluster
 
 VNI, PORT = 4096, 4789

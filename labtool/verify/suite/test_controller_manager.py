@@ -22,7 +22,8 @@ from labtool.verify.suite.test_scheduler import expect_leader
 from labtool.verify.waits import CheckTimeout, wait
 
 if TYPE_CHECKING:
-    from labtool.verify.cluster.api import Api, Json
+    from labtool.model import Json
+    from labtool.verify.cluster.api import Api
     from labtool.verify.cluster.fixtures import Cluster
 
 

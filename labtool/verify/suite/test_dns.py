@@ -23,7 +23,8 @@ from labtool.verify.resources.objects import NAMESPACE, pod_on
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.cluster.api import Api, Json
+    from labtool.model import Json
+    from labtool.verify.cluster.api import Api
     from labtool.verify.cluster.fixtures import Cluster
     from labtool.verify.node.node_view import Lab
 

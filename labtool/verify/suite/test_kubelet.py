@@ -1,7 +1,4 @@
-"""Checks each kubelet's unit, configuration, authentication, Node status and static pods.
-
-`patience` is the lab's timeout multiplier.
-"""
+"""Checks each kubelet's unit, configuration, authentication, Node status and static pods."""
 
 from __future__ import annotations
 

@@ -16,7 +16,8 @@ from labtool.verify.resources.objects import pod_on
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.cluster.api import Api, Json
+    from labtool.model import Json
+    from labtool.verify.cluster.api import Api
     from labtool.verify.cluster.fixtures import Cluster
     from labtool.verify.node.node_view import NodeView
 

@@ -32,7 +32,7 @@ SECONDS = 6
 READY_SECONDS = 20
 
 
-class Target(NamedTuple):
+class PodPort(NamedTuple):
     """A port of a pod, with the pod's address."""
 
     pod: str
@@ -44,7 +44,7 @@ class Target(NamedTuple):
         return f"port {self.port} of {self.pod}"
 
 
-def _connect_command(targets: Iterable[Target]) -> str:
+def _connect_command(targets: Iterable[PodPort]) -> str:
     """Return a shell command that connects to all targets and prints the reachable ones."""
     background_commands = (
         f"(nc -z -w 1 {target.address} {target.port} && echo {target.address}/{target.port}) &"
@@ -54,7 +54,7 @@ def _connect_command(targets: Iterable[Target]) -> str:
 
 
 def _expect_enforced(
-    client: str, run: Callable[[str], str], allowed: Iterable[Target], denied: Iterable[Target]
+    client: str, run: Callable[[str], str], allowed: Iterable[PodPort], denied: Iterable[PodPort]
 ) -> None:
     """Fail unless a client reaches exactly the allowed targets.
 
@@ -66,7 +66,7 @@ def _expect_enforced(
     """
     expected = set(allowed)
     targets = sorted({*expected, *denied})
-    reached: set[Target] = set()
+    reached: set[PodPort] = set()
 
     def is_enforced() -> bool:
         output = run(_connect_command(targets)).split()
@@ -91,10 +91,10 @@ def _expect_enforced(
         ) from error
 
 
-def _targets(cluster: Cluster, kind: str, port: int, family: str = "") -> list[Target]:
+def _targets(cluster: Cluster, kind: str, port: int, family: str = "") -> list[PodPort]:
     """Return a port of each node's pod of this kind."""
     pods = {pod_on(kind, node.name): node.name for node in cluster.topology.cluster_nodes}
-    return [Target(pod, cluster.address(pod, family), port, node) for pod, node in pods.items()]
+    return [PodPort(pod, cluster.address(pod, family), port, node) for pod, node in pods.items()]
 
 
 def _expect_port_pair(where: str, cluster: Cluster, ports: PortPair) -> None:
@@ -189,7 +189,7 @@ def test_probe(cluster: Cluster) -> None:
 )
 def test_removed(cluster: Cluster) -> None:
     client = pod_on("probe", cluster.topology.cluster_nodes[0].name)
-    target = Target(
+    target = PodPort(
         ISOLATED, cluster.address(ISOLATED), policies.NO_RULE, cluster.node_name(ISOLATED)
     )
 

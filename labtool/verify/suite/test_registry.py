@@ -1,7 +1,4 @@
-"""Checks the registry add-on: its port on this host, its ConfigMap, and pulls by the nodes.
-
-`patience` is the lab's timeout multiplier.
-"""
+"""Checks the registry add-on: its port on this host, its ConfigMap, and pulls by the nodes."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Checks kube-scheduler: health, leader election and scheduling decisions.
-
-`patience` is the lab's timeout multiplier.
-"""
+"""Checks kube-scheduler: health, leader election and scheduling decisions."""
 
 from __future__ import annotations
 

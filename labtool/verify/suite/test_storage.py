@@ -16,7 +16,7 @@ from labtool.verify.resources.volumes import CLASSLESS, DEFAULT, KEPT, MOUNT_PAT
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.cluster.api import Json
+    from labtool.model import Json
     from labtool.verify.cluster.fixtures import Cluster
     from labtool.verify.node.node_view import NodeView
 

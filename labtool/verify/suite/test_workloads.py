@@ -21,7 +21,7 @@ from labtool.verify.suite.test_dns import expect_live_endpoints, nslookup_comman
 from labtool.verify.waits import wait
 
 if TYPE_CHECKING:
-    from labtool.verify.cluster.api import Json
+    from labtool.model import Json
     from labtool.verify.cluster.fixtures import Cluster
 
 SECONDS = 25

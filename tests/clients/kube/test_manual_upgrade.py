@@ -34,5 +34,5 @@ def test_a_newer_minor_is_reported_unless_labtool_is_upgrading():
     lab = plan("3-master", kubernetes="1.36")
     assert next_step(lab, "v1.37.3").startswith(f"labtool upgrade {lab.name} --to v1.37.")
     paths.lab_dir(lab.name).mkdir(parents=True)
-    operations.record(lab.name, operations.Kind.UPGRADE, {})
+    operations.record(lab.name, operations.OperationKind.UPGRADE, {})
     assert not next_step(lab, "v1.37.3")

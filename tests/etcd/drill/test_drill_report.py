@@ -19,7 +19,7 @@ from labtool.etcd.drill.checkers.history import Operation
 from labtool.etcd.drill.checkers.judge import judge
 from labtool.etcd.drill.checkers.linearizability import Verdict
 from labtool.etcd.drill.checkers.violations import Guarantee, Violation, condense
-from labtool.etcd.drill.comparison import Rehearsal, assess, recommend
+from labtool.etcd.drill.comparison import DrillSeries, assess, recommend
 from labtool.etcd.drill.faults import FAULTS, select
 from labtool.etcd.drill.reports import report
 from labtool.etcd.drill.reports.drill_result import ClientStats, DrillResult, FaultResult, summary
@@ -57,11 +57,11 @@ def drill_result(*operations: Operation) -> DrillResult:
 
 
 def html(*runs):
-    return report.html(Rehearsal(runs))
+    return report.html(DrillSeries(runs))
 
 
 def test_passing_drill_writes_self_contained_reports_and_readable_history(tmp_path: Path) -> None:
-    paths = report.write(Rehearsal((drill_result(),)), tmp_path / "new")
+    paths = report.write(DrillSeries((drill_result(),)), tmp_path / "new")
     assert [p.name for p in paths] == ["drill.json", "drill.xml", "drill.html", "history.jsonl"]
     content = json.loads(paths[0].read_text())
     assert content["verdict"] == "linearizable"

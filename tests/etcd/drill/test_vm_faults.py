@@ -17,7 +17,7 @@ from labtool.errors import UsageError, WaitTimeoutError
 from labtool.etcd.drill import faults, runner
 from labtool.etcd.drill.checkers.history import Operation
 from labtool.etcd.drill.checkers.linearizability import Verdict
-from labtool.etcd.drill.comparison import Rehearsal
+from labtool.etcd.drill.comparison import DrillSeries
 from labtool.etcd.drill.faults import vm_faults
 from labtool.etcd.drill.reports import report
 from labtool.etcd.drill.settings.sites import Sites
@@ -107,7 +107,7 @@ def test_reports_list_lost_writes_with_the_error_and_the_recovery():
         "to recover: labtool etcd x",
     ]
     assert len(json.loads(json.dumps(result.as_dict()))["data_loss"]["lost_writes"]) == 30
-    assert "e3: &lt;crc&gt;" in report.html(Rehearsal((result,)))
+    assert "e3: &lt;crc&gt;" in report.html(DrillSeries((result,)))
     suite = ET.fromstring(report.junit(result))  # noqa: S314 - the test wrote this XML
     assert suite.find("*[@name='acknowledged writes survive a power loss']/failure") is not None
 
@@ -145,7 +145,7 @@ def test_next_command_restores_only_the_vms_of_an_interrupted_drill(monkeypatch)
     for _ in range(2):
         timed_faults.revert_leftover_faults(LAB, provider, Console(quiet=True))
     assert [call.args for call in restore.mock_calls] == [(LAB, nodes)] * 2
-    assert operations.find(LAB.name, operations.Kind.DRILL) is None
+    assert operations.find(LAB.name, operations.OperationKind.DRILL) is None
 
 
 def test_write_is_lost_if_any_member_lacks_it_even_after_a_failed_read(monkeypatch):

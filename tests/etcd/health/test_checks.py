@@ -25,7 +25,7 @@ from labtool.clients.etcd.responses import Hash, Member
 from labtool.clients.etcd.tls import PortProbe
 from labtool.etcd.health import checks
 from labtool.etcd.health.evidence import Evidence
-from labtool.etcd.health.finding import Finding, Level
+from labtool.etcd.health.finding import HealthFinding, Level
 from labtool.operations.etcd.backup.snapshot_check import TrialRestore
 
 GIB = 1024**3
@@ -36,7 +36,7 @@ def run_checks(inputs):
     return [finding for check in checks.CHECKS for finding in check.run(inputs)]
 
 
-def findings(inputs: Evidence, check: str) -> list[Finding]:
+def findings(inputs: Evidence, check: str) -> list[HealthFinding]:
     """Return the findings of one check."""
     return [f for f in run_checks(inputs) if f.check == check]
 

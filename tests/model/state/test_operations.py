@@ -29,7 +29,7 @@ from labtool.model.pki.rotation import Rotation, Stage
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations import lookup, timed_faults
 from labtool.operations.certs import renew, show
 from labtool.operations.etcd.backup import restore_state
@@ -38,10 +38,15 @@ from labtool.operations.upgrade.record import Record
 from labtool.paths import asset
 from labtool.training.scenarios import exam
 
-LOAD, RESTORE, REBUILD = Kind.LOAD, Kind.RESTORE, Kind.REBUILD
-NODES, MEMBER, UPGRADE = Kind.NODES, Kind.MEMBER, Kind.UPGRADE
-NOTHING: frozenset[Kind] = frozenset()
-NON_BLOCKING = {Kind.ROTATION, Kind.RENEWAL, Kind.DRILL, Kind.SCENARIO}
+LOAD, RESTORE, REBUILD = OperationKind.LOAD, OperationKind.RESTORE, OperationKind.REBUILD
+NODES, MEMBER, UPGRADE = OperationKind.NODES, OperationKind.MEMBER, OperationKind.UPGRADE
+NOTHING: frozenset[OperationKind] = frozenset()
+NON_BLOCKING = {
+    OperationKind.ROTATION,
+    OperationKind.RENEWAL,
+    OperationKind.DRILL,
+    OperationKind.SCENARIO,
+}
 
 # For each kind: the record's file name, its content exactly as commit 1b655f1 wrote it, and the
 # resume command. That commit had no node rebuild or etcd member replacement.
@@ -79,7 +84,7 @@ RECORDS = {
         ),
         "upgrade 3-master",
     ),
-    Kind.ROTATION: (
+    OperationKind.ROTATION: (
         "pki/rotation.json",
         (
             '{"authorities": ["ca", "etcd-ca", "front-proxy-ca"], "stage": "trust", '
@@ -87,7 +92,7 @@ RECORDS = {
         ),
         "certs renew 3-master --ca all",
     ),
-    Kind.RENEWAL: (
+    OperationKind.RENEWAL: (
         "pki/renewal.json",
         (
             '{"wanted": {"names": ["apiserver"], "nodes": ["m2"], "days": -1.0}, '
@@ -95,8 +100,8 @@ RECORDS = {
         ),
         "certs age -1 3-master apiserver --node m2",
     ),
-    Kind.DRILL: ("labtool-drill", "", "status 3-master"),
-    Kind.SCENARIO: (
+    OperationKind.DRILL: ("labtool-drill", "", "status 3-master"),
+    OperationKind.SCENARIO: (
         "scenario.json",
         json.dumps(
             {
@@ -143,24 +148,26 @@ BLOCKED_BY = {
     # This covers losing the node whose etcd member is being replaced.
     "node replace m2 --yes": {LOAD, RESTORE, REBUILD, UPGRADE},
     # After an upgrade, resetting a scenario would restore obsolete files.
-    "upgrade --to 1.37": {LOAD, RESTORE, REBUILD, NODES, MEMBER, Kind.SCENARIO},
+    "upgrade --to 1.37": {LOAD, RESTORE, REBUILD, NODES, MEMBER, OperationKind.SCENARIO},
     # These need all nodes in a consistent state.
-    "save whole": {*Kind} - NON_BLOCKING,
-    "certs renew --ca all": ({*Kind} - NON_BLOCKING) | {Kind.SCENARIO},
-    "etcd replace m2 --yes": {*Kind} - NON_BLOCKING - {MEMBER},
-    "etcd drill": {*Kind} - NON_BLOCKING,
-    "scenario reset": {*Kind} - NON_BLOCKING,
-    "packages add 1.37": {*Kind} - NON_BLOCKING,
-    "addon add metrics": {*Kind} - NON_BLOCKING,
-    "addon remove metrics": {*Kind} - NON_BLOCKING,
+    "save whole": {*OperationKind} - NON_BLOCKING,
+    "certs renew --ca all": ({*OperationKind} - NON_BLOCKING) | {OperationKind.SCENARIO},
+    "etcd replace m2 --yes": {*OperationKind} - NON_BLOCKING - {MEMBER},
+    "etcd drill": {*OperationKind} - NON_BLOCKING,
+    "scenario reset": {*OperationKind} - NON_BLOCKING,
+    "packages add 1.37": {*OperationKind} - NON_BLOCKING,
+    "addon add metrics": {*OperationKind} - NON_BLOCKING,
+    "addon remove metrics": {*OperationKind} - NON_BLOCKING,
     # Only one scenario can run at a time, and its reset must not restore files from a retired CA.
-    "scenario start service-refuses": ({*Kind} - NON_BLOCKING) | {Kind.SCENARIO, Kind.ROTATION},
-    "scenario test service-refuses --yes": ({*Kind} - NON_BLOCKING)
-    | {Kind.SCENARIO, Kind.ROTATION},
-    "exam start": ({*Kind} - NON_BLOCKING) | {Kind.SCENARIO, Kind.ROTATION},
-    "exam next": {*Kind} - NON_BLOCKING,
-    "exam end": {*Kind} - NON_BLOCKING,
-    "exam open 1": {*Kind} - NON_BLOCKING,
+    "scenario start service-refuses": ({*OperationKind} - NON_BLOCKING)
+    | {OperationKind.SCENARIO, OperationKind.ROTATION},
+    "scenario test service-refuses --yes": ({*OperationKind} - NON_BLOCKING)
+    | {OperationKind.SCENARIO, OperationKind.ROTATION},
+    "exam start": ({*OperationKind} - NON_BLOCKING)
+    | {OperationKind.SCENARIO, OperationKind.ROTATION},
+    "exam next": {*OperationKind} - NON_BLOCKING,
+    "exam end": {*OperationKind} - NON_BLOCKING,
+    "exam open 1": {*OperationKind} - NON_BLOCKING,
     "exam flag": NOTHING,
     "exam status": NOTHING,
     "scenario check": NOTHING,
@@ -250,7 +257,7 @@ def ready_lab(monkeypatch: pytest.MonkeyPatch) -> Topology:
     return topology
 
 
-def write_record(topology: Topology, kind: Kind) -> None:
+def write_record(topology: Topology, kind: OperationKind) -> None:
     """Write the record of an unfinished operation, as commit 1b655f1 would have."""
     file, text, _ = RECORDS[kind]
     (lab.state(topology) / file).write_text(text, encoding="utf-8")
@@ -296,7 +303,7 @@ def test_command_is_blocked_only_by_conflicting_unfinished_operations(
     for kind, (file, _, resume) in RECORDS.items():
         write_record(ready_lab, kind)
         if line.startswith(NEED_SCENARIO):
-            write_record(ready_lab, Kind.SCENARIO)
+            write_record(ready_lab, OperationKind.SCENARIO)
         if line.startswith("exam") and line != "exam start":
             task = str(asset("scenarios") / "service-refuses")
             exam.save(ready_lab.name, exam.Exam(seed=1, minutes=9, tasks=(task,)))
@@ -310,9 +317,9 @@ def test_command_is_blocked_only_by_conflicting_unfinished_operations(
         (lab.state(ready_lab) / file).unlink(missing_ok=True)
 
 
-@pytest.mark.parametrize("kind", Kind)
+@pytest.mark.parametrize("kind", OperationKind)
 def test_status_and_list_show_command_to_resume_unfinished_operation(
-    kind: Kind,
+    kind: OperationKind,
     ready_lab: Topology,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
@@ -321,7 +328,7 @@ def test_status_and_list_show_command_to_resume_unfinished_operation(
     write_record(ready_lab, kind)
     resume = f"labtool {RECORDS[kind][2]}"
     for command in ("list", "status"):
-        if kind is Kind.DRILL and command == "status":
+        if kind is OperationKind.DRILL and command == "status":
             continue  # `status` has already reverted the fault
         run(monkeypatch, command)
         assert f"unfinished {kind.label}. next: {resume}\n" in capsys.readouterr().err
@@ -337,7 +344,7 @@ def test_first_unfinished_operation_can_always_be_resumed(
 ) -> None:
     """For example, quorum can be lost during any other operation."""
     for other in (NODES, UPGRADE):
-        for kind in (*Kind,):
+        for kind in (*OperationKind,):
             if kind != other and {kind, other} <= {NODES, MEMBER, UPGRADE}:
                 continue  # each of these blocks the other from starting
             write_record(ready_lab, other)
@@ -349,9 +356,11 @@ def test_first_unfinished_operation_can_always_be_resumed(
 
 
 def test_operation_records_from_earlier_release_are_readable(ready_lab: Topology) -> None:
-    for kind in Kind:
+    for kind in OperationKind:
         write_record(ready_lab, kind)
-    assert [operation.kind for operation in operations.unfinished(ready_lab.name)] == [*Kind]
+    assert [operation.kind for operation in operations.unfinished(ready_lab.name)] == [
+        *OperationKind
+    ]
     change = journal.read(ready_lab)
     assert change
     assert (change.verb, change.names) == (journal.Verb.ADD, "w1, w2")
@@ -369,7 +378,7 @@ def test_operation_records_from_earlier_release_are_readable(ready_lab: Topology
 
 @pytest.mark.parametrize("kind", [LOAD, RESTORE, REBUILD, NODES, UPGRADE])
 def test_empty_operation_record_is_reported_and_does_not_block_delete_or_load(
-    kind: Kind,
+    kind: OperationKind,
     ready_lab: Topology,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
@@ -395,7 +404,7 @@ def test_empty_renewal_or_scenario_record_does_not_require_deleting_lab(
     ready_lab: Topology, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """A renewal starts over, the lab can be stopped, and a scenario can be repaired by hand."""
-    for kind in (Kind.RENEWAL, NODES, Kind.SCENARIO):
+    for kind in (OperationKind.RENEWAL, NODES, OperationKind.SCENARIO):
         file = lab.state(ready_lab) / RECORDS[kind][0]
         file.parent.mkdir(exist_ok=True)
         file.touch()
@@ -420,7 +429,7 @@ def test_operation_record_and_topology_are_fsynced(
 
 
 def test_operation_record_is_private_and_removed_when_finished(ready_lab: Topology) -> None:
-    cases: tuple[tuple[Kind, Any, Callable[[], object]], ...] = (
+    cases: tuple[tuple[OperationKind, Any, Callable[[], object]], ...] = (
         (UPGRADE, {"to": "v1"}, lambda: Record.clear(ready_lab)),
         (NODES, {"verb": "remove", "nodes": [{"name": "m2"}]}, lambda: journal.clear(ready_lab)),
         (LOAD, "whole", lambda: operations.finish(ready_lab.name, LOAD)),

@@ -22,7 +22,7 @@ from labtool.model.plan.node import Node
 from labtool.model.plan.planning import with_addons
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations.certs import renew, rotate
 from labtool.operations.certs.install import InstallStep
 from labtool.operations.certs.renew import RenewalRequest
@@ -241,14 +241,14 @@ def test_certs_renew_does_not_wait_between_nodes_if_lab_is_down(fake_lab: FakeLa
 
 def test_certs_renew_skips_readiness_wait_during_etcd_member_replacement(fake_lab: FakeLab) -> None:
     """An API server stays unready until the replacement finishes, which needs the certificates."""
-    operations.record("lab", Kind.MEMBER, {"member": "m2"})
+    operations.record("lab", OperationKind.MEMBER, {"member": "m2"})
     fake_lab.serves = False
     run(fake_lab, RenewalRequest(("etcd-peer",)))
     assert fake_lab.events == ["m1 without waiting", "m2 without waiting", "m3 without waiting"]
-    assert [operation.kind for operation in operations.unfinished("lab")] == [Kind.MEMBER]
+    assert [operation.kind for operation in operations.unfinished("lab")] == [OperationKind.MEMBER]
     fake_lab.planned = with_addons(fake_lab.planned, ["monitoring"])
     run(fake_lab, RenewalRequest(("etcd-peer",)))
-    assert operations.find("lab", Kind.RENEWAL), "pods still have the old certificates"
+    assert operations.find("lab", OperationKind.RENEWAL), "pods still have the old certificates"
 
 
 def test_expiring_certificates_on_purpose_skips_readiness_wait(fake_lab: FakeLab) -> None:

@@ -47,7 +47,7 @@ from labtool.operations.nodes.journal import Verb
 from labtool.operations.upgrade.record import Record
 from labtool.preflight import inspection
 from labtool.provision.ansible import playbook
-from labtool.provision.ansible.playbook import Outcome
+from labtool.provision.ansible.playbook import PlaybookResult
 from labtool.provision.host import engine, host_facts, kernel, owners
 from labtool.provision.host.engine import PingResult
 from labtool.provision.host.owners import Owner
@@ -186,10 +186,10 @@ class FakePlaybook:
     def stop(self) -> None:
         self.world.record("playbook ended")
 
-    def follow(self, on_task: Callable[[str], None]) -> Outcome:
+    def follow(self, on_task: Callable[[str], None]) -> PlaybookResult:
         on_task("a task")
         self.world.record("roles")
-        return Outcome(changed=self.world.changes, seconds={"a task": 1.0})
+        return PlaybookResult(changed=self.world.changes, seconds={"a task": 1.0})
 
 
 REAL = rsa.generate_private_key
@@ -566,7 +566,7 @@ def test_lab_start_warns_of_interrupted_member_replacement_instead_of_waiting(
 ) -> None:
     """That node's API server cannot become ready."""
     topology = create().topology
-    operations.record(topology.name, operations.Kind.MEMBER, {"member": "m2"})
+    operations.record(topology.name, operations.OperationKind.MEMBER, {"member": "m2"})
     lifecycle.stop(topology, provider(world), CONSOLE)
     world.actions.clear()
     start(world, topology)
@@ -698,7 +698,7 @@ def test_container_rebuild_record_accumulates_nodes_across_interruptions(world: 
         world.errors["roles"] = KeyboardInterrupt()
         with pytest.raises(KeyboardInterrupt):
             start(world, topology)
-    record = operations.find(topology.name, operations.Kind.REBUILD)
+    record = operations.find(topology.name, operations.OperationKind.REBUILD)
     assert record
     assert record.data["nodes"] == ["m1", "m2"]
 
@@ -709,7 +709,7 @@ def test_container_rebuild_starts_other_nodes_then_fails_naming_half_replaced_me
     """The rebuild and the replacement must not wait for each other."""
     monkeypatch.setattr(nodes_remove, "replace", lambda *a: world.record(f"replace {a[2]}"))
     topology = create().topology
-    operations.record(topology.name, operations.Kind.MEMBER, {"member": "m2"})
+    operations.record(topology.name, operations.OperationKind.MEMBER, {"member": "m2"})
     prune(world)
     with pytest.raises(LabtoolError, match="is running without m2") as caught:
         start(world, topology)
@@ -723,7 +723,7 @@ def test_container_rebuild_leaves_interrupted_member_replacement_to_etcd_replace
 ) -> None:
     monkeypatch.setattr(nodes_remove, "replace", lambda *a: world.record(f"replace {a[2]}"))
     topology = create().topology
-    operations.record(topology.name, operations.Kind.MEMBER, {"member": "m2"})
+    operations.record(topology.name, operations.OperationKind.MEMBER, {"member": "m2"})
     lifecycle.stop(topology, provider(world), CONSOLE)
     world.stopped.remove("3-master-m3")
     waited: list[Restarted] = []
@@ -775,7 +775,7 @@ def test_start_error_advises_removing_half_replaced_member_before_other_lost_mem
 ) -> None:
     """Its unfinished replacement blocks all other node commands."""
     topology = create("5-master").topology
-    operations.record(topology.name, operations.Kind.MEMBER, {"member": "m2"})
+    operations.record(topology.name, operations.OperationKind.MEMBER, {"member": "m2"})
     lifecycle.stop(topology, provider(world), CONSOLE)
     world.stopped.remove("5-master-m4")
     world.data.remove("5-master-m4")

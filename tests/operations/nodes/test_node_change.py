@@ -39,7 +39,7 @@ from labtool.operations.nodes.journal import NodeChange, Verb
 from labtool.operations.restart import pods_and_units
 from labtool.preflight import inspection
 from labtool.process import ExecResult
-from labtool.provision.ansible.playbook import Outcome
+from labtool.provision.ansible.playbook import PlaybookResult
 from labtool.provision.providers import Provider
 
 DRAINING = DrainOptions("labtool node ...")
@@ -172,7 +172,9 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
     state = World()
     FakeEtcd.world = state
 
-    def play(work: ChangeContext, name: str, topology: Topology, nodes: Sequence[Node]) -> Outcome:
+    def play(
+        work: ChangeContext, name: str, topology: Topology, nodes: Sequence[Node]
+    ) -> PlaybookResult:
         del work, topology
         if name == "join":
             state.data |= {n.name for n in nodes}
@@ -182,7 +184,7 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
                 for n in nodes
             ]
         state.record(f"{name} {' '.join(n.name for n in nodes)}")
-        return Outcome()
+        return PlaybookResult()
 
     def drained(topology: Topology, name: str, *_: object) -> list[str]:
         del topology

@@ -12,7 +12,7 @@ from labtool import paths
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations.saves import catalog, state_directory
 from labtool.operations.saves.catalog import Save
 
@@ -150,7 +150,7 @@ def test_unpacking_saved_state_directory_restores_it_and_marks_load_unfinished(
     with pytest.raises(UsageError, match="unfinished load of a save") as raised:
         operations.require_finished("small")
     assert "labtool load small whole --yes" in raised.value.next_step
-    operations.finish("small", Kind.LOAD)
+    operations.finish("small", OperationKind.LOAD)
     operations.require_finished("small")
     assert [p.name for p in paths.labs_dir().iterdir()] == ["small"]
 

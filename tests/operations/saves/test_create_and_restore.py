@@ -24,13 +24,13 @@ from labtool.model.plan.restarted import Restarted
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.versions import DEFAULT
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations import name_servers, power
 from labtool.operations.nodes import journal
 from labtool.operations.saves import catalog, create, outdated_image, restore
 from labtool.operations.saves.catalog import Save
 from labtool.preflight import inspection
-from labtool.provision.ansible.playbook import Outcome
+from labtool.provision.ansible.playbook import PlaybookResult
 from labtool.provision.host import engine, host_facts
 from labtool.provision.host.owners import Owner
 from labtool.provision.providers import host_ports
@@ -63,9 +63,9 @@ class FakeDocker:
         self.record(f"roles that {'keep' if keep_changed else 'overwrite'} changed files")
         return self
 
-    def follow(self, _: object) -> Outcome:
+    def follow(self, _: object) -> PlaybookResult:
         """Stand in for following a playbook to its end."""
-        return Outcome()
+        return PlaybookResult()
 
     def states(self, topology: Topology) -> dict[str, str]:
         """Report the same state for all nodes."""
@@ -221,7 +221,7 @@ def test_save_rejects_bad_name_missing_nodes_ssh_lab_and_unfinished_operation(
     journal.write(planned, journal.NodeChange(journal.Verb.ADD, planned.nodes))
     with pytest.raises(UsageError, match="unfinished node change"):
         create.save_lab(planned, QUIET, "whole", replace=False)
-    operations.record("small", Kind.LOAD, "other")
+    operations.record("small", OperationKind.LOAD, "other")
     with pytest.raises(UsageError, match="unfinished load of a save"):
         create.save_lab(planned, QUIET, "whole", replace=False)
     assert fake_docker.steps == []

@@ -23,7 +23,7 @@ from labtool.operations.saves.catalog import Save
 from labtool.provision import artifacts
 from labtool.provision.artifacts import digests, missing_parts
 from labtool.provision.artifacts.binaries import builder
-from labtool.provision.artifacts.binaries.parts import Part, cri_o_part, parts
+from labtool.provision.artifacts.binaries.parts import ArtifactPart, cri_o_part, parts
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.container_images import engine_images as engines
 from labtool.provision.artifacts.digests import rootfs_entry
@@ -35,7 +35,7 @@ VERSIONS = RELEASES[DEFAULT]
 TAG = "labtool/node:bundle-test"
 
 
-def write_fake_binaries(part: Part, directory: Path) -> dict[str, object]:
+def write_fake_binaries(part: ArtifactPart, directory: Path) -> dict[str, object]:
     """Write a fake for each of a part's binaries, containing just its name."""
     for binary in part.binaries:
         (directory / binary.name).write_text(binary.name, encoding="utf-8")

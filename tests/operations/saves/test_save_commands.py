@@ -127,7 +127,7 @@ def test_save_needed_by_unfinished_load_cannot_be_deleted(
     """Without it, the lab could be neither loaded nor saved. Other saves can be deleted."""
     make_save()
     make_save("other")
-    operations.record("small", operations.Kind.LOAD, "whole")
+    operations.record("small", operations.OperationKind.LOAD, "whole")
     assert cli.run(["saves", "delete", "small", "whole", "--yes"]) == 2
     assert "next: labtool load small whole --yes" in capsys.readouterr().err
     assert cli.run(["saves", "delete", "small", "other", "--yes"]) == 0
@@ -206,7 +206,7 @@ def test_grades_of_a_running_exam_are_stored_before_its_lab_is_discarded(
     monkeypatch.setattr(lifecycle, "delete", lambda name, *_, **__: lab.delete_state(name))
     make_save()
     task = str(paths.asset("scenarios") / "service-refuses")
-    exam.save("small", exam.Exam(1, 5, (task,), results=(exam.Result(task, 1, 3, 9.0),)))
+    exam.save("small", exam.Exam(1, 5, (task,), results=(exam.TaskGrade(task, 1, 3, 9.0),)))
     assert cli.run([*args, "--yes"]) == 0
     (file,) = score_history.files("small")
     assert json.loads(file.read_bytes())["reached"] == 1

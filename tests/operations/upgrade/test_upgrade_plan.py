@@ -12,7 +12,7 @@ from labtool.model.plan.topology import Topology
 from labtool.model.spec.versions import DEFAULT, RELEASES
 from labtool.model.state import lab
 from labtool.operations.upgrade import plan
-from labtool.operations.upgrade.plan import Kind, steps
+from labtool.operations.upgrade.plan import StepKind, steps
 from labtool.operations.upgrade.record import Record
 
 NEW = RELEASES[DEFAULT]
@@ -50,7 +50,7 @@ def test_upgrade_plans_external_etcd_nodes_first_and_without_a_kubelet_step() ->
 
 
 def test_upgrade_plan_does_not_drain_a_single_node_cluster() -> None:
-    (step,) = [s for s in steps(planned("1-node"), NEW) if s.kind is Kind.NODE]
+    (step,) = [s for s in steps(planned("1-node"), NEW) if s.kind is StepKind.NODE]
     assert "drain" not in step.title
     (step,) = [s for s in steps(planned("1-master-1-worker"), NEW) if s.id == "node:w1"]
     assert step.title.startswith("drain")
@@ -59,7 +59,7 @@ def test_upgrade_plan_does_not_drain_a_single_node_cluster() -> None:
 def test_upgrade_skips_etcd_step_if_its_version_is_unchanged() -> None:
     """Kubernetes 1.35 and 1.36 use the same etcd."""
     planned_steps = steps(planned("3-master", "1.35"), RELEASES["v1.36.8"])
-    assert not [s for s in planned_steps if s.kind is Kind.ETCD]
+    assert not [s for s in planned_steps if s.kind is StepKind.ETCD]
 
 
 def test_upgrade_step_ids_are_unique() -> None:

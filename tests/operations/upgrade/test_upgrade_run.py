@@ -26,7 +26,7 @@ from labtool.model.state import lab, operations
 from labtool.operations.manual_changes import keys
 from labtool.operations.upgrade import node_steps, run
 from labtool.operations.upgrade.node_steps import UpgradeContext
-from labtool.operations.upgrade.plan import Kind, steps
+from labtool.operations.upgrade.plan import StepKind, steps
 from labtool.operations.upgrade.record import Record
 from labtool.provision.artifacts.node import node_archive
 from labtool.provision.artifacts.node.node_archive import Bundle
@@ -52,7 +52,7 @@ class World:
     def states(self, topology: Topology) -> dict[str, str]:
         return {n.name: "exited" if n.name in self.down else "running" for n in topology.nodes}
 
-    def step(self, kind: Kind) -> Callable[..., None]:
+    def step(self, kind: StepKind) -> Callable[..., None]:
         """Return a fake step that logs itself, or raises KeyboardInterrupt if told to."""
 
         def do(change: UpgradeContext, *rest: Any) -> None:
@@ -63,9 +63,9 @@ class World:
                 self.interrupt_at = ""
                 raise KeyboardInterrupt
             self.actions.append(f"{kind}{suffix}")
-            if kind is Kind.COPY:  # they come first, and finish in any order
+            if kind is StepKind.COPY:  # they come first, and finish in any order
                 self.actions.sort()
-            if kind is Kind.FINALIZE:
+            if kind is StepKind.FINALIZE:
                 lab.save(change.after)
 
         return do
@@ -86,8 +86,8 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
     kinds = dict.fromkeys(run._NODE_STEPS)
     monkeypatch.setattr(keys, "collect", lambda *_: None)
     monkeypatch.setattr(run, "_NODE_STEPS", {kind: fake.step(kind) for kind in kinds})
-    monkeypatch.setattr(node_steps, "upgrade_addons", fake.step(Kind.ADD_ONS))
-    monkeypatch.setattr(node_steps, "finalize", fake.step(Kind.FINALIZE))
+    monkeypatch.setattr(node_steps, "upgrade_addons", fake.step(StepKind.ADD_ONS))
+    monkeypatch.setattr(node_steps, "finalize", fake.step(StepKind.FINALIZE))
     monkeypatch.setattr(node_steps, "unschedulable", lambda _: ["w1"])
     monkeypatch.setattr(readiness, "api_servers_ready", lambda _: True)
     monkeypatch.setattr(run.inventory, "write", lambda *_: None)
@@ -128,7 +128,7 @@ def expected_actions(topology: Topology) -> list[str]:
     """Return the expected log of a complete upgrade."""
     planned = steps(topology, REQUEST.versions)
     # The action for a node's API server also upgrades its controllers.
-    actions = [s.id for s in planned if s.kind not in {Kind.CONTROLLERS, Kind.VERIFY}]
+    actions = [s.id for s in planned if s.kind not in {StepKind.CONTROLLERS, StepKind.VERIFY}]
     return [*actions, f"verify {DEFAULT}"]
 
 
@@ -231,7 +231,7 @@ def test_upgrade_saves_user_added_keys_before_changing_any_node(world, monkeypat
 def test_upgrade_copies_to_all_nodes_concurrently(world):
     barrier = threading.Barrier(4, timeout=60)
     arrivals = []
-    run._NODE_STEPS[Kind.COPY] = lambda *_: arrivals.append(barrier.wait())
+    run._NODE_STEPS[StepKind.COPY] = lambda *_: arrivals.append(barrier.wait())
     world.upgrade()
     assert sorted(arrivals) == [0, 1, 2, 3]
 

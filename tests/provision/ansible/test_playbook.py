@@ -17,7 +17,7 @@ from labtool.errors import AnsibleError
 from labtool.model.plan.topology import Topology
 from labtool.paths import asset
 from labtool.provision.ansible import inventory
-from labtool.provision.ansible.playbook import Outcome, Playbook
+from labtool.provision.ansible.playbook import Playbook, PlaybookResult
 
 LOCAL = """\
 all:
@@ -173,7 +173,9 @@ def test_playbook_limit_restricts_the_run_to_named_hosts(playbook: Runner, state
 def test_key_change_detection_uses_the_pki_roles_actual_task_name() -> None:
     """If the task were renamed only in the role, components would keep their old certificates."""
     tasks = yaml.safe_load((asset("roles") / "pki/tasks/main.yml").read_text(encoding="utf-8"))
-    outcome = Outcome([f"m1: pki : {tasks[0]['name']}", "m2: kubelet : Configure the kubelet"])
+    outcome = PlaybookResult(
+        [f"m1: pki : {tasks[0]['name']}", "m2: kubelet : Configure the kubelet"]
+    )
     assert outcome.rekeyed == {"m1"}
 
 

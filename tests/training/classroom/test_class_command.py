@@ -222,7 +222,9 @@ def test_any_class_record_names_only_its_own_labs_or_is_rejected(run):
 def add_save_and_exam(lab_name):
     with catalog.new_save(lab_name, "mine") as directory:
         (directory / catalog.METADATA_FILE).write_text("{}")
-    exam.save(lab_name, exam.Exam(1, 5, (SCENARIO,), results=(exam.Result(SCENARIO, 1, 3, 9.0),)))
+    exam.save(
+        lab_name, exam.Exam(1, 5, (SCENARIO,), results=(exam.TaskGrade(SCENARIO, 1, 3, 9.0),))
+    )
 
 
 def test_class_reset_keeps_the_students_saves_and_exam_grades(run):

@@ -17,7 +17,7 @@ from labtool import paths
 from labtool.provision.providers.docker import DockerProvider
 from labtool.training.scenarios import library
 from labtool.training.scenarios.model import FILE
-from labtool.training.scenarios.script_runner import Stage
+from labtool.training.scenarios.script_runner import ScriptRunner
 
 
 def run_script(
@@ -25,7 +25,7 @@ def run_script(
 ) -> subprocess.CompletedProcess[str]:
     """Run a scenario's script, with shell functions replacing the commands that query a lab."""
     lab = plan("3-master", **settings)  # type: ignore[arg-type]
-    facts = Stage(lab, cast("DockerProvider", None), "shop")._variables(lab.masters[0])
+    facts = ScriptRunner(lab, cast("DockerProvider", None), "shop")._variables(lab.masters[0])
     helpers = (paths.asset("scenarios") / "words.sh").read_text(encoding="utf-8")
     script = f"{facts}{helpers}\nany_api() {{ API=$M1; }}\n{fakes}\n{body}"
     return subprocess.run(
@@ -222,8 +222,8 @@ def test_expired_certificates_scenario_check_runs_on_every_control_plane_node() 
 def test_scenario_reset_covers_all_five_control_plane_nodes(name: str) -> None:
     """One solution copies the same file to every control-plane node."""
     lab = plan("5-master")
-    stage = Stage(lab, cast("DockerProvider", None), "shop")
-    restored = [node for fault in library.find(name).faults for node in stage.nodes(fault.where)]
+    runner = ScriptRunner(lab, cast("DockerProvider", None), "shop")
+    restored = [node for fault in library.find(name).faults for node in runner.nodes(fault.where)]
     assert {node.name for node in restored} == {node.name for node in lab.masters}
 
 

@@ -16,9 +16,9 @@ from labtool.operations import lookup
 from labtool.training.scenarios import attempts, exam, library, progress, results
 from labtool.training.scenarios.aliases import RENAMED
 from labtool.training.scenarios.attempts import Attempt
-from labtool.training.scenarios.exam import Exam, Result
+from labtool.training.scenarios.exam import Exam, TaskGrade
 from labtool.training.ui import actions, practice
-from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.session import Parameters, UiSession
 
 OLD, NEW = "ends-with-137", "container-exit-code-137"
 OLD_DIRECTORY = f"/usr/lib/labtool/scenarios/{OLD}"
@@ -30,7 +30,7 @@ def copy_under_former_id(parent: Path) -> Path:
 
 
 def solved_in_web_ui() -> list[str]:
-    catalog = practice.catalog(Session(plan(), None, "en", None), Parameters())
+    catalog = practice.catalog(UiSession(plan(), None, "en", None), Parameters())
     return [scenario["id"] for scenario in catalog["scenarios"] if scenario["solved"]]
 
 
@@ -52,7 +52,7 @@ def test_sheet_command_accepts_a_former_scenario_id(tmp_path):
 
 def test_web_ui_accepts_a_former_scenario_id():
     given = Parameters(action="start", scenario=OLD)
-    command = actions.COMMANDS["practice"](Session(plan(), None, "en", None), given)
+    command = actions.COMMANDS["practice"](UiSession(plan(), None, "en", None), given)
     assert command == ["scenario", "start", "3-master", OLD]
 
 
@@ -95,7 +95,7 @@ def test_learn_resumes_a_scenario_started_under_a_former_id(
 
 def test_exam_matches_a_task_stored_under_a_former_id_with_the_renamed_scenario():
     renamed = str(library.find(NEW).directory)
-    result = Result(renamed, 1, 3, 60)
+    result = TaskGrade(renamed, 1, 3, 60)
     running = Exam(seed=1, minutes=10, tasks=(OLD_DIRECTORY,), results=(result,))
     assert running.result(1) == result
     assert running.is_current(Attempt(renamed, "shop"))

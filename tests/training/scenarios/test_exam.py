@@ -21,7 +21,7 @@ from labtool.cli.commands import _labs
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.provision.providers.docker import DockerProvider
 from labtool.training.scenarios import (
     attempts,
@@ -34,11 +34,11 @@ from labtool.training.scenarios import (
 )
 from labtool.training.scenarios import exam as exams
 from labtool.training.scenarios.attempts import Attempt
-from labtool.training.scenarios.exam import Exam, Result
-from labtool.training.scenarios.grading import CheckResult, State
+from labtool.training.scenarios.exam import Exam, TaskGrade
+from labtool.training.scenarios.grading import CheckResult, CheckState
 from labtool.training.scenarios.model import Scenario, read
 from labtool.training.ui import actions, practice
-from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.session import Parameters, UiSession
 
 RELEASED = Path(__file__).parents[2] / "released/007a6692/training"
 ALL = library.all_scenarios()
@@ -77,7 +77,7 @@ def test_setting_the_clock_back_adds_no_exam_time() -> None:
 
 
 def test_exam_state_round_trips_through_its_file() -> None:
-    result = Result(str(SERVICE.directory), 0, 3, 12.5, ("one: thing",))
+    result = TaskGrade(str(SERVICE.directory), 0, 3, 12.5, ("one: thing",))
     exam = Exam(seed=1, minutes=10, tasks=(str(SERVICE.directory),), results=(result,), spent=12.5)
     paths.lab_dir("3-master").mkdir(parents=True)
     exams.save("3-master", exam)
@@ -88,10 +88,10 @@ def test_exam_state_round_trips_through_its_file() -> None:
 
 def test_exam_detects_deletion_of_a_protected_object() -> None:
     """Otherwise, deleting and recreating objects would pass nearly every task."""
-    right = CheckResult(SERVICE.checks[0], State.PASSED)
-    assert exams._protected_objects_intact([right, CheckResult(None, State.PASSED)])
+    right = CheckResult(SERVICE.checks[0], CheckState.PASSED)
+    assert exams._protected_objects_intact([right, CheckResult(None, CheckState.PASSED)])
     assert not exams._protected_objects_intact(
-        [right, CheckResult(None, State.FAILED, "service/web")]
+        [right, CheckResult(None, CheckState.FAILED, "service/web")]
     )
 
 
@@ -101,7 +101,7 @@ class FakeExam:
     def __init__(self, monkeypatch: pytest.MonkeyPatch, *tasks: Scenario) -> None:
         self.lab = plan("3-master")
         self.answers = {
-            scenario.id: [CheckResult(check, State.FAILED) for check in scenario.checks]
+            scenario.id: [CheckResult(check, CheckState.FAILED) for check in scenario.checks]
             for scenario in tasks
         }
         self.states = dict.fromkeys((node.name for node in self.lab.nodes), "running")
@@ -122,7 +122,7 @@ class FakeExam:
     def reset(self, attempt: Attempt) -> None:
         """Record the reset and end the scenario."""
         self.undone.append(attempt.scenario.id)
-        operations.finish(self.lab.name, Kind.SCENARIO)
+        operations.finish(self.lab.name, OperationKind.SCENARIO)
 
     def begin(self) -> None:
         """Open the current task, as `exam start` and `exam next` do."""
@@ -139,8 +139,8 @@ def test_untouched_exam_task_earns_no_points(monkeypatch: pytest.MonkeyPatch) ->
     """Some checks pass from the start, because they guard against collateral damage."""
     task = library.find("service-account-forbidden")
     unsolved, solved = (
-        [CheckResult(task.checks[0], state), CheckResult(task.checks[1], State.PASSED)]
-        for state in (State.FAILED, State.PASSED)
+        [CheckResult(task.checks[0], state), CheckResult(task.checks[1], CheckState.PASSED)]
+        for state in (CheckState.FAILED, CheckState.PASSED)
     )
     desk = FakeExam(monkeypatch, task)
     desk.answers[task.id] = unsolved
@@ -242,7 +242,7 @@ def test_abandoned_exam_task_stays_current_and_ungraded_while_the_clock_runs(
     desk = FakeExam(monkeypatch, SERVICE)
     desk.begin()
     desk.exam = replace(desk.exam, began=time.time() - 60)
-    operations.finish(desk.lab.name, Kind.SCENARIO)
+    operations.finish(desk.lab.name, OperationKind.SCENARIO)
     if other:
         desk.play(other)
     exam = desk.hand_in()
@@ -339,19 +339,19 @@ def test_leaving_an_exam_task_resets_it_only_if_it_is_cluster_wide(sitting):
 
 def test_exam_counts_the_best_result_of_each_task_even_if_it_is_not_open(sitting):
     run("open 3")
-    answer(sitting, VOLUME, State.PASSED)
+    answer(sitting, VOLUME, CheckState.PASSED)
     run("open 2")
-    answer(sitting, VOLUME, State.FAILED)
-    answer(sitting, SERVICE, State.PASSED)
+    answer(sitting, VOLUME, CheckState.FAILED)
+    answer(sitting, SERVICE, CheckState.PASSED)
     run("open 3")
-    answer(sitting, SERVICE, State.FAILED)  # disrupted by the cluster-wide task
+    answer(sitting, SERVICE, CheckState.FAILED)  # disrupted by the cluster-wide task
     assert final_points(sitting) == [SERVICE.points, 0, VOLUME.points]
 
 
 def test_work_after_the_exam_time_limit_does_not_change_the_score(sitting):
-    answer(sitting, SERVICE, State.PASSED)
+    answer(sitting, SERVICE, CheckState.PASSED)
     exams.save("3-master", replace(run("open 2", "open 1"), spent=601))
-    answer(sitting, library.find("container-exit-code-137"), State.PASSED)
+    answer(sitting, library.find("container-exit-code-137"), CheckState.PASSED)
     assert cli.run(["exam", "open", "2"]) == 2
     assert final_points(sitting) == [SERVICE.points, 0]
 
@@ -381,7 +381,7 @@ def test_an_exam_started_by_release_007a6692_continues_in_any_order(sitting, mon
     exam = exams.require("3-master")
     monkeypatch.setattr(time, "time", lambda: exam.began + 30)
     assert (exam.number, exam.left) == (2, 22.5 * 60 - 61.5 - 30)
-    answer(sitting, exam.task, State.PASSED)
+    answer(sitting, exam.task, CheckState.PASSED)
     assert run("flag", "next").task == VOLUME
     run("open 1", "open 2")
     assert final_points(sitting) == [3, exam.task.points, 0]
@@ -398,8 +398,8 @@ def test_exam_score_report_ignores_late_tasks_explains_failures_and_escapes_html
     tmp_path: Path,
 ) -> None:
     results = (
-        Result(str(SERVICE.directory), 3, 3, 60),
-        Result(str(VOLUME.directory), 4, 4, 600, late=True),
+        TaskGrade(str(SERVICE.directory), 3, 3, 60),
+        TaskGrade(str(VOLUME.directory), 4, 4, 600, late=True),
     )
     tasks = (str(SERVICE.directory), str(VOLUME.directory))
     exam = Exam(seed=7, minutes=10, tasks=tasks, results=results, spent=660)
@@ -448,7 +448,7 @@ def test_exam_tasks_are_scored_after_their_directories_are_deleted(
 def test_exam_table_labels_rows_by_their_source_and_sorts_by_score(tmp_path: Path) -> None:
     """A row is named after its file or directory, or after its lab if a file has several."""
     tasks = (str(SERVICE.directory), str(VOLUME.directory))
-    good, bad = Result(tasks[0], 3, 3, 60), Result(tasks[1], 1, 4, 60)
+    good, bad = TaskGrade(tasks[0], 3, 3, 60), TaskGrade(tasks[1], 1, 4, 60)
     exam = Exam(seed=7, minutes=10, tasks=tasks, results=(good, bad), spent=120)
     better = replace(exam, results=(good, replace(bad, reached=4)))
     line, _ = score.write(exam, "p1", "en", tmp_path / "anna")
@@ -470,7 +470,7 @@ def test_exam_table_reads_redirected_json_in_utf8_and_utf16(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """PowerShell 5 writes UTF-16 for `exam end --json >anna.json`."""
-    result = Result(str(SERVICE.directory), 3, 3, 60)
+    result = TaskGrade(str(SERVICE.directory), 3, 3, 60)
     exam = Exam(seed=7, minutes=10, tasks=(str(SERVICE.directory),), results=(result,), spent=60)
     Console().data(score.as_dict(exam, "p1"))
     printed = capsys.readouterr().out
@@ -510,10 +510,10 @@ def test_score_of_an_exam_ended_in_the_web_ui_outlives_its_job_and_lab(
 ):
     desk = FakeExam(monkeypatch, SERVICE)
     desk.begin()
-    desk.answers[SERVICE.id] = [CheckResult(check, State.PASSED) for check in SERVICE.checks]
+    desk.answers[SERVICE.id] = [CheckResult(check, CheckState.PASSED) for check in SERVICE.checks]
     monkeypatch.setattr(_labs, "find", lambda _: (desk.lab, desk.provider))
     monkeypatch.setattr(library, "all_scenarios", list)
-    session = Session(desk.lab, desk.provider, "en", None)
+    session = UiSession(desk.lab, desk.provider, "en", None)
     arguments = actions.COMMANDS["practice"](session, Parameters(action="exam-end"))
     assert cli.run([*arguments, str(tmp_path / "job")]) == 0
     printed = json.loads(capsys.readouterr().out)
@@ -527,7 +527,7 @@ def test_score_of_an_exam_ended_in_the_web_ui_outlives_its_job_and_lab(
     (shown,) = practice.catalog(session, Parameters())["scores"]
     assert json.loads(shown["output"]) == printed
     assert "100 %" in shown["report"]
-    other = Session(plan("1-node"), desk.provider, "en", None)
+    other = UiSession(plan("1-node"), desk.provider, "en", None)
     assert practice.catalog(other, Parameters())["scores"] == []
 
 

@@ -27,7 +27,7 @@ from labtool.model.plan import planning
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations import lookup
 from labtool.process import ExecResult
 from labtool.provision.providers.docker import DockerProvider
@@ -44,8 +44,8 @@ from labtool.training.scenarios import (
 from labtool.training.scenarios.attempts import Attempt
 from labtool.training.scenarios.curriculum import COMPETENCIES
 from labtool.training.scenarios.exam import Exam
-from labtool.training.scenarios.model import FILE, Check, Fault, Scenario, read
-from labtool.training.scenarios.script_runner import Stage
+from labtool.training.scenarios.model import FILE, Fault, Scenario, TaskCheck, read
+from labtool.training.scenarios.script_runner import ScriptRunner
 
 ALL = library.all_scenarios()
 EXAMPLE_YAML = (paths.asset("scenarios") / "service-refuses" / FILE).read_text(encoding="utf-8")
@@ -70,21 +70,21 @@ def test_lab_suggested_by_a_scenario_meets_its_requirements(scenario: Scenario) 
     runtime = "cri-o" if "--runtime cri-o" in scenario.lab else "containerd"
     lab = plan(scenario.topology, lb=scenario.balancers, blank=scenario.blank, runtime=runtime)
     lab = planning.with_addons(lab, scenario.addons)
-    stage = Stage(lab, DockerProvider.__new__(DockerProvider), "shop")
-    assert not stage.unmet_requirements(scenario)
+    runner = ScriptRunner(lab, DockerProvider.__new__(DockerProvider), "shop")
+    assert not runner.unmet_requirements(scenario)
     for where, _ in all_scripts(scenario):
-        assert stage.nodes(where)
+        assert runner.nodes(where)
 
 
 def test_scenario_reports_too_small_lab_as_unsupported() -> None:
     lab = plan("1-node")
-    stage = Stage(lab, DockerProvider.__new__(DockerProvider), "shop")
-    unmet = stage.unmet_requirements(library.find("node-reboot-causes-outage"))
+    runner = ScriptRunner(lab, DockerProvider.__new__(DockerProvider), "shop")
+    unmet = runner.unmet_requirements(library.find("node-reboot-causes-outage"))
     assert unmet == "1 of 3 control-plane nodes, 0 of 1 load balancers"
     for topology_, balancers in (("3-master", 2), ("1-master-1-worker", 1), ("1-master-3-etcd", 1)):
         scenario = ALL[0].model_copy(update={"topology": topology_, "balancers": balancers})
-        assert stage.unmet_requirements(scenario)
-    assert not stage.unmet_requirements(
+        assert runner.unmet_requirements(scenario)
+    assert not runner.unmet_requirements(
         ALL[0].model_copy(update={"topology": "1-node", "addons": ()})
     )
 
@@ -115,44 +115,44 @@ def test_scenario_reports_incompatible_lab_configuration_as_unsupported(
 ) -> None:
     """These labs have enough nodes, but the fault would have no effect or be irreversible."""
     lab = plan(topology_, **settings)  # type: ignore[arg-type]
-    stage, scenario = Stage(lab, cast("DockerProvider", None), "shop"), library.find(name)
-    assert stage.unmet_requirements(scenario) == lacking
+    runner, scenario = ScriptRunner(lab, cast("DockerProvider", None), "shop"), library.find(name)
+    assert runner.unmet_requirements(scenario) == lacking
     if lacking:
-        assert stage.remedy(scenario) == f"labtool create {scenario.lab} --name practice"
+        assert runner.remedy(scenario) == f"labtool create {scenario.lab} --name practice"
 
 
 def test_scenario_reports_lab_with_other_node_names_as_unsupported() -> None:
     """SSH hosts can have any name, but scenario texts and scripts refer to m1 and w1."""
     lab = plan("1-master-1-worker")
     nodes = tuple(replace(node, name=node.name.replace("w1", "rack-7")) for node in lab.nodes)
-    stage = Stage(replace(lab, nodes=nodes), cast("DockerProvider", None), "shop")
+    runner = ScriptRunner(replace(lab, nodes=nodes), cast("DockerProvider", None), "shop")
     scenario = library.find("service-refuses").model_copy(update={"addons": ()})
-    assert not stage.unmet_requirements(scenario.model_copy(update={"topology": "1-node"}))
+    assert not runner.unmet_requirements(scenario.model_copy(update={"topology": "1-node"}))
     with_worker = scenario.model_copy(update={"topology": "1-master-1-worker"})
-    assert stage.unmet_requirements(with_worker) == "no node named w1"
-    assert stage.remedy(with_worker) == "labtool create 1-master-1-worker --name practice"
+    assert runner.unmet_requirements(with_worker) == "no node named w1"
+    assert runner.remedy(with_worker) == "labtool create 1-master-1-worker --name practice"
 
 
 def test_unmet_scenario_requirement_suggests_adding_an_addon_or_creating_a_larger_lab() -> None:
     lab = plan("1-node")
     lab = planning.with_addons(lab, ["storage"])
-    stage = Stage(lab, DockerProvider.__new__(DockerProvider), "shop")
+    runner = ScriptRunner(lab, DockerProvider.__new__(DockerProvider), "shop")
     requirements = {"topology": "1-node", "balancers": 1, "addons": ("storage", "metrics")}
     scenario = library.find("service-refuses").model_copy(update=requirements)
-    assert stage.unmet_requirements(scenario) == "no add-on metrics"
-    assert stage.remedy(scenario) == "labtool addon add 1-node metrics"
+    assert runner.unmet_requirements(scenario) == "no add-on metrics"
+    assert runner.remedy(scenario) == "labtool addon add 1-node metrics"
     large = scenario.model_copy(update={"topology": "3-master"})
-    assert stage.remedy(large) == (
+    assert runner.remedy(large) == (
         "labtool create 3-master --addon storage --addon metrics --name practice"
     )
 
 
 def test_create_command_suggested_by_a_scenario_gives_the_new_lab_another_name() -> None:
     """`create 3-master --set lb=2` fails if lab 3-master exists with one load balancer."""
-    stage = Stage(plan("3-master"), cast("DockerProvider", None), "shop")
+    runner = ScriptRunner(plan("3-master"), cast("DockerProvider", None), "shop")
     scenario = library.find("duplicate-virtual-ip")
-    assert stage.unmet_requirements(scenario) == "1 of 2 load balancers"
-    assert stage.remedy(scenario) == "labtool create 3-master --set lb=2 --name practice"
+    assert runner.unmet_requirements(scenario) == "1 of 2 load balancers"
+    assert runner.remedy(scenario) == "labtool create 3-master --set lb=2 --name practice"
 
 
 def test_scenario_with_unknown_addon_is_rejected(tmp_path: Path) -> None:
@@ -212,7 +212,7 @@ def test_inconsistent_build_task_scenario_is_rejected(tmp_path, change, message)
 
 def test_blank_and_managed_labs_support_different_scenarios():
     init, service = library.find("initialize-a-cluster"), library.find("service-refuses")
-    managed, blank = (Stage(plan(blank=value), None, "shop") for value in (False, True))
+    managed, blank = (ScriptRunner(plan(blank=value), None, "shop") for value in (False, True))
     assert managed.unmet_requirements(init) == "a cluster managed by labtool"
     assert managed.remedy(init) == "labtool create 1-node --blank --name practice"
     assert blank.unmet_requirements(service) == "no cluster managed by labtool"
@@ -332,9 +332,9 @@ def test_scenario_symptom_that_selects_several_nodes_is_a_usage_error() -> None:
     invalid = scenario.model_copy(
         update={"symptom": scenario.symptom.model_copy(update={"where": "masters"})}
     )
-    stage = Stage(plan("3-master"), cast("DockerProvider", None), "shop")
+    runner = ScriptRunner(plan("3-master"), cast("DockerProvider", None), "shop")
     with pytest.raises(UsageError, match="on one node, but `where` selects 3"):
-        play._wait_for_symptom(stage, invalid, invalid.symptom, cast("Step", None))
+        play._wait_for_symptom(runner, invalid, invalid.symptom, cast("Step", None))
 
 
 def test_scenario_task_text_lists_the_protected_objects(tmp_path: Path) -> None:
@@ -469,13 +469,13 @@ def test_scenario_file_backup_is_restored_without_appearing_on_a_command_line(
     """Backups can contain private keys, and any user on a node can read command lines."""
     lab = plan()
     provider, key = LocalProvider(), tmp_path / "sa.key"
-    stage = Stage(lab, provider, "shop")  # type: ignore[arg-type]
+    runner = ScriptRunner(lab, provider, "shop")  # type: ignore[arg-type]
     key.write_text("private")
-    packed = stage.pack(lab.masters[0], [str(key)])
+    packed = runner.pack(lab.masters[0], [str(key)])
     key.write_text("another")
-    assert stage.unpack(lab.masters[0], packed)
+    assert runner.unpack(lab.masters[0], packed)
     assert key.read_text() == "private"
-    assert not stage.unpack(lab.masters[0], packed)
+    assert not runner.unpack(lab.masters[0], packed)
     assert not [arg for arg in provider.seen if packed in arg]
 
 
@@ -516,8 +516,8 @@ def test_scenario_namespace_reuses_a_terminating_name_and_avoids_names_in_use(
                 return ExecResult(0, srv_entries)
             return super().execute(lab, node, argv)
 
-    stage = Stage(plan(), cast("DockerProvider", Provider()), "")
-    assert play._free_namespace(stage) == expected
+    runner = ScriptRunner(plan(), cast("DockerProvider", Provider()), "")
+    assert play._free_namespace(runner) == expected
 
 
 def test_scenario_texts_name_the_namespace_that_was_allocated() -> None:
@@ -548,16 +548,16 @@ def test_scenario_check_is_inconclusive_while_another_verify_runs(
 ) -> None:
     """A concurrent `verify` must not fail a reset, which retries inconclusive checks."""
     lab = plan()
-    stage = Stage(lab, cast("DockerProvider", None), play.NAMESPACE)
+    runner = ScriptRunner(lab, cast("DockerProvider", None), play.NAMESPACE)
     text = {"en": "x"}
-    check = Check.model_validate({"claim": text, "advice": text, "verify": ["DNS"]})
+    check = TaskCheck.model_validate({"claim": text, "advice": text, "verify": ["DNS"]})
 
     def busy(*_: object) -> NoReturn:
         raise LabBusyError("another `labtool verify` is running on lab 3-master")
 
     monkeypatch.setattr(verify, "run", busy)
-    answer = grading.run_check(stage, check)
-    assert answer.state is grading.State.UNKNOWN
+    answer = grading.run_check(runner, check)
+    assert answer.state is grading.CheckState.UNKNOWN
     assert "another `labtool verify`" in answer.detail
 
 
@@ -615,13 +615,16 @@ def test_scenario_reset_skips_nodes_that_were_removed() -> None:
     reduced_lab = replace(
         full_lab, nodes=tuple(node for node in full_lab.nodes if node.name != "m3")
     )
-    stage = Stage(reduced_lab, cast("DockerProvider", idle), "shop")
+    runner = ScriptRunner(reduced_lab, cast("DockerProvider", idle), "shop")
     attempt = Attempt(str(scenario.directory), "shop", began=1, held=(0, 7))
-    play._undo(stage, broken, attempt)
+    play._undo(runner, broken, attempt)
     assert idle.seen == ["m2"]
-    assert play._baseline_checks(stage, broken, attempt) == []
-    answer = grading.run_check(stage, check)
-    assert (answer.state, answer.detail) == (grading.State.UNKNOWN, "lab 3-master has no node 'm3'")
+    assert play._baseline_checks(runner, broken, attempt) == []
+    answer = grading.run_check(runner, check)
+    assert (answer.state, answer.detail) == (
+        grading.CheckState.UNKNOWN,
+        "lab 3-master has no node 'm3'",
+    )
 
 
 @pytest.mark.parametrize("state", ["exited", "running"])
@@ -653,7 +656,7 @@ def test_scenario_start_is_rejected_during_ca_rotation() -> None:
     """Its reset would restore certificates from the old CA."""
     lab = plan("3-master")
     (paths.lab_dir(lab.name) / "pki").mkdir(parents=True)
-    operations.record(lab.name, Kind.ROTATION, {"authorities": ["ca"]})
+    operations.record(lab.name, OperationKind.ROTATION, {"authorities": ["ca"]})
     scenario = library.find("certificates-have-expired")
     with pytest.raises(UsageError, match="unfinished CA rotation; finish it first") as caught:
         play.start(lab, cast("DockerProvider", None), scenario, Console(quiet=True))
@@ -673,7 +676,9 @@ def lesson(monkeypatch: pytest.MonkeyPatch) -> learn._Lesson:
             lab.name
         ),
     )
-    monkeypatch.setattr(play, "reset", lambda *_: operations.finish(lab.name, Kind.SCENARIO))
+    monkeypatch.setattr(
+        play, "reset", lambda *_: operations.finish(lab.name, OperationKind.SCENARIO)
+    )
     return learn._Lesson(Console(), lab, (), "en")
 
 

@@ -8,7 +8,7 @@ from plans import plan
 
 from labtool import cli
 from labtool.training.ui import actions
-from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.session import Parameters, UiSession
 
 EXAM = [f"exam-{verb}" for verb in ("start", "open", "next", "flag", "unflag", "end")]
 ACTIONS = {
@@ -20,7 +20,7 @@ ACTIONS = {
 
 @pytest.mark.parametrize("view", actions.COMMANDS)
 def test_every_web_ui_action_builds_a_valid_command_line(view):
-    session = Session(plan(), None, "en", None)
+    session = UiSession(plan(), None, "en", None)
     values = {"namespace": "--help", "area": "ETCD", "fault": "X3", "scenario": "service-refuses"}
     for action in ACTIONS[view]:
         given = Parameters(values, action=action, tasks="3", number="2")
@@ -32,6 +32,6 @@ def test_every_web_ui_action_builds_a_valid_command_line(view):
 
 
 def test_web_ui_offers_only_drill_faults_that_apply_to_the_lab():
-    offered = actions.report_options(Session(plan("1-node"), None, "en", None), Parameters())
+    offered = actions.report_options(UiSession(plan("1-node"), None, "en", None), Parameters())
     assert "X7" in offered["faults"]
     assert offered["faults"].keys().isdisjoint({"X10", "X15"})

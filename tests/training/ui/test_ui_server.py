@@ -24,7 +24,7 @@ from labtool.training.scenarios.attempts import Attempt
 from labtool.training.ui import actions, connections
 from labtool.training.ui.security import path_prefix
 from labtool.training.ui.server import ENDPOINTS, STATIC, application, listen
-from labtool.training.ui.session import Parameters, Session
+from labtool.training.ui.session import Parameters, UiSession
 from labtool.training.ui.site import Site
 
 TOKEN = "test-token"
@@ -41,7 +41,7 @@ ROUTES += [("GET", "terminal?node=m1", WEBSOCKET), ("POST", "api/port", {})]
 
 @pytest.fixture
 def session():
-    session = Session(plan(), Mock(), "en", None)
+    session = UiSession(plan(), Mock(), "en", None)
     lab.save(session.topology)
     return session
 

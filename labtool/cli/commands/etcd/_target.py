@@ -11,7 +11,7 @@ import click
 
 from labtool.cli.commands import _labs
 from labtool.cli.commands._lab_argument import split_lab
-from labtool.clients.etcd.credentials import ClientTLS, Session
+from labtool.clients.etcd.credentials import ClientTLS, LoginState
 from labtool.clients.etcd.target import Target, of_endpoints, of_lab
 from labtool.console import Console
 from labtool.errors import ProviderError, UsageError
@@ -102,4 +102,4 @@ def _external(options: dict[str, Any]) -> Target:
             raise UsageError(f"no password for etcd user {user}", next_step="set ETCDCTL_PASSWORD")
         password = click.prompt("Password", hide_input=True, err=True)
     metrics = settings.split(options.get("metrics_urls") or "")
-    return of_endpoints(value("endpoints").split(","), tls, Session(user, password), metrics)
+    return of_endpoints(value("endpoints").split(","), tls, LoginState(user, password), metrics)

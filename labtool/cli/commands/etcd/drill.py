@@ -1,8 +1,7 @@
 """labtool etcd drill: Inject faults under load, and check availability and consistency.
 
-A Deployment is one set of etcd settings, and a rehearsal runs the drill once with each set. A stage
-provides the cluster for a run: a lab, or local processes. Faults have IDs, such as X2 (kill the
-leader).
+The drill runs once with each Deployment, a set of etcd settings, on a lab or on local processes.
+Faults have IDs, such as X2 (kill the leader).
 """
 
 from __future__ import annotations
@@ -21,8 +20,8 @@ from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import reporting
 from labtool.etcd.drill import faults, runner
 from labtool.etcd.drill.checkers.linearizability import Verdict
-from labtool.etcd.drill.clusters import LabStage, LocalStage
-from labtool.etcd.drill.comparison import Plan, Rehearsal
+from labtool.etcd.drill.clusters import LabClusters, LocalClusters
+from labtool.etcd.drill.comparison import DrillPlan, DrillSeries
 from labtool.etcd.drill.failover import FAULT_TOLERANT_SIZE
 from labtool.etcd.drill.faults import vm_faults
 from labtool.etcd.drill.injectors import disk_stall
@@ -135,23 +134,23 @@ def command(console: Console, /, args: tuple[str, ...], **options: Any) -> int:
     history = options["history"]
     for directory in filter(None, (options["report"], history and history.parent)):
         reporting.prepare(directory)
-    rehearsal = plan.rehearse(deployments, confirm=not options["no_rerun"])
+    series = plan.run_series(deployments, confirm=not options["no_rerun"])
     if history:
-        history.write_text(report.history(rehearsal.runs[0]), encoding="utf-8")
+        history.write_text(report.history(series.runs[0]), encoding="utf-8")
     if options["report"]:
-        for path in report.write(rehearsal, options["report"]):
+        for path in report.write(series, options["report"]):
             console.info(f"   report: {path}")
     if options["as_json"]:
-        console.data(rehearsal.as_dict())
+        console.data(series.as_dict())
     else:
-        _show(console, rehearsal)
-    first = rehearsal.runs[0]
+        _show(console, series)
+    first = series.runs[0]
     return _KNOWN_BUGS_EXIT_CODE if first.only_known_bugs else _EXIT_CODES[first.verdict]
 
 
 def _plan_local(
     console: Console, args: tuple[str, ...], options: dict[str, Any]
-) -> tuple[Plan, list[Deployment]]:
+) -> tuple[DrillPlan, list[Deployment]]:
     layout = sites.load(options["sites"]) if options["sites"] else None
     if layout and options["size"] not in {None, len(layout.names)}:
         raise UsageError(f"--size conflicts with the {len(layout.names)} members in --sites")
@@ -168,8 +167,10 @@ def _plan_local(
     if faults.SNAPSHOT in ids:
         deployments = [deployment.with_frequent_snapshots(d, etcd) for d in deployments]
     upgrade_to = options["upgrade_to"] and options["upgrade_to"].absolute()
-    stage = LocalStage(etcd, names, run_options, console, upgrade_to, faults.DISK_STALL in ids)
-    return Plan(stage, selected, run_options, console), deployments
+    clusters = LocalClusters(
+        etcd, names, run_options, console, upgrade_to, faults.DISK_STALL in ids
+    )
+    return DrillPlan(clusters, selected, run_options, console), deployments
 
 
 def _runnable_defaults(
@@ -191,7 +192,7 @@ def _runnable_defaults(
 
 def _plan_lab(
     console: Console, args: tuple[str, ...], options: dict[str, Any]
-) -> tuple[Plan, list[Deployment]]:
+) -> tuple[DrillPlan, list[Deployment]]:
     if options["size"] or options["etcd"]:
         raise UsageError("--size and --etcd require --local")
     if options["upgrade_to"]:
@@ -212,8 +213,8 @@ def _plan_lab(
             console.info(f"Skipping X14, which requires {faults.X14_REQUIREMENT}")
         else:
             console.info(f"Skipping X23 to X27, which require {vm_faults.REQUIREMENT}")
-    stage = LabStage(topology, provider, len(selected), run_options, console)
-    return Plan(stage, selected, run_options, console), deployments
+    clusters = LabClusters(topology, provider, len(selected), run_options, console)
+    return DrillPlan(clusters, selected, run_options, console), deployments
 
 
 def _deployments(options: dict[str, Any], etcd: Path) -> list[Deployment]:
@@ -254,8 +255,8 @@ def _faults_and_options(
     )
 
 
-def _show(console: Console, rehearsal: Rehearsal) -> None:
-    run = rehearsal.runs[0]
+def _show(console: Console, series: DrillSeries) -> None:
+    run = series.runs[0]
     color = "green" if run.verdict is Verdict.YES else "red"
     console.show(Text(run.headline, style=f"bold {color}"))
     for caveat in run.caveats:
@@ -267,9 +268,9 @@ def _show(console: Console, rehearsal: Rehearsal) -> None:
         console.show(Text(f"\n{title}", style="bold"))
         for problem, evidence in bugs:
             console.show(Text.assemble((problem, "red"), *(f"\n  {line}" for line in evidence)))
-    tables = [table(report.COLUMNS, report.rows(run)), table((), report.facts(rehearsal))]
-    if len(rehearsal.runs) > 1:
-        header, *rows = report.comparison(rehearsal)
+    tables = [table(report.COLUMNS, report.rows(run)), table((), report.facts(series))]
+    if len(series.runs) > 1:
+        header, *rows = report.comparison(series)
         tables.append(table(header, rows))
     for rendered in tables:
         console.show("")

@@ -12,9 +12,10 @@ from labtool.diagnosis.root_cause.clues.node_view import KUBELET_CONFIG, NodeVie
 from labtool.diagnosis.root_cause.clues.parsing import Edit, InvalidFileError, edits, parse
 from labtool.diagnosis.root_cause.clues.static_pods import DEFAULT_DIRECTORY
 from labtool.diagnosis.root_cause.model import CERTIFICATES, DNS, KUBELET, Clue, Part, Weight
-from labtool.diagnosis.root_cause.observation import Json, Observation
+from labtool.diagnosis.root_cause.observation import Observation
 from labtool.diagnosis.root_cause.parts import kubeconfigs
 from labtool.diagnosis.root_cause.upstream_errors import readable
+from labtool.model import Json
 from labtool.model.plan.components import RunsAs
 from labtool.model.plan.runtimes import CRI_O
 

@@ -19,7 +19,8 @@ from labtool.diagnosis.root_cause.model import (
     Part,
     Weight,
 )
-from labtool.diagnosis.root_cause.observation import Json, Observation
+from labtool.diagnosis.root_cause.observation import Observation
+from labtool.model import Json
 from labtool.model.plan.components import RunsAs
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology

@@ -23,8 +23,9 @@ from labtool.diagnosis.root_cause.model import (
     Part,
     Weight,
 )
-from labtool.diagnosis.root_cause.observation import Json, Observation
+from labtool.diagnosis.root_cause.observation import Observation
 from labtool.diagnosis.root_cause.parts import HOME_CERTIFICATE, HOME_KUBECONFIG, kubeconfigs
+from labtool.model import Json
 from labtool.model.pki import x509_info
 from labtool.model.plan.node import API_PORT
 from labtool.model.spec.networks import host_port

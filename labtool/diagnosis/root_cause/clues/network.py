@@ -19,7 +19,8 @@ from labtool.diagnosis.root_cause.model import (
     Part,
     Weight,
 )
-from labtool.diagnosis.root_cause.observation import Instance, Json, NodeFacts, Observation
+from labtool.diagnosis.root_cause.observation import Instance, NodeFacts, Observation
+from labtool.model import Json
 from labtool.model.plan.components import CLUSTER
 from labtool.model.plan.node import Node
 

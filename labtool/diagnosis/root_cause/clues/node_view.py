@@ -9,7 +9,8 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from labtool.diagnosis.root_cause.model import KUBELET, Clue, Part, Weight
-from labtool.diagnosis.root_cause.observation import Json, NodeFacts
+from labtool.diagnosis.root_cause.observation import NodeFacts
+from labtool.model import Json
 from labtool.model.flags import parse_flags
 from labtool.model.plan.components import Component, RunsAs
 from labtool.model.plan.node import Node

@@ -10,7 +10,8 @@ from dataclasses import dataclass
 from labtool.diagnosis.root_cause.clues.node_view import KUBELET_CONFIG, NodeView
 from labtool.diagnosis.root_cause.clues.parsing import InvalidFileError, parse
 from labtool.diagnosis.root_cause.model import ETCD, KUBELET, Clue, Weight
-from labtool.diagnosis.root_cause.observation import Json, Observation
+from labtool.diagnosis.root_cause.observation import Observation
+from labtool.model import Json
 from labtool.model.flags import parse_flags
 from labtool.model.plan.components import CLUSTER, RunsAs
 from labtool.provision.providers import join_names

@@ -3,8 +3,6 @@
 Each is a context manager that reverts the fault on exit. It acts through a FaultInjector, so the
 same fault works on a lab and on a cluster of local processes. Those of local_faults.py and
 vm_faults.py are the exceptions.
-
-`patience` is the lab's timeout multiplier.
 """
 
 from __future__ import annotations

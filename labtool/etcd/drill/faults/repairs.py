@@ -2,8 +2,6 @@
 
 They fill the quota, replace a member, corrupt a database, restore a snapshot or renew certificates.
 Each is a context manager that raises LabtoolError if etcd does not behave as expected.
-
-`patience` is the lab's timeout multiplier.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The faults, X23 to X27, that need etcd members in virtual machines.
-
-`patience` is the lab's timeout multiplier.
-"""
+"""The faults, X23 to X27, that need etcd members in virtual machines."""
 
 from __future__ import annotations
 

@@ -2,8 +2,6 @@
 
 Each fault is a NodeFault: one shell script that injects it on a node and one that reverts it. A
 member is a static pod or a systemd unit, so several faults have a variant for each.
-
-`patience` is the lab's timeout multiplier.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Writes the results of `labtool etcd drill` as JSON, JUnit XML and an HTML page with a timeline.
 
-A Rehearsal holds one or more runs of the drill, and the first is reported in full. Each run's
+A DrillSeries holds one or more runs of the drill, and the first is reported in full. Each run's
 `windows` are the results of its injected faults.
 """
 
@@ -16,7 +16,7 @@ from labtool.etcd import reporting
 from labtool.etcd.drill.checkers.history import Operation
 from labtool.etcd.drill.checkers.linearizability import Verdict
 from labtool.etcd.drill.checkers.violations import Guarantee
-from labtool.etcd.drill.comparison import Rehearsal
+from labtool.etcd.drill.comparison import DrillSeries
 from labtool.etcd.drill.reports.drill_result import DrillResult
 from labtool.etcd.drill.workloads.ledger import DataLossError
 from labtool.junit import Case, render, suite
@@ -76,13 +76,13 @@ class Lane:
     slowest: float
 
 
-def write(rehearsal: Rehearsal, directory: Path) -> tuple[Path, ...]:
+def write(series: DrillSeries, directory: Path) -> tuple[Path, ...]:
     """Write all reports, and the history of the first run."""
     contents_by_file = {
-        "drill.json": json.dumps(rehearsal.as_dict(), indent=2) + "\n",
-        "drill.xml": junit(rehearsal.runs[0]),
-        "drill.html": html(rehearsal),
-        "history.jsonl": history(rehearsal.runs[0]),
+        "drill.json": json.dumps(series.as_dict(), indent=2) + "\n",
+        "drill.xml": junit(series.runs[0]),
+        "drill.html": html(series),
+        "history.jsonl": history(series.runs[0]),
     }
     return reporting.write(directory, contents_by_file)
 
@@ -92,19 +92,19 @@ def history(result: DrillResult) -> str:
     return "".join(o.model_dump_json(exclude_defaults=True) + "\n" for o in result.history)
 
 
-def html(rehearsal: Rehearsal) -> str:
+def html(series: DrillSeries) -> str:
     """Return the report as a self-contained HTML page."""
-    result = rehearsal.runs[0]
+    result = series.runs[0]
     return reporting.html(
         "drill/reports/drill.html.j2",
         drill=result,
-        runs=rehearsal.runs,
+        runs=series.runs,
         good=result.verdict is Verdict.YES,
         columns=COLUMNS,
         rows=rows(result),
-        facts=facts(rehearsal),
-        outages=outages(rehearsal),
-        comparison=comparison(rehearsal),
+        facts=facts(series),
+        outages=outages(series),
+        comparison=comparison(series),
         span=max(result.ended - result.began, BIN_SECONDS),
         lanes=[_lane(result, client_kind, ops) for client_kind, ops in result.histories.items()],
         leaders=sorted({r.leader for r in result.reigns if r.leader}),
@@ -133,21 +133,21 @@ def rows(result: DrillResult) -> Iterator[tuple[str, ...]]:
             leading_cells = trailing_cells = ("", "")  # print these only in a fault's first row
 
 
-def facts(rehearsal: Rehearsal) -> Iterator[tuple[str, str]]:
+def facts(series: DrillSeries) -> Iterator[tuple[str, str]]:
     """Yield the labeled results that follow the table of faults."""
-    result = rehearsal.runs[0]
+    result = series.runs[0]
     yield "Write p99", f"{_write_p99(result)} without faults"
     # An unforced election is one that happened before any fault was injected.
     yield "Unforced elections", f"{result.unforced_elections} in {result.baseline_seconds:.0f} s"
-    if rehearsal.recommendation:
-        yield "Recommended", str(rehearsal.recommendation)
+    if series.recommendation:
+        yield "Recommended", str(series.recommendation)
     for trip in result.round_trips:
         text = f"{trip.measured_ms:.1f} ms measured, {trip.requested_ms:g} ms requested"
         warning = "" if trip.accurate else " (off by more than 10%; the host may be overloaded)"
         yield f"RTT {' to '.join(trip.between)}", text + warning
     flags = {**result.timing.flags, **result.deployment.flags}
     yield "Settings", " ".join(f"--{flag}={value}" for flag, value in flags.items())
-    for run in rehearsal.runs:
+    for run in series.runs:
         for reason, names in run.deployment.omitted.items():
             yield "Not reproduced", f"{run.deployment.name}: {', '.join(names)} ({reason})"
     yield "History", f"{result.judgement.verdict.value}: {result.judgement.operations} operations"
@@ -162,10 +162,10 @@ def _write_p99(result: DrillResult) -> str:
     )
 
 
-def outages(rehearsal: Rehearsal) -> dict[str, dict[int, tuple[float, str]]]:
+def outages(series: DrillSeries) -> dict[str, dict[int, tuple[float, str]]]:
     """Return the longest outage, as seconds and as text, by fault and run."""
     by_fault: dict[str, dict[int, tuple[float, str]]] = {}
-    for number, run in enumerate(rehearsal.runs):
+    for number, run in enumerate(series.runs):
         for w in (w for w in run.windows if w.seen):
             seconds = max(f.without_writes for f in w.seen.values())
             cell = (seconds, f"{seconds:.1f} s{' (failed)' if w.error else ''}")
@@ -174,15 +174,15 @@ def outages(rehearsal: Rehearsal) -> dict[str, dict[int, tuple[float, str]]]:
     return by_fault
 
 
-def comparison(rehearsal: Rehearsal) -> list[tuple[str, ...]]:
+def comparison(series: DrillSeries) -> list[tuple[str, ...]]:
     """Return a table with one column for each run; the first row is the header."""
-    runs = rehearsal.runs
+    runs = series.runs
     return [
         ("", *(r.deployment.name for r in runs)),
         ("heartbeat / election", *(f"{r.timing.heartbeat} / {r.timing.election} ms" for r in runs)),
         *(
             (fault, *(by_run.get(i, (0, "-"))[1] for i in range(len(runs))))
-            for fault, by_run in outages(rehearsal).items()
+            for fault, by_run in outages(series).items()
         ),
         ("write p99", *map(_write_p99, runs)),
         ("unforced elections", *(str(r.unforced_elections) for r in runs)),

@@ -16,7 +16,7 @@ from collections.abc import Sequence
 
 from labtool.errors import UsageError
 from labtool.etcd.health.checks import audit, certificates, hazards, members, on_nodes, performance
-from labtool.etcd.health.finding import Check
+from labtool.etcd.health.finding import HealthCheck
 
 _ETCD = "https://etcd.io/docs/v3.6"
 _MIXIN = "https://github.com/etcd-io/etcd/blob/main/contrib/mixin/mixin.libsonnet"
@@ -28,45 +28,57 @@ _ENCRYPTION = "https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/
 _CIS = "CIS Kubernetes Benchmark, sections 1.1 and 2"
 
 CHECKS = (
-    Check("S1", "endpoints and certificates", _KUBEADM, certificates.served_certificates),
-    Check("S2", "member lists match", _DIAGNOSIS, members.member_lists),
-    Check("S3", "voting members", f"{_ETCD}/faq/", members.voters),
-    Check("S4", "cluster ID, version and leader", _DIAGNOSIS, members.one_cluster),
-    Check("S5", "raft term and progress", _DIAGNOSIS, members.progress),
-    Check("S6", "data consistency", f"{_ETCD}/op-guide/data_corruption/", members.data_consistency),
-    Check("S7", "alarms", f"{_ETCD}/op-guide/maintenance/#space-quota", members.alarms),
-    Check("S8", "database size", f"{_MIXIN}; {_DIAGNOSIS}", performance.space),
-    Check("S9", "reads", f"{_ETCD}/learning/api_guarantees/; etcdctl check perf",
-          performance.reads),
-    Check("S10", "disk and network latency", f"{_ETCD}/faq/; {_MIXIN}", performance.latency),
-    Check("S11", "elections and failed proposals", _MIXIN, performance.counters),
-    Check("S12", "clock skew", "etcd, rafthttp/probing_status.go: 1 s", performance.clocks),
-    Check("S13", "API server connections", _KUBEADM, on_nodes.api_servers),
-    Check("S14", "client authentication", f"{_ETCD}/op-guide/security/",
-          certificates.client_authentication),
-    Check("S15", "data directory", _CIS, on_nodes.data_directories),
-    Check("S16", "etcd flags match", f"{_ETCD}/op-guide/configuration/", on_nodes.same_flags),
-    Check("S17", "corruption checks", f"{_ETCD}/op-guide/data_corruption/",
-          on_nodes.corruption_checks),
-    Check("S18", "snapshot restore", f"{_ETCD}/op-guide/recovery/", on_nodes.snapshot_restore),
-    Check("S19", "unsafe flags", f"{_ETCD}/op-guide/configuration/", hazards.unsafe_flags),
-    Check("S20", "known bugs", _CHANGELOG, hazards.published_bugs),
-)  # fmt: skip
-
-
-AUDIT = (
-    Check("A1", "nodes and components", _HA, audit.components),
-    Check("A2", "kubelet API endpoints", _HA, audit.kubelets),
-    Check("A3", "service account keys", _HA, audit.service_account_keys),
-    Check("A4", "encryption keys", _ENCRYPTION, audit.encryption_keys),
-    Check("A5", "API server certificates", _KUBEADM, audit.serving_certificates),
-    Check("A6", "stale members", f"{_ETCD}/op-guide/runtime-configuration/", audit.stale_members),
-    Check("A7", "API server flags match", _HA, audit.api_server_flags),
-    Check("A8", "zones", f"{_ETCD}/faq/", audit.zones),
+    HealthCheck("S1", "endpoints and certificates", _KUBEADM, certificates.served_certificates),
+    HealthCheck("S2", "member lists match", _DIAGNOSIS, members.member_lists),
+    HealthCheck("S3", "voting members", f"{_ETCD}/faq/", members.voters),
+    HealthCheck("S4", "cluster ID, version and leader", _DIAGNOSIS, members.one_cluster),
+    HealthCheck("S5", "raft term and progress", _DIAGNOSIS, members.progress),
+    HealthCheck(
+        "S6", "data consistency", f"{_ETCD}/op-guide/data_corruption/", members.data_consistency
+    ),
+    HealthCheck("S7", "alarms", f"{_ETCD}/op-guide/maintenance/#space-quota", members.alarms),
+    HealthCheck("S8", "database size", f"{_MIXIN}; {_DIAGNOSIS}", performance.space),
+    HealthCheck(
+        "S9", "reads", f"{_ETCD}/learning/api_guarantees/; etcdctl check perf", performance.reads
+    ),
+    HealthCheck("S10", "disk and network latency", f"{_ETCD}/faq/; {_MIXIN}", performance.latency),
+    HealthCheck("S11", "elections and failed proposals", _MIXIN, performance.counters),
+    HealthCheck("S12", "clock skew", "etcd, rafthttp/probing_status.go: 1 s", performance.clocks),
+    HealthCheck("S13", "API server connections", _KUBEADM, on_nodes.api_servers),
+    HealthCheck(
+        "S14",
+        "client authentication",
+        f"{_ETCD}/op-guide/security/",
+        certificates.client_authentication,
+    ),
+    HealthCheck("S15", "data directory", _CIS, on_nodes.data_directories),
+    HealthCheck("S16", "etcd flags match", f"{_ETCD}/op-guide/configuration/", on_nodes.same_flags),
+    HealthCheck(
+        "S17", "corruption checks", f"{_ETCD}/op-guide/data_corruption/", on_nodes.corruption_checks
+    ),
+    HealthCheck(
+        "S18", "snapshot restore", f"{_ETCD}/op-guide/recovery/", on_nodes.snapshot_restore
+    ),
+    HealthCheck("S19", "unsafe flags", f"{_ETCD}/op-guide/configuration/", hazards.unsafe_flags),
+    HealthCheck("S20", "known bugs", _CHANGELOG, hazards.published_bugs),
 )
 
 
-def select(only: Sequence[str], skip: Sequence[str], *, audit: bool) -> list[Check]:
+AUDIT = (
+    HealthCheck("A1", "nodes and components", _HA, audit.components),
+    HealthCheck("A2", "kubelet API endpoints", _HA, audit.kubelets),
+    HealthCheck("A3", "service account keys", _HA, audit.service_account_keys),
+    HealthCheck("A4", "encryption keys", _ENCRYPTION, audit.encryption_keys),
+    HealthCheck("A5", "API server certificates", _KUBEADM, audit.serving_certificates),
+    HealthCheck(
+        "A6", "stale members", f"{_ETCD}/op-guide/runtime-configuration/", audit.stale_members
+    ),
+    HealthCheck("A7", "API server flags match", _HA, audit.api_server_flags),
+    HealthCheck("A8", "zones", f"{_ETCD}/faq/", audit.zones),
+)
+
+
+def select(only: Sequence[str], skip: Sequence[str], *, audit: bool) -> list[HealthCheck]:
     """Apply --only and --skip, each a list of comma-separated IDs.
 
     Raises:

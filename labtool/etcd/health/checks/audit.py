@@ -15,7 +15,7 @@ from labtool.clients.etcd.responses import Member
 from labtool.etcd import settings
 from labtool.etcd.health.checks.on_nodes import drift
 from labtool.etcd.health.evidence import Evidence
-from labtool.etcd.health.finding import Finding, Level, finding_for, skipped
+from labtool.etcd.health.finding import HealthFinding, Level, finding_for, skipped
 from labtool.etcd.health.node_facts import ZONE_LABEL, NodeFacts
 from labtool.model.pki.certificates import RENEW_BEFORE
 from labtool.model.pki.x509_info import days_left, missing_names
@@ -28,11 +28,13 @@ _PLAINTEXT = ("identity", "", "")
 _NEEDS_TWO = "requires at least two running API servers"
 
 
-def components(evidence: Evidence) -> Iterator[Finding]:
+def components(evidence: Evidence) -> Iterator[HealthFinding]:
     """A1: every node was inspected, and etcd and the API server run on more than one."""
     for node in evidence.machines:
         if node.error:
-            yield Finding(Level.WARNING, f"{node.name} was not inspected: {node.error}", node.name)
+            yield HealthFinding(
+                Level.WARNING, f"{node.name} was not inspected: {node.error}", node.name
+            )
     for name, expected in (
         ("etcd", [(m, m.etcd) for m in evidence.machines if m.has_member]),
         ("kube-apiserver", [(m, m.apiserver) for m in evidence.machines if m.has_api]),
@@ -44,10 +46,12 @@ def components(evidence: Evidence) -> Iterator[Finding]:
                 yield finding_for(flags, Level.FAILED, message, member=node.name, cure=fix)
         if len(expected) == 1:
             message = f"{expected[0][0].name} is the only {name} node in the inventory"
-            yield Finding(Level.WARNING, message, cure="use three nodes, and list all of them")
+            yield HealthFinding(
+                Level.WARNING, message, cure="use three nodes, and list all of them"
+            )
 
 
-def kubelets(evidence: Evidence) -> Iterator[Finding]:
+def kubelets(evidence: Evidence) -> Iterator[HealthFinding]:
     """A2: no kubelet depends on one other node for the API."""
     # `machines` are the inspected nodes, and `endpoint` is the API server that a kubelet uses.
     nodes = [m for m in evidence.machines if m.endpoint]
@@ -58,9 +62,9 @@ def kubelets(evidence: Evidence) -> Iterator[Finding]:
         pinned = _pinned_to(evidence, node)
         message = f"the kubelet on {node.name} uses {node.endpoint['url']}"
         if pinned is None or pinned is node:
-            yield Finding(Level.OK, message, node.name)
+            yield HealthFinding(Level.OK, message, node.name)
             continue
-        yield Finding(
+        yield HealthFinding(
             Level.FAILED if sum(m.has_api for m in evidence.machines) > 1 else Level.WARNING,
             f"{message}, so it is pinned to {pinned.name}",
             node.name,
@@ -87,7 +91,7 @@ def _pinned_to(evidence: Evidence, node: NodeFacts) -> NodeFacts | None:
     return owners[0] if len(owners) == 1 and single else None
 
 
-def service_account_keys(evidence: Evidence) -> Iterator[Finding]:
+def service_account_keys(evidence: Evidence) -> Iterator[HealthFinding]:
     """A3: every API server accepts the tokens that any other API server signs."""
     servers = _servers(evidence)
     if len(servers) <= 1:
@@ -111,7 +115,7 @@ def service_account_keys(evidence: Evidence) -> Iterator[Finding]:
         )
 
 
-def encryption_keys(evidence: Evidence) -> Iterator[Finding]:
+def encryption_keys(evidence: Evidence) -> Iterator[HealthFinding]:
     """A4: every API server can decrypt what any other writes, even during a key rotation."""
     keys = {}
     for server in _servers(evidence):
@@ -124,7 +128,7 @@ def encryption_keys(evidence: Evidence) -> Iterator[Finding]:
         return
     resources = {resource for config in keys.values() for resource in config}
     if not resources:
-        yield Finding(Level.OK, "no API server uses encryption at rest")
+        yield HealthFinding(Level.OK, "no API server uses encryption at rest")
         return
     for writer, writer_config in keys.items():
         failing_readers = [
@@ -168,7 +172,7 @@ def _keys_for(config: dict[str, list[Any]], resource: str) -> list[Any]:
     return next((config[p] for p in patterns if config.get(p)), [_PLAINTEXT])
 
 
-def serving_certificates(evidence: Evidence) -> Iterator[Finding]:
+def serving_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
     """A5: each API server's certificate is valid for every name that can be routed to it."""
     routes = [(_pinned_to(evidence, m), m.endpoint) for m in evidence.machines if m.endpoint]
     for server in _servers(evidence):
@@ -202,7 +206,7 @@ def serving_certificates(evidence: Evidence) -> Iterator[Finding]:
         )
 
 
-def stale_members(evidence: Evidence) -> Iterator[Finding]:
+def stale_members(evidence: Evidence) -> Iterator[HealthFinding]:
     """A6: every etcd member runs on a node of the inventory."""
     cluster = evidence.cluster
     alive = {s.name for s in (*cluster.responding, *cluster.unobserved)}
@@ -210,17 +214,19 @@ def stale_members(evidence: Evidence) -> Iterator[Finding]:
     for member in cluster.members:
         name, subject = str(member), f"member {member} at {', '.join(member.peer_urls)}"
         if node := _node_of(evidence, member):
-            yield Finding(Level.OK, f"{subject} runs on {node.name}", name)
+            yield HealthFinding(Level.OK, f"{subject} runs on {node.name}", name)
         elif name in alive:
             yield skipped(f"{subject} runs on a node that was not inspected")
         elif candidates:
-            yield Finding(Level.WARNING, f"{subject} is down or stale; check {candidates}", name)
+            yield HealthFinding(
+                Level.WARNING, f"{subject} is down or stale; check {candidates}", name
+            )
         else:
             message = (
                 f"{subject} is stale: it does not respond, and no node in the inventory runs it"
             )
             fix = f"if its node is permanently gone: {member.remove_command}"
-            yield Finding(Level.FAILED, message, name, cure=fix)
+            yield HealthFinding(Level.FAILED, message, name, cure=fix)
 
 
 def _is_down(node: NodeFacts) -> bool:
@@ -231,7 +237,7 @@ def _node_of(evidence: Evidence, member: Member) -> NodeFacts | None:
     return next((m for m in evidence.machines if {*m.client_urls} & {*member.client_urls}), None)
 
 
-def api_server_flags(evidence: Evidence) -> Iterator[Finding]:
+def api_server_flags(evidence: Evidence) -> Iterator[HealthFinding]:
     """A7: the API servers have the same flags, apart from addresses and key paths."""
     flags = {
         server.name: {
@@ -247,7 +253,7 @@ def api_server_flags(evidence: Evidence) -> Iterator[Finding]:
         yield skipped(_NEEDS_TWO)
 
 
-def zones(evidence: Evidence) -> Iterator[Finding]:
+def zones(evidence: Evidence) -> Iterator[HealthFinding]:
     """A8: etcd keeps its quorum when any one zone fails."""
     nodes = {str(m): _node_of(evidence, m) for m in evidence.cluster.members if not m.learner}
     counts = Counter(node.zone for node in nodes.values() if node and node.zone)

@@ -15,7 +15,7 @@ from cryptography import x509
 from labtool.clients.etcd.error_messages import NO_USER
 from labtool.clients.etcd.tls import PortProbe
 from labtool.etcd.health.evidence import Evidence
-from labtool.etcd.health.finding import Finding, Level, finding_for
+from labtool.etcd.health.finding import HealthFinding, Level, finding_for
 from labtool.model.pki.certificates import RENEW_BEFORE
 from labtool.model.pki.x509_info import days_left, missing_names, signed_by, usages
 
@@ -25,14 +25,14 @@ _REQUIRED_USAGES = {"client": {"serverAuth"}, "peer": {"serverAuth", "clientAuth
 _CERTIFICATE_NAMES = {"client": "server", "peer": "peer"}
 
 
-def served_certificates(evidence: Evidence) -> Iterator[Finding]:
+def served_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
     """S1: every endpoint responds over TLS with certificates that its clients and peers accept."""
     for member in evidence.cluster.endpoints:
         if member in evidence.cluster.unobserved:
             note = f"{member.name} cannot be observed from here: {member.error}"
-            yield Finding(Level.WARNING, note, member.name)
+            yield HealthFinding(Level.WARNING, note, member.name)
         elif member.error:
-            yield Finding(
+            yield HealthFinding(
                 Level.FAILED,
                 f"{member.name} does not respond: {member.error}",
                 member.name,
@@ -45,15 +45,17 @@ def served_certificates(evidence: Evidence) -> Iterator[Finding]:
         yield _check_client_certificate(certificate)
 
 
-def _check_port(evidence: Evidence, name: str, port: str, probe: PortProbe) -> Finding:
+def _check_port(evidence: Evidence, name: str, port: str, probe: PortProbe) -> HealthFinding:
     address = probe.url.partition("://")[2]
     if probe.error:
         message = f"the {port} port of {name}, {address}, is unreachable: {probe.error}"
         if not evidence.target.routable and not _is_down(evidence, name):
-            return Finding(Level.WARNING, f"{message}; it cannot be observed from here", name)
-        return Finding(Level.FAILED, message, name, cure=_diagnosis_advice(evidence, name))
+            return HealthFinding(Level.WARNING, f"{message}; it cannot be observed from here", name)
+        return HealthFinding(Level.FAILED, message, name, cure=_diagnosis_advice(evidence, name))
     if probe.certificate is None:
-        return Finding(Level.WARNING, f"{name} does not use TLS on its {port} port {address}", name)
+        return HealthFinding(
+            Level.WARNING, f"{name} does not use TLS on its {port} port {address}", name
+        )
     problems = certificate_problems(evidence, port, probe.url, probe.certificate)
     remaining = days_left(probe.certificate)
     expiry = (
@@ -68,7 +70,7 @@ def _check_port(evidence: Evidence, name: str, port: str, probe: PortProbe) -> F
         message = (
             f"the certificate on the {port} port of {name}, {address}, {reasons}; {effect} ({file})"
         )
-        return Finding(
+        return HealthFinding(
             Level.FAILED, message, name, expiry, cure=_renewal_advice(evidence, name, port)
         )
     return finding_for(
@@ -118,7 +120,7 @@ def certificate_problems(
     return problems
 
 
-def _check_client_certificate(certificate: x509.Certificate) -> Finding:
+def _check_client_certificate(certificate: x509.Certificate) -> HealthFinding:
     remaining = days_left(certificate)
     name = certificate.subject.rfc4514_string()
     return finding_for(
@@ -131,7 +133,7 @@ def _check_client_certificate(certificate: x509.Certificate) -> Finding:
     )
 
 
-def client_authentication(evidence: Evidence) -> Iterator[Finding]:
+def client_authentication(evidence: Evidence) -> Iterator[HealthFinding]:
     """S14: etcd rejects clients without a certificate, and unencrypted requests."""
     for port, probes in (("client", evidence.clients), ("peer", evidence.peers)):
         for name, probe in probes.items():
@@ -152,14 +154,16 @@ def client_authentication(evidence: Evidence) -> Iterator[Finding]:
             )
 
 
-def _check_anonymous_access(evidence: Evidence, name: str, port: str, probe: PortProbe) -> Finding:
+def _check_anonymous_access(
+    evidence: Evidence, name: str, port: str, probe: PortProbe
+) -> HealthFinding:
     flag = "--peer-client-cert-auth" if port == "peer" else "--client-cert-auth"
     address = probe.url.partition("://")[2]
     if probe.plain:
         message = f"{name} accepts unencrypted requests on its {port} port {address}"
         level = Level.WARNING if is_loopback(probe.url) else Level.FAILED
         fix = f"configure certificates, https URLs and {flag}"
-        return Finding(level, message, name, cure=_reconfiguration_advice(evidence, fix))
+        return HealthFinding(level, message, name, cure=_reconfiguration_advice(evidence, fix))
     return finding_for(
         not probe.anonymous,
         Level.WARNING if port == "client" and _has_users(evidence) else Level.FAILED,

@@ -13,17 +13,17 @@ from packaging.version import Version
 from labtool.etcd import known_bugs
 from labtool.etcd.health.checks.on_nodes import NEEDS_NODES
 from labtool.etcd.health.evidence import Evidence
-from labtool.etcd.health.finding import Finding, Level, skipped
+from labtool.etcd.health.finding import HealthFinding, Level, skipped
 from labtool.model.flags import parse_flags
 
 
-def unsafe_flags(evidence: Evidence) -> Iterator[Finding]:
+def unsafe_flags(evidence: Evidence) -> Iterator[HealthFinding]:
     """S19: no member runs with a flag that voids etcd's guarantees."""
     for node in (m for m in evidence.machines if m.has_member):
         if not node.etcd:
             yield skipped(f"cannot read etcd's settings on {node.name}")
             continue
-        safe = Finding(Level.OK, f"{node.name} has no unsafe flags", node.name, limit="none")
+        safe = HealthFinding(Level.OK, f"{node.name} has no unsafe flags", node.name, limit="none")
         yield from _flag_warnings(node.name, node.etcd) or [safe]
     if evidence.machines:
         return
@@ -37,9 +37,9 @@ def unsafe_flags(evidence: Evidence) -> Iterator[Finding]:
     yield skipped(f"reading ETCD_* variables and configuration files {NEEDS_NODES}")
 
 
-def _flag_warnings(member: str, flags: Mapping[str, str]) -> list[Finding]:
+def _flag_warnings(member: str, flags: Mapping[str, str]) -> list[HealthFinding]:
     return [
-        Finding(
+        HealthFinding(
             Level.WARNING,
             f"{member} runs with {flag}: {flag.risk}",
             member,
@@ -52,7 +52,7 @@ def _flag_warnings(member: str, flags: Mapping[str, str]) -> list[Finding]:
     ]
 
 
-def published_bugs(evidence: Evidence) -> Iterator[Finding]:
+def published_bugs(evidence: Evidence) -> Iterator[HealthFinding]:
     """S20: no running version has a published data-loss or consistency bug."""
     members = defaultdict(list)
     for member in evidence.cluster.responding:
@@ -64,7 +64,7 @@ def published_bugs(evidence: Evidence) -> Iterator[Finding]:
         yield from _bugs_of(evidence, version, names)
 
 
-def _bugs_of(evidence: Evidence, version: str, names: Sequence[str]) -> Iterator[Finding]:
+def _bugs_of(evidence: Evidence, version: str, names: Sequence[str]) -> Iterator[HealthFinding]:
     subject = f"etcd {version} on {', '.join(names)}"
     running = known_bugs.release(version)
     if running is None:
@@ -73,12 +73,12 @@ def _bugs_of(evidence: Evidence, version: str, names: Sequence[str]) -> Iterator
     if running < known_bugs.OLDEST:
         message = f"{subject} no longer gets fixes, and labtool does not list its bugs"
         fix = "upgrade one minor version at a time"
-        yield Finding(Level.WARNING, message, "", version, f">= {known_bugs.OLDEST}", fix)
+        yield HealthFinding(Level.WARNING, message, "", version, f">= {known_bugs.OLDEST}", fix)
         return
     fixes = {bug: Version(v) for bug in known_bugs.BUGS if (v := bug.fix_for(version))}
     if not fixes:
         message = f"{subject} has none of the {len(known_bugs.BUGS)} bugs that labtool knows"
-        yield Finding(Level.OK, message, value=version)
+        yield HealthFinding(Level.OK, message, value=version)
     # One upgrade is recommended for all the bugs that a patch release fixes.
     patches = [fix for fix in fixes.values() if fix.release[:2] == running.release[:2]]
     for bug, first_fixed in fixes.items():
@@ -88,7 +88,7 @@ def _bugs_of(evidence: Evidence, version: str, names: Sequence[str]) -> Iterator
             fix = f"upgrade to etcd {first_fixed} or later, one minor version at a time"
         if topology := evidence.target.topology:
             fix += f"; a lab's etcd follows its Kubernetes version: labtool upgrade {topology.name}"
-        yield Finding(
+        yield HealthFinding(
             Level.WARNING,
             f"{subject} has bug #{bug.number}: {bug.symptom} ({bug.url})",
             value=version,

@@ -14,12 +14,12 @@ from labtool.clients.etcd.cluster_status import MemberStatus
 from labtool.clients.etcd.quorum import describe, quorum
 from labtool.clients.etcd.responses import Hash, Member
 from labtool.etcd.health.evidence import TRIES, Evidence
-from labtool.etcd.health.finding import Finding, Level, finding_for, skipped
+from labtool.etcd.health.finding import HealthFinding, Level, finding_for, skipped
 from labtool.model.plan.node import peer_url
 from labtool.model.spec.quorum import failure_tolerance
 
 
-def member_lists(evidence: Evidence) -> Iterator[Finding]:
+def member_lists(evidence: Evidence) -> Iterator[HealthFinding]:
     """S2: all members report the same member list."""
     reporting = [s for s in evidence.cluster.responding if s.members]
     if not reporting:
@@ -28,11 +28,11 @@ def member_lists(evidence: Evidence) -> Iterator[Finding]:
     most_common, _ = Counter(s.members for s in reporting).most_common(1)[0]
     differing = [s for s in reporting if s.members != most_common]
     if not differing:
-        yield Finding(
+        yield HealthFinding(
             Level.OK, f"{len(reporting)} members have the same list: {_names(most_common)}"
         )
     for member in differing:
-        yield Finding(
+        yield HealthFinding(
             Level.FAILED,
             f"{member.name} has a different member list: {_names(member.members)}, expected "
             f"{_names(most_common)}",
@@ -42,7 +42,7 @@ def member_lists(evidence: Evidence) -> Iterator[Finding]:
         )
 
 
-def voters(evidence: Evidence) -> Iterator[Finding]:
+def voters(evidence: Evidence) -> Iterator[HealthFinding]:
     """S3: an odd number of voters, all started. A lab must have its planned members."""
     members = evidence.cluster.members
     state = quorum(evidence.cluster)
@@ -71,17 +71,17 @@ def voters(evidence: Evidence) -> Iterator[Finding]:
         if member.learner:
             message = f"{member} is a learner and does not vote"
             fix = "promote it when it has caught up: etcdctl member promote"
-            yield Finding(Level.WARNING, message, str(member), cure=fix)
+            yield HealthFinding(Level.WARNING, message, str(member), cure=fix)
         elif not member.name:
             message = (
                 f"member {member.id} at {', '.join(member.peer_urls)} was added and never started"
             )
             fix = f"start it, or run: {member.remove_command}"
-            yield Finding(Level.FAILED, message, member.id, cure=fix)
+            yield HealthFinding(Level.FAILED, message, member.id, cure=fix)
     yield from _check_lab_members(evidence, members)
 
 
-def _check_lab_members(evidence: Evidence, members: Iterable[Member]) -> Iterator[Finding]:
+def _check_lab_members(evidence: Evidence, members: Iterable[Member]) -> Iterator[HealthFinding]:
     topology = evidence.target.topology
     if topology is None or not members:
         return
@@ -89,7 +89,7 @@ def _check_lab_members(evidence: Evidence, members: Iterable[Member]) -> Iterato
     actual = {m.name: ",".join(m.peer_urls) for m in members}
     for name in sorted({*expected, *actual}):
         if expected.get(name) != actual.get(name):
-            yield Finding(
+            yield HealthFinding(
                 Level.FAILED,
                 f"{name or 'an unnamed member'} has peer URL {actual.get(name, '(none)')}, but "
                 f"the lab expects {expected.get(name, '(none)')}",
@@ -98,7 +98,7 @@ def _check_lab_members(evidence: Evidence, members: Iterable[Member]) -> Iterato
             )
 
 
-def one_cluster(evidence: Evidence) -> Iterator[Finding]:
+def one_cluster(evidence: Evidence) -> Iterator[HealthFinding]:
     """S4: all members report the same cluster ID, version and leader."""
     members = evidence.cluster.responding
     for label, values, fix in (
@@ -113,7 +113,9 @@ def one_cluster(evidence: Evidence) -> Iterator[Finding]:
             yield _check_agreement(evidence, label, values, fix)
 
 
-def _check_agreement(evidence: Evidence, label: str, values: dict[str, str], fix: str) -> Finding:
+def _check_agreement(
+    evidence: Evidence, label: str, values: dict[str, str], fix: str
+) -> HealthFinding:
     # A member that knows of no leader reports the leader ID "0".
     display = {
         name: evidence.cluster.name_of(value) if label == "leader" and value != "0" else value
@@ -122,16 +124,18 @@ def _check_agreement(evidence: Evidence, label: str, values: dict[str, str], fix
     if len({*values.values()}) > 1:
         per_member = ", ".join(f"{name}: {value}" for name, value in display.items())
         level = Level.WARNING if label == "version" else Level.FAILED
-        return Finding(
+        return HealthFinding(
             level, f"{label} mismatch: {per_member}", value=per_member, limit="one", cure=fix
         )
     value = next(iter(display.values()))
     if label == "leader" and value == "0":
-        return Finding(Level.FAILED, "no member has a leader", value="none", limit="one", cure=fix)
-    return Finding(Level.OK, f"all members report {label} {value}", value=value, limit="one")
+        return HealthFinding(
+            Level.FAILED, "no member has a leader", value="none", limit="one", cure=fix
+        )
+    return HealthFinding(Level.OK, f"all members report {label} {value}", value=value, limit="one")
 
 
-def progress(evidence: Evidence) -> Iterator[Finding]:
+def progress(evidence: Evidence) -> Iterator[HealthFinding]:
     """S5: all members are in the same term, and have applied the entries committed earlier."""
     members = evidence.cluster.responding
     terms = {s.name: s.status.term for s in members if s.status}
@@ -163,11 +167,11 @@ def progress(evidence: Evidence) -> Iterator[Finding]:
         )
 
 
-def data_consistency(evidence: Evidence) -> Iterator[Finding]:
+def data_consistency(evidence: Evidence) -> Iterator[HealthFinding]:
     """S6: all members have the same HashKV at one revision, and none is missing writes."""
     if behind := evidence.cluster.diverged:
         # The hashes may still match, because the oldest common revision can be an empty store.
-        yield Finding(
+        yield HealthFinding(
             Level.FAILED,
             f"diverged history on {', '.join(behind)}: writes applied by another member are "
             "missing",
@@ -177,7 +181,7 @@ def data_consistency(evidence: Evidence) -> Iterator[Finding]:
         )
     for name, result in evidence.hashes.items():
         if isinstance(result, str):
-            yield Finding(Level.WARNING, f"{name} reports no hash: {result}", name)
+            yield HealthFinding(Level.WARNING, f"{name} reports no hash: {result}", name)
     reported = {name: h for name, h in evidence.hashes.items() if isinstance(h, Hash)}
     if not reported:
         yield skipped("no member reports a hash")
@@ -201,14 +205,14 @@ def data_consistency(evidence: Evidence) -> Iterator[Finding]:
     )
 
 
-def alarms(evidence: Evidence) -> Iterator[Finding]:
+def alarms(evidence: Evidence) -> Iterator[HealthFinding]:
     """S7: no member has raised an alarm."""
     raised = [(s, name) for s in evidence.cluster.responding for name in _alarms_of(s)]
     if evidence.cluster.responding and not raised:
-        yield Finding(Level.OK, "no alarms")
+        yield HealthFinding(Level.OK, "no alarms")
     for name in dict.fromkeys(name for _, name in raised):
         reporters = ", ".join(s.name for s, kind in raised if kind == name)
-        yield Finding(
+        yield HealthFinding(
             Level.FAILED,
             f"alarm {name}, reported by {reporters}: {MEANINGS[name]}",
             value=name,

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 from labtool.etcd import settings
 from labtool.etcd.health.checks.certificates import is_loopback
 from labtool.etcd.health.evidence import Evidence
-from labtool.etcd.health.finding import Finding, Level, finding_for, skipped
+from labtool.etcd.health.finding import HealthFinding, Level, finding_for, skipped
 from labtool.etcd.health.node_facts import NodeFacts
 from labtool.model.pki.x509_info import days_left, missing_names, signed_by
 from labtool.model.plan.node import ETCD_DATA
@@ -30,7 +30,7 @@ _CORRUPTION_FLAGS = {
 }
 
 
-def api_servers(evidence: Evidence) -> Iterator[Finding]:
+def api_servers(evidence: Evidence) -> Iterator[HealthFinding]:
     """S13: each API server uses suitable etcd members, with a certificate that they accept."""
     if not evidence.machines:
         yield skipped(NEEDS_NODES)
@@ -41,7 +41,7 @@ def api_servers(evidence: Evidence) -> Iterator[Finding]:
             if topology:
                 message = f"{node.name}: {node.error or 'kube-apiserver is not running'}"
                 fix = f"labtool logs {topology.name} {node.name} kube-apiserver"
-                yield Finding(Level.FAILED, message, node.name, cure=fix)
+                yield HealthFinding(Level.FAILED, message, node.name, cure=fix)
             continue
         if topology:
             yield _check_planned_servers(topology, node)
@@ -51,7 +51,7 @@ def api_servers(evidence: Evidence) -> Iterator[Finding]:
             yield _api_certificate(evidence, node)
 
 
-def _check_planned_servers(topology: Topology, node: NodeFacts) -> Finding:
+def _check_planned_servers(topology: Topology, node: NodeFacts) -> HealthFinding:
     listed = set(node.etcd_servers)
     return finding_for(
         listed == set(topology.etcd_servers),
@@ -65,7 +65,7 @@ def _check_planned_servers(topology: Topology, node: NodeFacts) -> Finding:
     )
 
 
-def _check_redundant_servers(evidence: Evidence, node: NodeFacts) -> Iterator[Finding]:
+def _check_redundant_servers(evidence: Evidence, node: NodeFacts) -> Iterator[HealthFinding]:
     """Check that the API server does not depend on a single etcd member on another node."""
     member_by_url = {url: str(m) for m in evidence.cluster.members for url in m.client_urls}
     local_member = next(
@@ -82,14 +82,16 @@ def _check_redundant_servers(evidence: Evidence, node: NodeFacts) -> Iterator[Fi
         if name is None:
             fix = "remove it from --etcd-servers, unless it is an alias or a load balancer"
             message = f"{subject} {url}, which no member advertises"
-            yield Finding(Level.WARNING, message, node.name, cure=fix)
+            yield HealthFinding(Level.WARNING, message, node.name, cure=fix)
         elif (
             served
             and url.startswith("https:")
             and missing_names(served, [urlsplit(url).hostname or ""])
         ):
             message = f"{subject} {url}, but the certificate of {name} lacks that SAN"
-            yield Finding(Level.FAILED, message, node.name, cure="reissue the server certificate")
+            yield HealthFinding(
+                Level.FAILED, message, node.name, cure="reissue the server certificate"
+            )
     names = set(used.values())
     # The API server is pinned if all its URLs lead to one known member on another node.
     pinned = (
@@ -104,7 +106,7 @@ def _check_redundant_servers(evidence: Evidence, node: NodeFacts) -> Iterator[Fi
     )
 
 
-def _api_certificate(evidence: Evidence, node: NodeFacts) -> Finding:
+def _api_certificate(evidence: Evidence, node: NodeFacts) -> HealthFinding:
     remaining = days_left(node.client[0]) if node.client else -1
     state = f"expires in {remaining:.0f} days" if remaining > 0 else "has expired"
     # The file may continue with intermediate CAs.
@@ -124,7 +126,7 @@ def _api_certificate(evidence: Evidence, node: NodeFacts) -> Finding:
     )
 
 
-def data_directories(evidence: Evidence) -> Iterator[Finding]:
+def data_directories(evidence: Evidence) -> Iterator[HealthFinding]:
     """S15: only its owner can access the data directory. In a lab, the owner is root."""
     if not evidence.machines:
         yield skipped(NEEDS_NODES)
@@ -147,7 +149,7 @@ def data_directories(evidence: Evidence) -> Iterator[Finding]:
         )
 
 
-def same_flags(evidence: Evidence) -> Iterator[Finding]:
+def same_flags(evidence: Evidence) -> Iterator[HealthFinding]:
     """S16: all members run with the same flags, apart from names and addresses."""
     is_lab = evidence.target.topology is not None
     running = {m.name: shared_flags(m.etcd, paths=is_lab) for m in evidence.machines if m.etcd}
@@ -157,13 +159,15 @@ def same_flags(evidence: Evidence) -> Iterator[Finding]:
             per_member = ", ".join(
                 f"{name}: {format_size(quota)}" for name, quota in quotas.items()
             )
-            yield Finding(Level.WARNING, f"quotas differ: {per_member}", cure="use the same quota")
+            yield HealthFinding(
+                Level.WARNING, f"quotas differ: {per_member}", cure="use the same quota"
+            )
         yield skipped(f"comparing flags other than the quota {NEEDS_NODES}")
         return
     yield from drift(running, "members")
 
 
-def drift(running: Mapping[str, Mapping[str, str]], components: str) -> Iterator[Finding]:
+def drift(running: Mapping[str, Mapping[str, str]], components: str) -> Iterator[HealthFinding]:
     """Report each flag in which a node differs from the majority."""
     names = sorted({flag for flags in running.values() for flag in flags})
     differing = 0
@@ -175,7 +179,7 @@ def drift(running: Mapping[str, Mapping[str, str]], components: str) -> Iterator
         usual, _ = Counter(values.values()).most_common(1)[0]
         for name, value in values.items():
             if value != usual:
-                yield Finding(
+                yield HealthFinding(
                     Level.WARNING,
                     f"{name} runs with --{flag}={value}, others with {usual}",
                     name,
@@ -184,7 +188,9 @@ def drift(running: Mapping[str, Mapping[str, str]], components: str) -> Iterator
                     f"use the same flags on all {components}",
                 )
     if not differing:
-        yield Finding(Level.OK, f"{len(running)} {components} have the same {len(names)} flags")
+        yield HealthFinding(
+            Level.OK, f"{len(running)} {components} have the same {len(names)} flags"
+        )
 
 
 def shared_flags(flags: Mapping[str, str], *, paths: bool) -> dict[str, str]:
@@ -199,7 +205,7 @@ def shared_flags(flags: Mapping[str, str], *, paths: bool) -> dict[str, str]:
     }
 
 
-def corruption_checks(evidence: Evidence) -> Iterator[Finding]:
+def corruption_checks(evidence: Evidence) -> Iterator[HealthFinding]:
     """S17: members compare their data with their peers' at startup or periodically."""
     for member in evidence.cluster.responding:
         features = member.metrics.by_label(_FEATURE, "name") if member.metrics else {}
@@ -226,13 +232,13 @@ def corruption_checks(evidence: Evidence) -> Iterator[Finding]:
         )
 
 
-def snapshot_restore(evidence: Evidence) -> Iterator[Finding]:
+def snapshot_restore(evidence: Evidence) -> Iterator[HealthFinding]:
     """S18: a new snapshot can be restored on loopback, and matches its source."""
     result = evidence.trial
     if result.skipped:
         yield skipped(result.skipped)
     elif result.compared is None:
-        yield Finding(Level.FAILED, f"the test restore failed: {result.error}", result.member)
+        yield HealthFinding(Level.FAILED, f"the test restore failed: {result.error}", result.member)
     else:
         comparison = result.compared
         size, took = format_size(comparison.status.size), format_timing(comparison.seconds)

@@ -15,7 +15,7 @@ from labtool.clients.etcd.cluster_status import MemberStatus
 from labtool.clients.etcd.error_messages import NO_USER
 from labtool.clients.etcd.metrics import START_TIME, Metrics
 from labtool.etcd.health.evidence import Evidence
-from labtool.etcd.health.finding import Finding, Level, finding_for, skipped
+from labtool.etcd.health.finding import HealthFinding, Level, finding_for, skipped
 from labtool.operations.etcd.quantities import format_size, format_timing
 
 # Fractions of the quota: etcd-diagnosis warns at the first, and the mixin alerts at the second.
@@ -44,7 +44,7 @@ SUSTAINED_SECONDS = 10 * 60.0
 MIN_SAMPLES = 100
 
 
-def space(evidence: Evidence) -> Iterator[Finding]:
+def space(evidence: Evidence) -> Iterator[HealthFinding]:
     """S8: the database is well below its quota, and is not heavily fragmented."""
     for member in evidence.cluster.responding:
         status = member.status
@@ -69,7 +69,7 @@ def space(evidence: Evidence) -> Iterator[Finding]:
         )
         used = status.in_use / status.size if status.size else 1.0
         if used < FRAGMENTED and status.in_use > DEFRAG_MIN_BYTES:
-            yield Finding(
+            yield HealthFinding(
                 Level.WARNING,
                 f"{member.name} is fragmented: {format_size(status.in_use)} of "
                 f"{format_size(status.size)} in use",
@@ -80,7 +80,7 @@ def space(evidence: Evidence) -> Iterator[Finding]:
             )
 
 
-def reads(evidence: Evidence) -> Iterator[Finding]:
+def reads(evidence: Evidence) -> Iterator[HealthFinding]:
     """S9: each member serves serializable and linearizable reads quickly enough."""
     for member in evidence.cluster.responding:
         for kind, read in (("serializable", member.serial), ("linearizable", member.linear)):
@@ -91,7 +91,7 @@ def reads(evidence: Evidence) -> Iterator[Finding]:
                 yield skipped(f"{member.name} requires --user for a {kind} read")
                 continue
             if not read.succeeded:
-                yield Finding(
+                yield HealthFinding(
                     Level.FAILED,
                     f"{member.name}: {kind} read failed: {read.error}",
                     member.name,
@@ -110,7 +110,7 @@ def reads(evidence: Evidence) -> Iterator[Finding]:
             )
 
 
-def _no_metrics(member: MemberStatus) -> Finding:
+def _no_metrics(member: MemberStatus) -> HealthFinding:
     return skipped(f"no metrics from {member.name}; pass its metrics listener to --metrics-urls")
 
 
@@ -122,7 +122,7 @@ def _period(evidence: Evidence, member: MemberStatus, now: Metrics) -> tuple[Met
     return now, _uptime(member), f"since it started {format_timing(_uptime(member))} ago"
 
 
-def latency(evidence: Evidence) -> Iterator[Finding]:
+def latency(evidence: Evidence) -> Iterator[HealthFinding]:
     """S10: p99 of fsyncs, commits and peer round trips."""
     for member in evidence.cluster.responding:
         if member.metrics is None:
@@ -147,7 +147,7 @@ def latency(evidence: Evidence) -> Iterator[Finding]:
 
 def _rate_latency(
     member: MemberStatus, label: str, took: float, limits: tuple[float, float], period: str
-) -> Finding:
+) -> HealthFinding:
     """Rate a latency against two limits.
 
     Above the first, it is a warning. Above the second, it is a failure once the member has been
@@ -166,7 +166,7 @@ def _rate_latency(
     )  # fmt: skip
 
 
-def counters(evidence: Evidence) -> Iterator[Finding]:
+def counters(evidence: Evidence) -> Iterator[HealthFinding]:
     """S11: few leader changes and failed proposals. Counts are never extrapolated."""
     fix = "the peer network is unreliable, or a disk stalls; see S10"
     for member in evidence.cluster.responding:
@@ -207,7 +207,7 @@ def _uptime(member: MemberStatus) -> float:
     return max(time.time() - start, 1.0)
 
 
-def clocks(evidence: Evidence) -> Iterator[Finding]:
+def clocks(evidence: Evidence) -> Iterator[HealthFinding]:
     """S12: the members' clocks agree, within the one-second resolution of HTTP Date headers."""
     # Only HTTP responses carry the time.
     members = [s for s in evidence.cluster.responding if math.isfinite(s.clock_offset[0])]
@@ -217,14 +217,14 @@ def clocks(evidence: Evidence) -> Iterator[Finding]:
     skews = {(a.name, b.name): _min_skew(a, b) for a, b in combinations(members, 2)}
     excessive = {pair: gap for pair, gap in skews.items() if gap > CLOCK_LIMIT}
     if not excessive:
-        yield Finding(
+        yield HealthFinding(
             Level.OK,
             f"no clock skew above {CLOCK_LIMIT:.0f} s detected",
             value=f">= {max(skews.values()):.1f} s",
             limit=f"<= {CLOCK_LIMIT:.0f} s",
         )
     for (first, second), gap in excessive.items():
-        yield Finding(
+        yield HealthFinding(
             Level.WARNING,
             f"the clocks of {first} and {second} differ by at least {gap:.1f} s",
             first,

@@ -85,7 +85,6 @@ def recover(
             )
             return execute(etcd, in_progress, console)
         seconds = REJOIN_SECONDS if started else GRACE_SECONDS
-        # `patience` is the lab's timeout multiplier.
         cluster = _wait_for_quorum(etcd, console, seconds * topology.patience)
         if _has_usable_quorum(cluster):
             for line in _missing_member_advice(cluster):

@@ -31,7 +31,7 @@ from labtool.model.plan.node import ETCD_DATA
 from labtool.model.plan.restarted import Restarted
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 from labtool.operations import power
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup import (
@@ -54,7 +54,9 @@ _MARKER = "labtool/restore/"
 # Unfinished operations that do not block a restore, because neither an upgrade nor a node change
 # can continue without a quorum. Members that were being added or removed are not part of the new
 # cluster: they start empty or are removed.
-COMPATIBLE_OPERATIONS = frozenset({Kind.RESTORE, Kind.NODES, Kind.MEMBER, Kind.UPGRADE})
+COMPATIBLE_OPERATIONS = frozenset(
+    {OperationKind.RESTORE, OperationKind.NODES, OperationKind.MEMBER, OperationKind.UPGRADE}
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,7 +28,6 @@ def wait_for_quorum(etcd: Target, progress: Callable[[str], None]) -> ClusterSta
     Raises:
         WaitTimeoutError: some members did not become ready in time.
     """
-    # `patience` is the lab's timeout multiplier.
     patience = etcd.topology.patience if etcd.topology else 1
     for _ in poll(READY_SECONDS * patience, every=_POLL_SECONDS):
         cluster = inspect_cluster(etcd)

@@ -13,7 +13,7 @@ from pathlib import Path
 from labtool.clients.etcd.responses import Hash
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
-from labtool.model.state.operations import Kind
+from labtool.model.state.operations import OperationKind
 
 # Far more revisions than any store gains after a snapshot, so no client has seen the bumped
 # revision. It is added once more for each restore since the snapshot was taken
@@ -76,7 +76,7 @@ class RestoreState:
 
     def write(self, topology: Topology) -> None:
         """Save the record, which starts the restore or updates its progress."""
-        operations.record(topology.name, Kind.RESTORE, asdict(self))
+        operations.record(topology.name, OperationKind.RESTORE, asdict(self))
         bumps = max(_bump_count(topology), self.revision // BUMP)
         (lab.state(topology) / _BUMP_COUNT_FILE).write_text(f"{bumps}\n", encoding="utf-8")
 
@@ -107,7 +107,7 @@ def new_id() -> str:
 
 def read(topology: Topology) -> RestoreState | None:
     """Return the lab's restore in progress, or None."""
-    operation = operations.find(topology.name, Kind.RESTORE)
+    operation = operations.find(topology.name, OperationKind.RESTORE)
     if operation is None:
         return None
     old_ids = {name: tuple(operation.data[name]) for name in ("old_clusters", "old_members")}
@@ -121,8 +121,8 @@ def snapshot_path(topology: Topology) -> Path:
 
 def clear(topology: Topology) -> None:
     """Remove the record of a finished restore, and of any member replacement that it superseded."""
-    operations.finish(topology.name, Kind.MEMBER)
-    operations.finish(topology.name, Kind.RESTORE)
+    operations.finish(topology.name, OperationKind.MEMBER)
+    operations.finish(topology.name, OperationKind.RESTORE)
     snapshot_path(topology).unlink(missing_ok=True)
 
 

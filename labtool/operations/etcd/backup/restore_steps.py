@@ -218,7 +218,6 @@ class RestoreSteps:
         return f"labtool-{self.topology.name}-{plan.id}"
 
     def _seconds(self, seconds: int) -> int:
-        # `patience` is the lab's timeout multiplier.
         return seconds * self.topology.patience
 
     def _send(self, node: Node, plan: RestoreState, file: Path) -> None:

@@ -19,7 +19,7 @@ from labtool import process
 from labtool.clients.etcd import standalone
 from labtool.clients.etcd.client import Client
 from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus
-from labtool.clients.etcd.credentials import Session
+from labtool.clients.etcd.credentials import LoginState
 from labtool.clients.etcd.etcd_errors import EtcdError
 from labtool.clients.etcd.responses import Hash
 from labtool.clients.etcd.target import Target
@@ -243,7 +243,7 @@ def file_status(binaries: Binaries, file: Path) -> FileStatus:
 
 @contextmanager
 def serve_snapshot(
-    binaries: Binaries, file: Path, bump: int = 0, login: Session | None = None
+    binaries: Binaries, file: Path, bump: int = 0, login: LoginState | None = None
 ) -> Iterator[Client]:
     """Serve a snapshot's data from a temporary etcd, and yield a client for it.
 

@@ -19,7 +19,7 @@ from labtool.model.plan.addons.monitoring import MONITORING
 from labtool.model.plan.addons.registry import REGISTRY
 from labtool.model.plan.addons.storage import STORAGE
 from labtool.model.plan.addons.tools import TOOLS, YQ_VERSION
-from labtool.provision.artifacts.binaries.parts import STRIP_LDFLAGS, Binary, Part
+from labtool.provision.artifacts.binaries.parts import STRIP_LDFLAGS, ArtifactPart, Binary
 from labtool.provision.artifacts.container_images.images import BUSYBOX, STATIC, Image
 
 _TRAEFIK = "github.com/traefik/traefik/v3"
@@ -27,11 +27,11 @@ _METALLB = "go.universe.tf/metallb"
 
 _VICTORIA_METRICS = "github.com/VictoriaMetrics/VictoriaMetrics"
 # `PARTS` and `IMAGES` are keyed by add-on name.
-PARTS: dict[str, tuple[Part, ...]] = {
+PARTS: dict[str, tuple[ArtifactPart, ...]] = {
     # Some add-ons need nothing beyond the node image.
     **dict.fromkeys(ADD_ONS, ()),
     METRICS.name: (
-        Part(
+        ArtifactPart(
             name="metrics-server",
             version=METRICS.version,
             folder="metrics-server",
@@ -43,7 +43,7 @@ PARTS: dict[str, tuple[Part, ...]] = {
         ),
     ),
     STORAGE.name: (
-        Part(
+        ArtifactPart(
             name="local-path-provisioner",
             version=STORAGE.version,
             folder="local-path-provisioner",
@@ -55,7 +55,7 @@ PARTS: dict[str, tuple[Part, ...]] = {
         ),
     ),
     GATEWAY.name: (
-        Part(
+        ArtifactPart(
             name="traefik",
             version=GATEWAY.version,
             folder="traefik",
@@ -64,7 +64,7 @@ PARTS: dict[str, tuple[Part, ...]] = {
             seconds=200,
             ldflags=f"{STRIP_LDFLAGS} -X {_TRAEFIK}/pkg/version.Version={GATEWAY.version[1:]}",
         ),
-        Part(
+        ArtifactPart(
             name="gateway-api",
             version="v1.6.1",
             folder="traefik",
@@ -75,7 +75,7 @@ PARTS: dict[str, tuple[Part, ...]] = {
         ),
     ),
     LOAD_BALANCER.name: tuple(
-        Part(
+        ArtifactPart(
             name=f"metallb-{name}",
             version=LOAD_BALANCER.version,
             folder="metallb",
@@ -87,7 +87,7 @@ PARTS: dict[str, tuple[Part, ...]] = {
         for name, seconds in (("controller", 200), ("speaker", 20))
     ),
     TOOLS.name: (
-        Part(
+        ArtifactPart(
             name="helm",
             version=TOOLS.version,
             folder="helm",
@@ -96,7 +96,7 @@ PARTS: dict[str, tuple[Part, ...]] = {
             seconds=60,
             ldflags=f"{STRIP_LDFLAGS} -X helm.sh/helm/v4/internal/version.version={TOOLS.version}",
         ),
-        Part(
+        ArtifactPart(
             name="yq",
             version=YQ_VERSION,
             folder="yq",
@@ -106,7 +106,7 @@ PARTS: dict[str, tuple[Part, ...]] = {
         ),
     ),
     MONITORING.name: (
-        Part(
+        ArtifactPart(
             name="victoria-metrics",
             version=MONITORING.version,
             folder="victoria-metrics",
@@ -119,7 +119,7 @@ PARTS: dict[str, tuple[Part, ...]] = {
         ),
     ),
     CLOUD_CONTROLLER.name: (
-        Part(
+        ArtifactPart(
             name=MANAGER,
             version=CLOUD_CONTROLLER.version,
             folder=MANAGER,
@@ -129,7 +129,7 @@ PARTS: dict[str, tuple[Part, ...]] = {
         ),
     ),
     REGISTRY.name: (
-        Part(
+        ArtifactPart(
             name="registry",
             version=REGISTRY.version,
             folder="registry",
@@ -207,6 +207,6 @@ IMAGES: dict[str, tuple[Image, ...]] = {
 }
 
 
-def all_parts() -> tuple[Part, ...]:
+def all_parts() -> tuple[ArtifactPart, ...]:
     """Return the parts of all add-ons."""
     return tuple(part for add_on_parts in PARTS.values() for part in add_on_parts)

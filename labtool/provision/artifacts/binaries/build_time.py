@@ -9,9 +9,9 @@ import os
 import time
 from collections.abc import Iterable
 
-from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.binaries.parts import ArtifactPart
 
-# The benchmark result and core count of the host on which `Part.seconds` was measured.
+# The benchmark result and core count of the host on which `ArtifactPart.seconds` was measured.
 _ADDITIONS = 1_000_000
 _BENCHMARK_SECONDS = 0.035
 _CORES = 2
@@ -29,11 +29,11 @@ class BuildTime:
         self._factor = _benchmark() / _BENCHMARK_SECONDS * _CORES / cores
         self._expected = self._actual = 0.0
 
-    def estimate(self, parts: Iterable[Part]) -> float:
+    def estimate(self, parts: Iterable[ArtifactPart]) -> float:
         """Return the seconds needed to build the parts with an empty Go cache."""
         return sum(part.seconds for part in parts) * self._factor
 
-    def record(self, part: Part, seconds: float) -> None:
+    def record(self, part: ArtifactPart, seconds: float) -> None:
         """Refine later estimates with the time that a part took to build."""
         self._expected += part.seconds
         self._actual += seconds

@@ -18,7 +18,7 @@ from labtool import paths, process
 from labtool.console import Console, Step
 from labtool.errors import ArtifactError, LabtoolError
 from labtool.provision.artifacts.binaries import toolchain
-from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.binaries.parts import ArtifactPart
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.cache.store import Entry, format_minutes
 from labtool.provision.artifacts.digests import part_digest
@@ -30,12 +30,12 @@ _ERROR_LINES = 15
 COMPILER_FLAGS = ("-gcflags=all=-dwarf=false -l", "-gcflags=std=-dwarf=false")
 
 
-def entry(part: Part) -> Entry:
+def entry(part: ArtifactPart) -> Entry:
     """Return the cache entry of a part."""
     return Entry(part.name, part.version, part_digest(part))
 
 
-def go_environment(part: Part) -> dict[str, str]:
+def go_environment(part: ArtifactPart) -> dict[str, str]:
     """Return the build environment: the user's proxies and caches, without their Go flags."""
     env = process.clean_environment(
         {
@@ -54,7 +54,7 @@ def go_environment(part: Part) -> dict[str, str]:
     return env
 
 
-def check_compilers(parts: Sequence[Part]) -> None:
+def check_compilers(parts: Sequence[ArtifactPart]) -> None:
     """Check the compilers up front, so that a long build does not fail halfway.
 
     Raises:
@@ -85,7 +85,7 @@ def _has_static_library(name: str) -> bool:
     return result.returncode == 0 and (Path(result.stdout.strip()) / f"{name}.a").exists()
 
 
-def build(part: Part, console: Console, title: str, seconds: float) -> None:
+def build(part: ArtifactPart, console: Console, title: str, seconds: float) -> None:
     """Build a part into the cache. `seconds` is the estimate for an empty Go cache.
 
     Raises:
@@ -104,13 +104,13 @@ def build(part: Part, console: Console, title: str, seconds: float) -> None:
         step.update(f"{entry(part).size() / 1e6:.0f} MB")
 
 
-def compile_arguments(part: Part) -> list[str]:
+def compile_arguments(part: ArtifactPart) -> list[str]:
     """Return the flags and packages that determine a part's entries in Go's build cache."""
     tags = ["-tags", part.tags] if part.tags else []
     return ["-trimpath", *COMPILER_FLAGS, *tags, *(binary.package for binary in part.binaries)]
 
 
-def _build_go(part: Part, directory: Path, step: Step, seconds: float) -> dict[str, object]:
+def _build_go(part: ArtifactPart, directory: Path, step: Step, seconds: float) -> dict[str, object]:
     argv = ["go", "build", "-v", "-ldflags", part.ldflags, "-o", f"{directory}/"]
     argv += compile_arguments(part)
     _GoBuild(part, argv, go_environment(part)).run(step, seconds)
@@ -123,7 +123,7 @@ def _build_go(part: Part, directory: Path, step: Step, seconds: float) -> dict[s
     return {"built": store.now(), "compiler": compiler}
 
 
-def _build_c(part: Part, directory: Path) -> dict[str, object]:
+def _build_c(part: ArtifactPart, directory: Path) -> dict[str, object]:
     """Build a C binary. Its source comes from a Go module, so it is checksummed too."""
     env = go_environment(part)
     try:
@@ -138,7 +138,7 @@ def _build_c(part: Part, directory: Path) -> dict[str, object]:
     return {"built": store.now(), "compiler": compiler}
 
 
-def _copy_manifests(part: Part, directory: Path) -> dict[str, object]:
+def _copy_manifests(part: ArtifactPart, directory: Path) -> dict[str, object]:
     """Concatenate the YAML files in a directory of the module into one manifest."""
     try:
         module_dir = _download_module(part)
@@ -151,7 +151,7 @@ def _copy_manifests(part: Part, directory: Path) -> dict[str, object]:
     return {"built": store.now()}
 
 
-def _pack_sources(part: Part, directory: Path) -> dict[str, object]:
+def _pack_sources(part: ArtifactPart, directory: Path) -> dict[str, object]:
     """Archive a directory of C sources that are compiled at run time, without the tests."""
     try:
         module_dir = _download_module(part)
@@ -166,7 +166,7 @@ def _pack_sources(part: Part, directory: Path) -> dict[str, object]:
     return {"built": store.now()}
 
 
-def _download_module(part: Part) -> Path:
+def _download_module(part: ArtifactPart) -> Path:
     """Download and verify a part's Go module, and return its directory."""
     modules, env = paths.asset("artifacts") / part.folder, go_environment(part)
     # `go list` only reports the path; it does not download the module.
@@ -175,7 +175,7 @@ def _download_module(part: Part) -> Path:
     return Path(process.run(argv, cwd=modules, env=env).stdout.strip())
 
 
-def _build_error(part: Part, output: str) -> ArtifactError:
+def _build_error(part: ArtifactPart, output: str) -> ArtifactError:
     hint = f" (required Debian packages: {', '.join(part.packages)})" if part.packages else ""
     return ArtifactError(
         f"failed to build {part.name} {part.version}{hint}",
@@ -187,7 +187,7 @@ def _build_error(part: Part, output: str) -> ArtifactError:
 class _GoBuild:
     """A `go build` process that reports progress, and stops its children if interrupted."""
 
-    def __init__(self, part: Part, argv: list[str], env: dict[str, str]) -> None:
+    def __init__(self, part: ArtifactPart, argv: list[str], env: dict[str, str]) -> None:
         self._part = part
         self._argv = argv
         self._env = env

@@ -5,7 +5,7 @@ tests/provision/artifacts/binaries/test_parts.py checks that they match. A sourc
 between releases has one directory per release, such as `artifacts/kubernetes/v1.36`. Releases that
 use the same version of a part share one build.
 
-The field names of `Binary`, `Part` and `NodeFile` are hashed into cache keys.
+The field names of `Binary`, `ArtifactPart` and `NodeFile` are hashed into cache keys.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class Binary:
 
 
 @dataclass(frozen=True, slots=True)
-class Part:
+class ArtifactPart:
     """Binaries that are built together.
 
     Args:
@@ -93,7 +93,7 @@ def _minor(version: str) -> str:
     return version.rpartition(".")[0]
 
 
-def _kubernetes(versions: Versions) -> tuple[Part, ...]:
+def _kubernetes(versions: Versions) -> tuple[ArtifactPart, ...]:
     """Return Kubernetes, and the agnhost and pause binaries from the same modules."""
     directory = f"kubernetes/{_minor(versions.kubernetes)}"
     server = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy")
@@ -101,7 +101,7 @@ def _kubernetes(versions: Versions) -> tuple[Part, ...]:
     # All patches of a minor version share the agnhost of the pinned patch, so use its flags.
     flags = _kubernetes_ldflags((pinned(versions.kubernetes) or versions).kubernetes)
     return (
-        Part(
+        ArtifactPart(
             name="kubernetes",
             version=versions.kubernetes,
             folder=directory,
@@ -111,7 +111,7 @@ def _kubernetes(versions: Versions) -> tuple[Part, ...]:
             ldflags=flags,
             checksums=versions.checksums,
         ),
-        Part(
+        ArtifactPart(
             name="agnhost",
             version=versions.agnhost,
             folder=directory,
@@ -120,7 +120,7 @@ def _kubernetes(versions: Versions) -> tuple[Part, ...]:
             seconds=150,
             ldflags=flags,
         ),
-        Part(
+        ArtifactPart(
             name="pause",
             version=versions.pause,
             folder=directory,
@@ -133,12 +133,12 @@ def _kubernetes(versions: Versions) -> tuple[Part, ...]:
     )
 
 
-def kubernetes_part(versions: Versions) -> Part:
+def kubernetes_part(versions: Versions) -> ArtifactPart:
     """Return the part with the Kubernetes binaries."""
     return _kubernetes(versions)[0]
 
 
-def _runtime(versions: Versions) -> tuple[Part, ...]:
+def _runtime(versions: Versions) -> tuple[ArtifactPart, ...]:
     """Return the container runtime, its tools and the CNI reference plugins."""
     containerd = "github.com/containerd/containerd/v2"
     names = ("containerd", "containerd-shim-runc-v2", "ctr")
@@ -146,7 +146,7 @@ def _runtime(versions: Versions) -> tuple[Part, ...]:
     main = tuple(Binary(n, f"{CNI}/main/{n}") for n in ("bridge", "loopback", "ptp"))
     meta = ("bandwidth", "firewall", "portmap", "tuning")
     return (
-        Part(
+        ArtifactPart(
             name="containerd",
             version=versions.containerd,
             folder="containerd",
@@ -154,7 +154,7 @@ def _runtime(versions: Versions) -> tuple[Part, ...]:
             binaries=tuple(Binary(name, f"{containerd}/cmd/{name}") for name in names),
             seconds=55,
         ),
-        Part(
+        ArtifactPart(
             name="runc",
             version=versions.runc,
             folder="runc",
@@ -168,7 +168,7 @@ def _runtime(versions: Versions) -> tuple[Part, ...]:
             ldflags=f"{STRIP_LDFLAGS} -linkmode external -extldflags -static",
             packages=("gcc", "libc6-dev", "libseccomp-dev", "pkg-config"),
         ),
-        Part(
+        ArtifactPart(
             name="crictl",
             version=versions.crictl,
             folder="cri-tools",
@@ -176,7 +176,7 @@ def _runtime(versions: Versions) -> tuple[Part, ...]:
             binaries=(Binary("crictl", "sigs.k8s.io/cri-tools/cmd/crictl"),),
             seconds=22,
         ),
-        Part(
+        ArtifactPart(
             name="cni-plugins",
             version=versions.cni_plugins,
             folder="cni-plugins",
@@ -187,13 +187,13 @@ def _runtime(versions: Versions) -> tuple[Part, ...]:
     )
 
 
-def _services(versions: Versions) -> tuple[Part, ...]:
+def _services(versions: Versions) -> tuple[ArtifactPart, ...]:
     """Return the other components that run in pods: etcd, CoreDNS and networking."""
     etcd = "go.etcd.io/etcd"
     flannel = "github.com/flannel-io/flannel"
     policies = "sigs.k8s.io/kube-network-policies"
     return (
-        Part(
+        ArtifactPart(
             name="etcd",
             version=versions.etcd,
             folder=f"etcd/{_minor(versions.etcd)}",
@@ -205,7 +205,7 @@ def _services(versions: Versions) -> tuple[Part, ...]:
             ),
             seconds=28,
         ),
-        Part(
+        ArtifactPart(
             name="coredns",
             version=versions.coredns,
             folder=f"coredns/{versions.coredns}",
@@ -213,7 +213,7 @@ def _services(versions: Versions) -> tuple[Part, ...]:
             binaries=(Binary("coredns", "github.com/coredns/coredns"),),
             seconds=110,
         ),
-        Part(
+        ArtifactPart(
             name="flannel",
             version=versions.flannel,
             folder="flannel",
@@ -230,7 +230,7 @@ def _services(versions: Versions) -> tuple[Part, ...]:
             f" -X {flannel}/pkg/version.Version={versions.flannel}",
             packages=("gcc", "libc6-dev"),
         ),
-        Part(
+        ArtifactPart(
             name="flannel-cni-plugin",
             version=versions.flannel_cni_plugin,
             folder="flannel-cni-plugin",
@@ -238,7 +238,7 @@ def _services(versions: Versions) -> tuple[Part, ...]:
             binaries=(Binary("flannel", f"{CNI}/meta/flannel"),),
             seconds=3,
         ),
-        Part(
+        ArtifactPart(
             name="kube-network-policies",
             version=versions.kube_network_policies,
             folder="kube-network-policies",
@@ -250,15 +250,15 @@ def _services(versions: Versions) -> tuple[Part, ...]:
     )
 
 
-def parts(versions: Versions) -> tuple[Part, ...]:
+def parts(versions: Versions) -> tuple[ArtifactPart, ...]:
     """Return every part of a release."""
     return (*_kubernetes(versions), *_services(versions), *_runtime(versions))
 
 
-def cri_o_part(versions: Versions) -> Part:
+def cri_o_part(versions: Versions) -> ArtifactPart:
     """Return CRI-O, which only the labs that use it download. It uses the runc of `parts`."""
     binaries = tuple(Binary(name, "") for name in ("conmon", "pinns", "crio"))
-    return Part("cri-o", cri_o(versions.kubernetes), "cri-o", "", binaries, seconds=0)
+    return ArtifactPart("cri-o", cri_o(versions.kubernetes), "cri-o", "", binaries, seconds=0)
 
 
 @dataclass(frozen=True, slots=True)

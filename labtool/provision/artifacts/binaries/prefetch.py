@@ -22,7 +22,7 @@ from labtool import paths, process
 from labtool.console import Step
 from labtool.errors import ArtifactError
 from labtool.provision.artifacts.binaries.builder import compile_arguments, go_environment
-from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.binaries.parts import ArtifactPart
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.cache.store import Entry
 from labtool.provision.artifacts.node import base_image, debian
@@ -78,7 +78,9 @@ class _ProcessRunner:
 
 
 @contextmanager
-def _in_background(parts: Sequence[Part], command: Callable[[Part], list[str]]) -> Iterator[None]:
+def _in_background(
+    parts: Sequence[ArtifactPart], command: Callable[[ArtifactPart], list[str]]
+) -> Iterator[None]:
     """Run a command for each Go part in turn, until the `with` block ends.
 
     Failures are ignored here. The part's own build repeats the work and reports them.
@@ -98,13 +100,13 @@ def _in_background(parts: Sequence[Part], command: Callable[[Part], list[str]]) 
             runner.stop()
 
 
-def downloading_modules(parts: Sequence[Part]) -> AbstractContextManager[None]:
+def downloading_modules(parts: Sequence[ArtifactPart]) -> AbstractContextManager[None]:
     """Download the Go modules of later parts while earlier parts compile."""
     # Listing the dependencies downloads exactly the modules that the build needs.
     return _in_background(parts, lambda part: [*_GO_LIST, *compile_arguments(part)])
 
 
-def compiling(part: Part) -> AbstractContextManager[None]:
+def compiling(part: ArtifactPart) -> AbstractContextManager[None]:
     """Fill Go's build cache for a part, on the cores that other parts leave idle.
 
     A build uses only one core while it links, or waits for a package that many others import.

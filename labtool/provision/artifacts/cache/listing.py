@@ -11,7 +11,7 @@ from pathlib import Path
 from labtool.model.spec.versions import DEFAULT_CNI, Versions
 from labtool.provision.artifacts.addons.addon_parts import all_parts
 from labtool.provision.artifacts.binaries import builder
-from labtool.provision.artifacts.binaries.parts import Part, cri_o_part, parts
+from labtool.provision.artifacts.binaries.parts import ArtifactPart, cri_o_part, parts
 from labtool.provision.artifacts.cni import cni_parts
 from labtool.provision.artifacts.container_images import engine_images as engines
 from labtool.provision.artifacts.container_images import imported_images
@@ -32,7 +32,7 @@ _IMAGE_SECONDS = 60
 
 
 @dataclass(frozen=True, slots=True)
-class State:
+class CacheRow:
     """One row of `labtool artifacts list`."""
 
     name: str
@@ -47,13 +47,13 @@ class State:
     released: tuple[str, ...] = ()
 
 
-def list_parts(versions: Versions) -> list[State]:
+def list_parts(versions: Versions) -> list[CacheRow]:
     """Return the state of every artifact, ending with the node image."""
     optional = (*all_parts(), *cni_parts.all_parts(), cri_o_part(versions))
     rows = [_part_state(part) for part in (*parts(versions), *optional)]
     rootfs = rootfs_entry()
     rows.append(
-        State(
+        CacheRow(
             name=ROOTFS,
             version=rootfs.version,
             source="Debian packages",
@@ -68,7 +68,7 @@ def list_parts(versions: Versions) -> list[State]:
     tag = node_image_tag(versions)
     size = engines.image_size(tag)
     rows.append(
-        State(
+        CacheRow(
             name=NODE,
             version=versions.kubernetes,
             source="the parts above",
@@ -82,13 +82,13 @@ def list_parts(versions: Versions) -> list[State]:
     return rows
 
 
-def _part_state(part: Part) -> State:
+def _part_state(part: ArtifactPart) -> CacheRow:
     entry = builder.entry(part)
     downloaded = entry.checksums() if entry.present else not part.buildable
     released = sources.released(part)
     if not released and part.name in sources.WITH_CHECKSUM_FILES:
         released = sources.download_options(part, architecture())[-1]
-    return State(
+    return CacheRow(
         name=part.name,
         version=part.version,
         source="upstream's release" if downloaded else f"Go modules ({part.folder})",
@@ -101,9 +101,9 @@ def _part_state(part: Part) -> State:
     )
 
 
-def _imported_state(image: ImportedImage) -> State:
+def _imported_state(image: ImportedImage) -> CacheRow:
     name, _, version = image.names[0].rpartition(":")
-    return State(
+    return CacheRow(
         name=name,
         version=version,
         source="built by labtool" if image.inputs else f"added from {Path(image.file).name}",

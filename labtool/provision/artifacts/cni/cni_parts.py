@@ -14,7 +14,12 @@ from dataclasses import dataclass
 
 from labtool.model.plan.cni.cilium import CILIUM
 from labtool.model.spec.versions import DEFAULT, RELEASES, Versions
-from labtool.provision.artifacts.binaries.parts import BUILD_DATE, STRIP_LDFLAGS, Binary, Part
+from labtool.provision.artifacts.binaries.parts import (
+    BUILD_DATE,
+    STRIP_LDFLAGS,
+    ArtifactPart,
+    Binary,
+)
 from labtool.provision.artifacts.container_images.images import BUSYBOX, STATIC, Image, Layer
 
 _CILIUM = "github.com/cilium/cilium"
@@ -30,7 +35,7 @@ class Recipe:
         sources: for each archive of sources, the directory in the image to extract it to.
     """
 
-    parts: tuple[Part, ...]
+    parts: tuple[ArtifactPart, ...]
     images: tuple[Image, ...]
     packages: tuple[str, ...]
     sources: dict[str, str]
@@ -57,7 +62,7 @@ def _cilium(versions: Versions) -> Recipe:
     names = CILIUM.released_images(versions)
     return Recipe(
         parts=(
-            Part(
+            ArtifactPart(
                 name="cilium",
                 version=version,
                 folder="cilium",
@@ -73,7 +78,7 @@ def _cilium(versions: Versions) -> Recipe:
                 ldflags=f"{STRIP_LDFLAGS} "
                 f"-X '{_CILIUM}/pkg/version.ciliumVersion={version_string}'",
             ),
-            Part(
+            ArtifactPart(
                 name="cilium-bpf",
                 version=version,
                 folder="cilium",
@@ -116,7 +121,7 @@ def recipe_for(versions: Versions, cni: str) -> Recipe | None:
     return _RECIPES[cni](versions) if cni in _RECIPES else None
 
 
-def all_parts() -> tuple[Part, ...]:
+def all_parts() -> tuple[ArtifactPart, ...]:
     """Return the parts of all these plugins, at the default release's versions."""
     return tuple(
         part for make_recipe in _RECIPES.values() for part in make_recipe(RELEASES[DEFAULT]).parts

@@ -19,7 +19,7 @@ from labtool import parallel
 from labtool.errors import ArtifactError
 from labtool.model.spec import downloads
 from labtool.model.spec.downloads import Downloads
-from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.binaries.parts import ArtifactPart
 from labtool.provision.artifacts.container_images.archives import architecture
 from labtool.provision.artifacts.releases import fetch, http_client, reachability, sources
 from labtool.provision.artifacts.releases.sources import Source
@@ -28,7 +28,7 @@ _DIGEST = re.compile("[0-9a-f]{64}")
 _MAX_BYTES = 1 << 20
 
 
-def verified_sources(part: Part) -> tuple[Source, ...]:
+def verified_sources(part: ArtifactPart) -> tuple[Source, ...]:
     """Return a part's sources with their digests, or nothing if it cannot be downloaded.
 
     A recorded digest takes precedence. Only the parts whose version follows the lab's Kubernetes

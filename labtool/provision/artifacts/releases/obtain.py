@@ -22,7 +22,7 @@ from labtool.console import Step
 from labtool.errors import ArtifactError
 from labtool.model.spec import downloads
 from labtool.model.spec.downloads import Downloads
-from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.binaries.parts import ArtifactPart
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.cache.store import Entry
 from labtool.provision.artifacts.container_images.archives import architecture
@@ -47,8 +47,8 @@ STOP_SECONDS = 2.0
 class Plan:
     """The parts to download with their sources, and the parts to build with the reasons."""
 
-    fetched: Mapping[Part, tuple[Source, ...]]
-    built: Mapping[Part, str]
+    fetched: Mapping[ArtifactPart, tuple[Source, ...]]
+    built: Mapping[ArtifactPart, str]
 
 
 def downloads_dir() -> Path:
@@ -61,7 +61,7 @@ def delete_downloads() -> None:
     shutil.rmtree(downloads_dir(), ignore_errors=True)
 
 
-def plan(parts: Sequence[Part]) -> Plan:
+def plan(parts: Sequence[ArtifactPart]) -> Plan:
     """Decide whether to download or build each part. Only `--source auto` probes upstream.
 
     Raises:
@@ -96,7 +96,7 @@ def plan(parts: Sequence[Part]) -> Plan:
     return Plan(fetched, built)
 
 
-def _require_buildable(to_build: Mapping[Part, str]) -> None:
+def _require_buildable(to_build: Mapping[ArtifactPart, str]) -> None:
     """Reject a part without pinned sources, given why each part was not downloaded.
 
     Raises:
@@ -121,7 +121,7 @@ def _require_buildable(to_build: Mapping[Part, str]) -> None:
             )
 
 
-def _no_digest_reason(part: Part) -> str:
+def _no_digest_reason(part: ArtifactPart) -> str:
     """Explain why a part cannot be downloaded, and how to record a missing digest."""
     if not (missing := sources.missing(part)):
         return f"{part.name} {part.version}: upstream publishes no suitable binary"
@@ -132,7 +132,7 @@ def _no_digest_reason(part: Part) -> str:
 
 
 @contextmanager
-def fetching(wanted: Mapping[Part, tuple[Source, ...]]) -> Iterator[DownloadBatch]:
+def fetching(wanted: Mapping[ArtifactPart, tuple[Source, ...]]) -> Iterator[DownloadBatch]:
     """Download parts in parallel while the `with` block runs.
 
     Args:
@@ -166,7 +166,7 @@ def download(address: str, sha256: str, target: Path) -> None:
 
 
 def _store_part(
-    part: Part, part_sources: Sequence[Source], entry: Entry, binaries_dir: Path
+    part: ArtifactPart, part_sources: Sequence[Source], entry: Entry, binaries_dir: Path
 ) -> None:
     """Move a part's binaries into the cache entry that a build would have created."""
 
@@ -186,7 +186,7 @@ class DownloadBatch:
 
     def __init__(
         self,
-        wanted: Mapping[Part, tuple[Source, ...]],
+        wanted: Mapping[ArtifactPart, tuple[Source, ...]],
         settings: Downloads,
         client: httpx2.Client,
         directory: Path,
@@ -198,7 +198,7 @@ class DownloadBatch:
         self._meter = Meter()
         self._fetcher = Fetcher(client, directory, self._meter)
         self._registry = Registry(self._fetcher, settings, architecture())
-        self._done: queue.SimpleQueue[tuple[Part, Exception | None]] = queue.SimpleQueue()
+        self._done: queue.SimpleQueue[tuple[ArtifactPart, Exception | None]] = queue.SimpleQueue()
         # Use daemon threads, so that Ctrl-C does not wait for a stalled server.
         self._threads = [
             threading.Thread(
@@ -215,7 +215,7 @@ class DownloadBatch:
         for thread in self._threads:
             thread.start()
 
-    def finish(self, entries: Mapping[Part, Entry], step: Step) -> dict[Part, str]:
+    def finish(self, entries: Mapping[ArtifactPart, Entry], step: Step) -> dict[ArtifactPart, str]:
         """Wait for the downloads, and cache each part as soon as it is complete.
 
         Args:
@@ -228,7 +228,7 @@ class DownloadBatch:
         Raises:
             ArtifactError: a download failed, and the part must not or cannot be built.
         """
-        failed: dict[Part, str] = {}
+        failed: dict[ArtifactPart, str] = {}
         pending = {part: len(part_sources) for part, part_sources in self._wanted.items()}
         while any(pending.values()):
             step.update(self._meter.text())
@@ -254,7 +254,7 @@ class DownloadBatch:
         for thread in self._threads:
             thread.join(max(deadline - time.monotonic(), 0))
 
-    def _work(self, part: Part, source: Source) -> None:
+    def _work(self, part: ArtifactPart, source: Source) -> None:
         try:
             self._download_and_extract(source, self._scratch / part.name)
         except Exception as error:  # noqa: BLE001 - re-raised by finish()

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labtool import paths
-from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.binaries.parts import ArtifactPart
 from labtool.provision.artifacts.container_images.archives import architecture
 
 TABLE = Path(__file__).with_name("digests.tsv")
@@ -129,7 +129,7 @@ _IMAGES = {
 }
 
 
-def download_options(part: Part, arch: str) -> list[tuple[Source, ...]]:
+def download_options(part: ArtifactPart, arch: str) -> list[tuple[Source, ...]]:
     """Return the alternative sets of sources that provide a part's binaries, fastest first."""
     if part.name == "kubernetes":
         return _kubernetes(part.version, arch)
@@ -178,17 +178,17 @@ def add(rows: Iterable[str]) -> None:
     paths.write_private(table, ("\n".join(lines) + "\n").encode())
 
 
-def released(part: Part) -> tuple[Source, ...]:
+def released(part: ArtifactPart) -> tuple[Source, ...]:
     """Return the sources to download for a part, or nothing if their digests are not recorded."""
     return _first_known(part, part.checksums) or _first_known(part, digests())
 
 
-def is_shipped(part: Part) -> bool:
+def is_shipped(part: ArtifactPart) -> bool:
     """Return whether labtool ships the digests of a part."""
     return bool(_first_known(part, _read(TABLE)))
 
 
-def _first_known(part: Part, known: Mapping[str, str]) -> tuple[Source, ...]:
+def _first_known(part: ArtifactPart, known: Mapping[str, str]) -> tuple[Source, ...]:
     """Return the first download option whose digests are all known, with those digests."""
     for option in download_options(part, architecture()):
         if all(source.address in known for source in option):
@@ -196,7 +196,7 @@ def _first_known(part: Part, known: Mapping[str, str]) -> tuple[Source, ...]:
     return ()
 
 
-def missing(part: Part) -> list[str]:
+def missing(part: ArtifactPart) -> list[str]:
     """Return the addresses in a part's last download option that have no recorded digest."""
     known, options = digests(), download_options(part, architecture())
     return (

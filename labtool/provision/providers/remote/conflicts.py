@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from labtool.model.plan.components import CLUSTER, Role
-from labtool.provision.providers.remote.facts import Facts
+from labtool.provision.providers.remote.facts import SshHostFacts
 
 # The commands that remove cluster data which `kubeadm reset` leaves behind.
 _RESET_COMMANDS = {
@@ -25,7 +25,7 @@ _CONFIG_DIRS = {
 }
 
 
-def find_conflicts(facts: Facts, lab: str, role: Role) -> list[str]:
+def find_conflicts(facts: SshHostFacts, lab: str, role: Role) -> list[str]:
     """Return the conflicts that prevent a host from joining a lab, each with a fix.
 
     All are reported together, because a former cluster usually leaves several behind.

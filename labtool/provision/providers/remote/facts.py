@@ -26,7 +26,7 @@ _VIRTUAL_PREFIXES = (
 
 
 @dataclass(frozen=True, slots=True)
-class Facts:
+class SshHostFacts:
     """Facts about one host. Most field names match the JSON keys that `probe` prints.
 
     Attributes:
@@ -75,7 +75,7 @@ class Facts:
     kernel: KernelFacts | None = None
 
     @classmethod
-    def parse(cls, text: str, *, uid: int, sudo: bool, clock: float) -> Facts:
+    def parse(cls, text: str, *, uid: int, sudo: bool, clock: float) -> SshHostFacts:
         """Combine the probe's JSON output with the facts measured over the connection."""
         data: dict[str, Any] = json.loads(text)
         known = {f.name for f in fields(cls)}
@@ -98,7 +98,7 @@ class InspectedHost:
     """
 
     host: RemoteHost
-    facts: Facts
+    facts: SshHostFacts
 
     @property
     def name(self) -> str:
@@ -159,18 +159,18 @@ def gather(connections: Sequence[Connection], hosts: Sequence[RemoteHost]) -> li
             cause="\n".join(f"{e.what}: {e.cause}" if e.cause else e.what for e in failed),
             next_step=failed[0].next_step,
         )
-    all_facts = [a for a in results if isinstance(a, Facts)]
+    all_facts = [a for a in results if isinstance(a, SshHostFacts)]
     return [InspectedHost(host, facts) for host, facts in zip(hosts, all_facts, strict=True)]
 
 
-def _try_probe(connection: Connection) -> Facts | ProviderError:
+def _try_probe(connection: Connection) -> SshHostFacts | ProviderError:
     try:
         return _run_probe(connection)
     except ProviderError as error:
         return error
 
 
-def _run_probe(connection: Connection) -> Facts:
+def _run_probe(connection: Connection) -> SshHostFacts:
     """Run the probe script on a host, and measure its clock skew and the delay of sudo."""
     started = time.time()
     # Take the last word, in case the shell prints anything else first.
@@ -193,7 +193,9 @@ def _run_probe(connection: Connection) -> Facts:
             next_step="on the host, run: apt-get install python3",
         )  # fmt: skip
     host_time = float(json.loads(result.output)["now"])
-    facts = Facts.parse(result.output, uid=uid, sudo=sudo, clock=round(host_time - local_time, 2))
+    facts = SshHostFacts.parse(
+        result.output, uid=uid, sudo=sudo, clock=round(host_time - local_time, 2)
+    )
     return replace(facts, sudo_delay=sudo_delay)
 
 

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from labtool.model.plan.components import CLUSTER, Role
 from labtool.model.spec import names
 from labtool.provision.providers.remote import conflicts
-from labtool.provision.providers.remote.facts import Facts, InspectedHost
+from labtool.provision.providers.remote.facts import InspectedHost, SshHostFacts
 
 # The supported distributions, by their ID in /etc/os-release.
 SYSTEMS = ("debian", "ubuntu")
@@ -57,7 +57,7 @@ def _host_problems(inspected: InspectedHost, lab: str) -> list[str]:
     return problems
 
 
-def _system_problems(facts: Facts) -> list[str]:
+def _system_problems(facts: SshHostFacts) -> list[str]:
     problems = []
     if not facts.sudo:
         problems.append("sudo asks for a password: enable passwordless sudo or log in as root")

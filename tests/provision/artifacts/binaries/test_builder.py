@@ -18,7 +18,7 @@ from labtool.model.spec.versions import Versions
 from labtool.provision import artifacts
 from labtool.provision.artifacts import missing_parts
 from labtool.provision.artifacts.binaries import builder
-from labtool.provision.artifacts.binaries.parts import Binary, Part, parts
+from labtool.provision.artifacts.binaries.parts import ArtifactPart, Binary, parts
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.digests import rootfs_entry
 from labtool.provision.artifacts.node import debian
@@ -35,7 +35,7 @@ done
 """
 
 
-def part(versions: Versions, name: str) -> Part:
+def part(versions: Versions, name: str) -> ArtifactPart:
     """Return the part with this name."""
     (match,) = [candidate for candidate in parts(versions) if candidate.name == name]
     return match
@@ -71,7 +71,7 @@ def test_build_joins_files_of_a_yaml_only_component_into_one_manifest(
     (directory / "notes.txt").write_text("no object", encoding="utf-8")
     monkeypatch.setattr(builder, "_download_module", lambda _: tmp_path)
     files = (Binary("all.yaml", "config"),)
-    part = Part("kinds", "v1", "metrics-server", "example/kinds", files, 1, compiler="copy")
+    part = ArtifactPart("kinds", "v1", "metrics-server", "example/kinds", files, 1, compiler="copy")
     builder.build(part, QUIET, "copy kinds", 1)
     manifest = (builder.entry(part).path / "all.yaml").read_text(encoding="utf-8")
     assert manifest == "kind: A\n---\nkind: B\n"
@@ -129,7 +129,7 @@ def test_build_environment_drops_user_go_flags_but_keeps_proxy(
 
 
 @pytest.fixture
-def few_parts(monkeypatch: pytest.MonkeyPatch, versions: Versions) -> list[Part]:
+def few_parts(monkeypatch: pytest.MonkeyPatch, versions: Versions) -> list[ArtifactPart]:
     """Reduce the release to three parts, and cache an empty root file system."""
     few = [part(versions, name) for name in ("etcd", "coredns", "crictl")]
     monkeypatch.setattr(missing_parts, "parts", lambda _: few)
@@ -144,7 +144,7 @@ def few_parts(monkeypatch: pytest.MonkeyPatch, versions: Versions) -> list[Part]
 
 
 def test_build_resumes_after_failure_without_rebuilding_finished_binaries(
-    fake_go: FakeGo, versions: Versions, few_parts: list[Part]
+    fake_go: FakeGo, versions: Versions, few_parts: list[ArtifactPart]
 ) -> None:
     fake_go('case "$*" in *etcd*) exit 1 ;; esac' + BUILDS)
     with pytest.raises(ArtifactError, match="etcd"):
@@ -159,7 +159,7 @@ def test_build_resumes_after_failure_without_rebuilding_finished_binaries(
 
 
 def test_build_command_builds_binaries_even_if_node_image_exists(
-    fake_go: FakeGo, few_parts: list[Part], monkeypatch: pytest.MonkeyPatch
+    fake_go: FakeGo, few_parts: list[ArtifactPart], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Another user may have built the image, and `labtool etcd snapshot` still needs etcdutl."""
     fake_go(BUILDS)
@@ -186,7 +186,7 @@ def _interrupt(*_: object) -> str:
 
 
 def test_next_build_removes_leftovers_of_killed_build(
-    fake_go: FakeGo, versions: Versions, few_parts: list[Part]
+    fake_go: FakeGo, versions: Versions, few_parts: list[ArtifactPart]
 ) -> None:
     leftover = store.parts_dir() / ".etcd-abc"
     leftover.mkdir()
@@ -200,7 +200,7 @@ def test_next_build_removes_leftovers_of_killed_build(
 def test_concurrent_builds_wait_for_the_lock_and_build_each_component_once(
     fake_go: FakeGo,
     versions: Versions,
-    few_parts: list[Part],
+    few_parts: list[ArtifactPart],
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     fake_go(f"echo x >>{store.parts_dir().parent}/calls; sleep 0.3" + BUILDS)
@@ -217,7 +217,10 @@ def test_concurrent_builds_wait_for_the_lock_and_build_each_component_once(
 
 
 def test_cached_binaries_need_no_go_compiler(
-    fake_go: FakeGo, versions: Versions, few_parts: list[Part], monkeypatch: pytest.MonkeyPatch
+    fake_go: FakeGo,
+    versions: Versions,
+    few_parts: list[ArtifactPart],
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     fake_go(BUILDS)
     artifacts.build_parts(versions, QUIET)

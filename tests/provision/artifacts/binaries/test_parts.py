@@ -10,7 +10,7 @@ from labtool import paths
 from labtool.model.spec.versions import DEFAULT, RELEASES, Versions
 from labtool.provision.artifacts.addons import addon_parts
 from labtool.provision.artifacts.binaries import builder
-from labtool.provision.artifacts.binaries.parts import KUBE, Part, node_files, parts
+from labtool.provision.artifacts.binaries.parts import KUBE, ArtifactPart, node_files, parts
 from labtool.provision.artifacts.cni import cni_parts
 from labtool.provision.artifacts.container_images.images import images
 from labtool.provision.artifacts.node.debian import PACKAGES
@@ -27,7 +27,7 @@ ALL_PARTS = [
 
 
 @pytest.mark.parametrize(("part", "kubernetes"), ALL_PARTS)
-def test_go_mod_pins_the_declared_component_version(part: Part, kubernetes: str) -> None:
+def test_go_mod_pins_the_declared_component_version(part: ArtifactPart, kubernetes: str) -> None:
     text = (paths.asset("artifacts") / part.folder / "go.mod").read_text(encoding="utf-8")
     pinned = re.search(rf"^(?:require |\t){re.escape(part.module)} (\S+)$", text, re.MULTILINE)
     assert pinned, part.module
@@ -35,7 +35,7 @@ def test_go_mod_pins_the_declared_component_version(part: Part, kubernetes: str)
 
 
 @pytest.mark.parametrize(("part", "kubernetes"), ALL_PARTS)
-def test_tools_go_file_imports_every_built_package(part: Part, kubernetes: str) -> None:
+def test_tools_go_file_imports_every_built_package(part: ArtifactPart, kubernetes: str) -> None:
     """`go mod tidy` keeps a package's checksums only if tools.go names the package."""
     del kubernetes
     directory = paths.asset("artifacts") / part.folder
@@ -84,7 +84,7 @@ def test_built_binaries_match_those_used_on_nodes_and_in_images(versions: Versio
     assert on_nodes | in_images == built
 
 
-def pins(part: Part) -> dict[str, str]:
+def pins(part: ArtifactPart) -> dict[str, str]:
     """Return the version of each Go module that a part is built from."""
     text = (paths.asset("artifacts") / part.folder / "go.mod").read_text(encoding="utf-8")
     required = re.findall(r"^(?:require)?\s+(\S+) (v\S+)", text, re.MULTILINE)
@@ -153,7 +153,7 @@ def test_image_layers_use_only_node_or_essential_packages(versions: Versions) ->
     ],
 )
 def test_go_binary_name_ignores_module_major_version_suffix(package: str, name: str) -> None:
-    part = Part("x", "v1", "x", "x", (), 1)
+    part = ArtifactPart("x", "v1", "x", "x", (), 1)
     binary = type(PARTS[0].binaries[0])("asked", package)
     assert part.binaries == ()
     assert binary.built_as == name

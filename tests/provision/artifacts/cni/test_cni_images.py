@@ -18,7 +18,7 @@ from labtool.model.plan.cni import NETWORKS
 from labtool.model.spec.versions import DEFAULT, RELEASES, Versions
 from labtool.provision.artifacts import digests, missing_parts
 from labtool.provision.artifacts.binaries import builder
-from labtool.provision.artifacts.binaries.parts import Binary, Part
+from labtool.provision.artifacts.binaries.parts import ArtifactPart, Binary
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.cni import cni_images
 from labtool.provision.artifacts.cni.cni_parts import Recipe, recipe_for
@@ -30,8 +30,10 @@ QUIET = Console(quiet=True)
 NAME = "quay.io/cilium/cilium:v0"
 SMALL = Recipe(
     parts=(
-        Part("agent", "v0", "cilium", "example/agent", (Binary("agent", "example/agent"),), 1),
-        Part("sources", "v0", "cilium", "example/agent", (Binary("bpf.tar", "bpf"),), 1),
+        ArtifactPart(
+            "agent", "v0", "cilium", "example/agent", (Binary("agent", "example/agent"),), 1
+        ),
+        ArtifactPart("sources", "v0", "cilium", "example/agent", (Binary("bpf.tar", "bpf"),), 1),
     ),
     images=(
         Image((NAME,), {"bin/agent": ("agent", "agent")}, (STATIC, Layer("net", ("iptables",)))),
@@ -41,7 +43,7 @@ SMALL = Recipe(
 )
 
 
-def _obtain(parts: Collection[Part], console: Console) -> None:
+def _obtain(parts: Collection[ArtifactPart], console: Console) -> None:
     """Cache fake build output for the parts."""
     del console
 
@@ -103,7 +105,7 @@ def test_concurrent_processes_build_cni_images_once(
 ) -> None:
     both = threading.Barrier(2)
 
-    def obtain(parts: Collection[Part], console: Console) -> None:
+    def obtain(parts: Collection[ArtifactPart], console: Console) -> None:
         if both.wait() == 0:
             _obtain(parts, console)
         both.wait()

@@ -19,7 +19,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-from labtool.provision.artifacts.binaries.parts import Part
+from labtool.provision.artifacts.binaries.parts import ArtifactPart
 from labtool.provision.artifacts.container_images.archives import architecture
 from labtool.provision.artifacts.releases import checksums, fetch, reachability, sources
 from labtool.provision.artifacts.releases.sources import Source
@@ -73,7 +73,7 @@ class Upstream:
         return " ".join([f"{home}/files", *(f"{host}={home}/{host}" for host in registries)])
 
     def publish(
-        self, part: Part, make_binary: Callable[[str, str], bytes], way: int = 0
+        self, part: ArtifactPart, make_binary: Callable[[str, str], bytes], way: int = 0
     ) -> list[str]:
         """Publish a part, and return its rows for the digest table."""
         rows = []

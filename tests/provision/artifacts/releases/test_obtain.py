@@ -19,7 +19,7 @@ from labtool.model.spec.versions import DEFAULT, RELEASES, Versions
 from labtool.preflight import host_setup, inspection, software_checks
 from labtool.provision.artifacts import missing_parts
 from labtool.provision.artifacts.binaries import builder
-from labtool.provision.artifacts.binaries.parts import Part, cri_o_part, parts
+from labtool.provision.artifacts.binaries.parts import ArtifactPart, cri_o_part, parts
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.cni import cni_parts
 from labtool.provision.artifacts.digests import rootfs_entry
@@ -51,7 +51,7 @@ def built(monkeypatch: pytest.MonkeyPatch, fake_go: Callable[[str], None]) -> li
     """Replace the builder with a stub, and return the names of the parts that it is given."""
     names: list[str] = []
 
-    def build(part: Part, *_: object) -> None:
+    def build(part: ArtifactPart, *_: object) -> None:
         names.append(part.name)
 
     fake_go("exit 0")

@@ -7,10 +7,10 @@ from dataclasses import replace
 from typing import Any
 
 from labtool.model.plan.components import Role
-from labtool.provision.providers.remote.facts import Facts, InspectedHost
+from labtool.provision.providers.remote.facts import InspectedHost, SshHostFacts
 from labtool.provision.providers.remote.hosts import RemoteHost
 
-SUITABLE = Facts(
+SUITABLE = SshHostFacts(
     hostname="CP1.Lab.Example",
     machine_id="a" * 32,
     architecture=platform.machine(),

@@ -26,7 +26,7 @@ from labtool.node_scripts import host_probe
 from labtool.node_scripts.loader import program
 from labtool.operations.lifecycle.target import resolve
 from labtool.provision.providers.remote import facts, host_checks, ssh_topology
-from labtool.provision.providers.remote.facts import Facts
+from labtool.provision.providers.remote.facts import SshHostFacts
 from labtool.provision.providers.remote.hosts import RemoteHost
 from labtool.provision.providers.ssh import SshProvider
 
@@ -35,7 +35,7 @@ def test_ssh_host_probe_runs_with_only_the_standard_library() -> None:
     """Hosts receive the probe on standard input, and do not have the labtool package."""
     argv, script = [sys.executable, "-I", "-S", "-"], program(host_probe.collect).encode()
     result = subprocess.run(argv, input=script, capture_output=True, check=True)
-    host_facts = Facts.parse(result.stdout.decode(), uid=0, sudo=True, clock=0.0)
+    host_facts = SshHostFacts.parse(result.stdout.decode(), uid=0, sudo=True, clock=0.0)
     assert host_facts.architecture == SUITABLE.architecture
     assert ("lo", "127.0.0.1/8") in host_facts.addresses
     assert abs(host_facts.now - time.time()) < 60

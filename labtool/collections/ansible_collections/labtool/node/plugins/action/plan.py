@@ -20,7 +20,7 @@ from labtool.model.plan.components import Role
 from labtool.model.plan.node import ROLE_LAYOUT
 from labtool.operations.lifecycle import standalone
 from labtool.provision.providers.remote import hosts
-from labtool.provision.providers.remote.facts import Facts, InspectedHost
+from labtool.provision.providers.remote.facts import InspectedHost, SshHostFacts
 from labtool.provision.providers.remote.groups import standard_roles
 
 
@@ -74,7 +74,7 @@ def _inspected_host(name: str, role: Role | None, variables: Mapping[str, Any]) 
     inspected, address, node_name, host, placement = json.loads(
         json.dumps([variables.get(k, "") for k in keys])
     )
-    facts = Facts.parse(
+    facts = SshHostFacts.parse(
         inspected["report"], uid=inspected["uid"], sudo=True, clock=inspected["clock"]
     )
     ssh_options = (("hostname", host or name),)
