@@ -43,15 +43,20 @@ class FollowUp:
 
 def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -> FollowUp | None:
     """Return what to observe again, or None if there is no need. `known` are suspect nodes."""
-    unexplained = list(_unexplained(topology, survey))
-    defects = [clue for clue in clues.find(topology, survey) if clue.weight > Weight.CHANGE]
+    halted = _halted(survey)
+    unexplained = list(_unexplained(topology, survey, halted))
+    defects = [
+        clue
+        for clue in clues.find(topology, survey)
+        if clue.weight > Weight.CHANGE and not (clue.down and clue.parts[0] in halted)
+    ]
     parts = [symptom.suspects[0] for symptom in unexplained]
     parts += [part for clue in defects for part in (Part(NODE, clue.node), *clue.parts[:1])]
     suspects = {*known, *(node for part in parts for node in _hosts(part, survey))}
     senders = {symptom.sender for symptom in unexplained}
     for name, facts in survey.nodes.items():
         # Its log shows whether a running component that is unhealthy is only starting.
-        if not survey.unavailable and any(map(_is_unhealthy, facts.components.values())):
+        if not halted and any(map(_is_unhealthy, facts.components.values())):
             suspects.add(name)
         if _timed_out((facts.etcd or {}).get("error")):
             senders.add(name)
@@ -61,10 +66,20 @@ def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -
     return FollowUp(frozenset(suspects), frozenset(senders), (*SURVEY_QUERIES, *DETAIL_QUERIES))
 
 
-def _unexplained(topology: Topology, survey: Observation) -> Iterator[Symptom]:
-    """Yield the symptoms that do not follow from a node that is off or does not respond."""
+def _halted(survey: Observation) -> list[Part]:
+    """Return the nodes that are off or do not respond, and the processes that a signal stopped."""
+    return [Part(NODE, node) for node in survey.unavailable] + [
+        Part(name, node)
+        for node, facts in survey.nodes.items()
+        for name, instance in facts.components.items()
+        if instance.process and instance.process["frozen"]
+    ]
+
+
+def _unexplained(topology: Topology, survey: Observation, halted: list[Part]) -> Iterator[Symptom]:
+    """Yield the symptoms that do not follow from the halted parts."""
     dependencies = Dependencies(topology)
-    lost = dependencies.unavailable_parts([Part(NODE, node) for node in survey.unavailable])
+    lost = dependencies.unavailable_parts(halted)
     for symptom in symptoms.observed(topology, survey):
         has_exited = symptom.down and symptom.kind in {Kind.ABSENT, Kind.NOT_STARTED}
         if has_exited or all(dependencies.needs(p).isdisjoint(lost) for p in symptom.suspects):

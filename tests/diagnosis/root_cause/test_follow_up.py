@@ -148,6 +148,17 @@ def test_timeout_during_the_inspection_of_another_fault_is_no_finding(timeout):
     assert found == diagnose(TOPOLOGY, edited(stop_forwarding)).causes
 
 
+def test_frozen_process_is_named_without_waiting_for_its_timeouts_again():
+    def freeze(data):
+        data["nodes"]["m1"]["components"]["etcd"]["process"]["frozen"] = True
+
+    frozen = edited(freeze, time_out_health, fail_readiness)
+    observer = Replay(frozen, frozen)
+    (cause,) = diagnose(TOPOLOGY, examine.investigate(TOPOLOGY, observer)).causes
+    assert cause.what.startswith("etcd on m1 is frozen")
+    assert observer.plan is None
+
+
 class Nodes:
     """A provider whose nodes report the healthy recording, except for m2."""
 
