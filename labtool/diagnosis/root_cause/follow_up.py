@@ -54,9 +54,9 @@ def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -
     parts += [part for clue in defects for part in (Part(NODE, clue.node), *clue.parts[:1])]
     suspects = {*known, *(node for part in parts for node in _hosts(part, survey))}
     senders = {symptom.sender for symptom in unexplained}
-    for name, facts in survey.nodes.items():
+    for name, facts in survey.nodes.items() if not halted else ():
         # Its log shows whether a running component that is unhealthy is only starting.
-        if not halted and any(map(_is_unhealthy, facts.components.values())):
+        if any(map(_is_unhealthy, facts.components.values())):
             suspects.add(name)
         if _timed_out((facts.etcd or {}).get("error")):
             senders.add(name)

@@ -151,6 +151,7 @@ def test_timeout_during_the_inspection_of_another_fault_is_no_finding(timeout):
 def test_frozen_process_is_named_without_waiting_for_its_timeouts_again():
     def freeze(data):
         data["nodes"]["m1"]["components"]["etcd"]["process"]["frozen"] = True
+        data["nodes"]["m1"]["etcd"] = {"error": "timed out"}
 
     frozen = edited(freeze, time_out_health, fail_readiness)
     observer = Replay(frozen, frozen)
