@@ -105,6 +105,7 @@ _FLAG = re.compile(rb"(?<![\w-])(?:--?[\w.-]*|AUTH|PASSWORD)\Z")
 _NOT_SECRET = re.compile(
     rb"(?i:true|false|yes|no|null|nil|none|\[?redacted|<\w+>?|\*+|\W\W?|flag|string|is|and|or|to"
     rb"|invalid|required|forbidden|failed)"
+    rb"|\d{1,3}(?:\.\d{1,9})?(?:[nm]|\xc2\xb5|\\u00b5)?s"  # a latency in an audit annotation
     rb"|(?:[&*][\w.]+|\w+\.[A-Z]\w+)\{.*|\{\w+:.*"  # a nested object
     rb"|(?:\w+\.)?[A-Z][A-Za-z]+:"  # the next field in an error's path
 )

@@ -73,6 +73,7 @@ FORMS = [
     """kubectl patch secret db -p '{"stringData":{"dsn":"§"}}'""",
 ]
 ORDINARY = [
+    '"annotations":{"apiserver.latency.k8s.io/authorization":"12.5µs","x/token":"1.2ms"}',
     'GET https://10.0.0.1:6443/api?x=a@b failed: "token has expired" sha256:' + KEY,
     "--token-auth-file=/etc/tokens.csv system.networkingpolicy io.k8s.api",
     'failed to fetch token: serviceaccounts "web" not found',
