@@ -58,9 +58,12 @@ def program(function: Callable[..., Any], *arguments: Any, also: Iterable[str] =
     )
 
 
-def command(function: Callable[..., Any], *arguments: Any, also: Iterable[str] = ()) -> list[str]:
-    """Return a command that runs `program`, with a lower priority than the cluster."""
-    return [*LOW_PRIORITY, *PYTHON, "-c", program(function, *arguments, also=also)]
+def command(
+    function: Callable[..., Any], *arguments: Any, also: Iterable[str] = (), urgent: bool = False
+) -> list[str]:
+    """Return a command that runs `program`. Unless it is urgent, the cluster gets the CPU first."""
+    priority = () if urgent else LOW_PRIORITY
+    return [*priority, *PYTHON, "-c", program(function, *arguments, also=also)]
 
 
 def collector_command(functions: Sequence[Collector], request: dict[str, Any]) -> list[str]:

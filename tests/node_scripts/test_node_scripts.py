@@ -61,9 +61,10 @@ def test_arguments_of_a_node_script_stay_text(tmp_path):
     assert json.loads(run_without_labtool(program(helpers.read_text, str(file)))) == "é"
 
 
-def test_command_on_a_node_and_its_children_have_a_lower_priority():
-    output = subprocess.check_output(command(helpers.command_output, "nice"))
-    assert int(json.loads(output)) == min(os.nice(0) + 10, 19)
+@pytest.mark.parametrize(("urgent", "added"), [(False, 10), (True, 0)])
+def test_command_and_its_children_have_a_lower_priority_unless_it_is_urgent(urgent, added):
+    output = subprocess.check_output(command(helpers.command_output, "nice", urgent=urgent))
+    assert int(json.loads(output)) == min(os.nice(0) + added, 19)
 
 
 def test_node_script_helpers_do_not_import_ssl():

@@ -25,9 +25,13 @@ _TIMEOUT_SECONDS = 20
 class Agent:
     """The agent on one node. It exits when it is closed or labtool exits."""
 
-    def __init__(self, topology: Topology, provider: Provider, node: Node) -> None:
+    def __init__(
+        self, topology: Topology, provider: Provider, node: Node, *, urgent: bool = False
+    ) -> None:
         self.node = node
-        command = loader.command(node_agent.serve, topology.loopback, topology.patience)
+        command = loader.command(
+            node_agent.serve, topology.loopback, topology.patience, urgent=urgent
+        )
         self._socket, remote = socket.socketpair()
         self._socket.settimeout(_TIMEOUT_SECONDS * topology.patience)
         with remote:

@@ -24,7 +24,8 @@ def run_probe_jobs(
     Raises:
         ProviderError: the node is not running or has no Python.
     """
-    executed = provider.execute(topology, node, loader.command(probe.run_jobs, jobs))
+    # Operations run jobs while components restart, which would starve one with a low priority.
+    executed = provider.execute(topology, node, loader.command(probe.run_jobs, jobs, urgent=True))
     try:
         results: dict[str, Any] = json.loads(executed.output)
     except ValueError as error:

@@ -10,6 +10,7 @@ from labtool.model.plan.node import API_PORT, Node
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.networks import host_port
 from labtool.model.state import lab
+from labtool.node_scripts.loader import LOW_PRIORITY
 from labtool.process import ExecResult
 from labtool.provision.providers import Provider
 
@@ -18,7 +19,7 @@ def managed_objects(topology: Topology, provider: Provider, node: Node) -> objec
     """Return the objects that labtool manages, accessed with kubectl on the node."""
 
     def run(argv: Sequence[str], stdin: bytes) -> ExecResult:
-        command = provider.argv(topology, node, argv)
+        command = provider.argv(topology, node, [*LOW_PRIORITY, *argv])
         result = subprocess.run(command, input=stdin, capture_output=True, check=False)
         return ExecResult(
             result.returncode, result.stdout.decode(), result.stderr.decode(errors="replace")

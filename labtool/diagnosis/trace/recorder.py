@@ -91,7 +91,8 @@ class Recorder:
         node = next((node for node in self._topology.nodes if node.name == name), None)
         if node is None or name in self._agents:
             return
-        agent = self._agents[name] = Agent(self._topology, self._provider, node)
+        # The agent times each etcd write, so it must not wait for the CPU.
+        agent = self._agents[name] = Agent(self._topology, self._provider, node, urgent=True)
         with suppress(ProviderError):
             agent.call("clock")  # returns once Python has started
             before, node_time, after = time.time(), agent.call("clock"), time.time()

@@ -73,6 +73,7 @@ def reset(name: str, student: Student, console: Console, *, new_link: bool) -> C
     with _lock(name, student):
         if new_link:
             record.update_student(name, student.lab, token=new_token())
+            console.info(f"The link was replaced. To print it: labtool class links {name}")
         _build(name, record.read(name).student(student.lab), console)
     return record.read(name)
 
