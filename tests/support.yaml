@@ -152,7 +152,7 @@ Diagnosis:
   "`status`, `verify`, `diff` and `etcd status` with Flannel and IPv4":
     unit: diagnosis/test_accidents.py
     substitute: Recordings of accidents on real labs
-  "`status` on `3-master`: ten faults, and a node that cannot be observed":
+  "`status` on `3-master`: common faults, and a node that cannot be observed":
     tests: [test_real_status]
   "`explain KIND/NAME`":
     tests: [test_real_workloads]

@@ -35,8 +35,15 @@ FAULTS = {
     "cni-configuration": Fault(
         "m2",
         "cp -r /etc/cni/net.d /root; rm -r /etc/cni/net.d",
-        "mkdir -p /etc/cni/net.d; cp /root/net.d/* /etc/cni/net.d; rm -r /root/net.d",
+        "mkdir -p /etc/cni/net.d; cp /root/net.d/* /etc/cni/net.d; rm -r /root/net.d; "
+        "systemctl restart containerd",
         "/etc/cni/net.d on m2 has no CNI configuration",
+    ),
+    "cni-configuration-moved-back": Fault(
+        "m2",
+        "mv /etc/cni/net.d/*.conflist /root; sleep 2; mv /root/*.conflist /etc/cni/net.d",
+        "systemctl restart containerd",
+        "Cause: containerd on m2 has not loaded /etc/cni/net.d/",
     ),
     "kubelet": Fault(
         "m3",

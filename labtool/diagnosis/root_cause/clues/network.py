@@ -29,6 +29,8 @@ _CNI_DIRECTORY = "/etc/cni/net.d"
 _BRIDGE = "cni0"
 # How long a CNI plugin may take to add its routes.
 _SETTLE_SECONDS = 10
+# containerd's error if it has no CNI configuration, and how long a Node takes to update it.
+_NOT_LOADED, _REPORT_SECONDS = "cni plugin not initialized", 20
 # A node that is switched off leaves a few reservations behind.
 _MANY_ADDRESSES = 32
 _VTEP = re.compile(r'"VNI": ?(\d+), ?"VtepMAC": ?"([\da-fA-F:]+)"')
@@ -47,7 +49,7 @@ def clues(view: NodeView, observation: Observation) -> Iterator[Clue]:
         yield from _pod_routes(view, observation)
         yield from _tunnel_end(view, observation)
         yield from _stale_addresses(view)
-        yield from _cni_configuration(view)
+        yield from list(_cni_configuration(view)) or _unloaded_configuration(view, observation)
         yield from _resolver(view)
 
 
@@ -268,6 +270,27 @@ def _cni_configuration(view: NodeView) -> Iterator[Clue]:
             terms=("failed to setup network",),
             outlook="new pods get their network from it",
         )
+
+
+def _unloaded_configuration(view: NodeView, observation: Observation) -> Iterator[Clue]:
+    """Yield a clue if the runtime has not noticed a valid CNI configuration."""
+    nodes = (observation.api.nodes if observation.api else None) or {}
+    _, message = nodes.get(view.name, {}).get("conditions", {}).get("Ready", ("", ""))
+    runtime = view.facts.components.get(view.runtime, Instance()).process
+    if not (runtime and _NOT_LOADED in message and view.topology.pod_network):
+        return
+    for path, file in (view.facts.files or {}).items():
+        age = view.facts.time - max(file["modified"], runtime["started"])
+        if path.startswith(_CNI_DIRECTORY) and path.endswith(".conflist") and age > _REPORT_SECONDS:
+            yield view.clue(
+                Weight.CHANGE,
+                f"{view.runtime} on {view.name} has not loaded {path}",
+                [view.topology.pod_network, view.runtime],
+                "crictl info",
+                terms=(_NOT_LOADED,),
+                details=("It notices a file that is written, but not one that is moved there.",),
+                fix=view.shell(f"systemctl restart {view.runtime}"),
+            )
 
 
 def _resolver(view: NodeView) -> Iterator[Clue]:
