@@ -15,7 +15,7 @@ Host:
     unit: preflight/test_setup_script.py
     substitute: A stub `snap` command
   macOS, also on Intel:
-    unit: test_launcher.py
+    unit: cli/test_launcher.py
     substitute: Linux with only the tools that macOS has
   Ubuntu, Fedora, RHEL, SELinux, ZFS; Windows (WSL 2); arm64: {}
 Engine:
@@ -150,7 +150,7 @@ Manual changes:
     tests: [test_molecule]
 Diagnosis:
   "`status`, `verify`, `diff` and `etcd status` with Flannel and IPv4":
-    unit: diagnosis/test_accidents.py
+    unit: diagnosis/root_cause/test_accidents.py
     substitute: Recordings of accidents on real labs
   "`status` on `3-master`: common faults, and a node that cannot be observed":
     tests: [test_real_status]
@@ -162,7 +162,7 @@ Trace, diagram, web UI:
   "`1-node` and `3-master` with Flannel; Chromium; `logs --export`":
     tests: [test_real_observe, 'test_real_ui\.py', test_real_log_export]
   Diagrams of up to 20 nodes:
-    unit: observe/test_diagram.py
+    unit: diagnosis/test_diagram.py
     substitute: Generated samples
   Firefox; iptables mode; IPv6:
     tests: [work_in_firefox, work_on_an_ipv6_lab]

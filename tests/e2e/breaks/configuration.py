@@ -13,10 +13,13 @@ ETCDCTL = (
     "etcdctl --endpoints=https://127.0.0.1:2379 --cacert=$PKI/etcd/ca.crt "
     "--cert=$PKI/etcd/healthcheck-client.crt --key=$PKI/etcd/healthcheck-client.key"
 )
-_SHIFT_CLOCK = r"""
-mkdir -p /root/late
-echo 'import time; now = time.time; time.time = lambda: now() - 60' >/root/late/sitecustomize.py
-printf '#!/bin/sh\nPYTHONPATH=/root/late exec /usr/bin/python3 "$@"\n' >/usr/local/sbin/python3
+_SHIFT_CLOCK = """
+cat >/usr/local/sbin/python3 <<'DONE'
+#!/usr/bin/python3
+import sys, time
+time.time = lambda real=time.time: real() - 60
+exec(sys.argv[sys.argv.index("-c") + 1])
+DONE
 chmod 755 /usr/local/sbin/python3
 """
 _SWAP = r"""
@@ -77,7 +80,7 @@ _HOSTS = (
     Fault(
         # The node shares the host's clock, so the fault shifts the time that Python reports.
         "the clock is a minute behind",
-        (Step("lb1", _SHIFT_CLOCK, "rm -rf /root/late /usr/local/sbin/python3"),),
+        (Step("lb1", _SHIFT_CLOCK, "rm /usr/local/sbin/python3"),),
         {"HOST-TIME[lb1]": "the clock of lb1 is .* s behind"},
     ),
     Fault(

@@ -22,7 +22,7 @@ from labtool.operations.lifecycle import target
 from labtool.operations.nodes import topology_change
 from labtool.provision.ansible import inventory
 from labtool.training.scenarios import library
-from labtool.training.scenarios.script_runner import Stage
+from labtool.training.scenarios.script_runner import ScriptRunner
 
 PAIR = "1-master-1-worker"
 NAMES = {"m1": "controlplane", "w1": "node01"}
@@ -276,14 +276,14 @@ def test_node_add_rejects_invalid_and_used_names(names: list[str]) -> None:
 
 
 def test_scenario_runs_unless_it_mentions_a_renamed_node() -> None:
-    stage = Stage(plan("3-master", node_names="path,cp-2,cp-3"), None, "")  # type: ignore[arg-type]
+    runner = ScriptRunner(plan("3-master", node_names="path,cp-2,cp-3"), None, "")  # type: ignore[arg-type]
     runnable = library.find("container-restarts-during-startup")
-    assert not stage.unmet_requirements(runnable)
-    assert _scenario_text.task(runnable, stage.topology, "en").plain.endswith("3-master path")
-    assert [node.name for node in stage.nodes("m1 m3")] == ["path", "cp-3"]
-    variables = stage._variables(stage.topology.masters[0]).splitlines()
-    assert f"M2={stage.topology.node('cp-2').address}" in variables
+    assert not runner.unmet_requirements(runnable)
+    assert _scenario_text.task(runnable, runner.topology, "en").plain.endswith("3-master path")
+    assert [node.name for node in runner.nodes("m1 m3")] == ["path", "cp-3"]
+    variables = runner._variables(runner.topology.masters[0]).splitlines()
+    assert f"M2={runner.topology.node('cp-2').address}" in variables
     assert not [line for line in variables if line.startswith(("PATH=", "CP-"))]
     mentions_m3 = library.find("cross-node-pod-traffic-fails")
-    assert "a node named cp-3 instead of m3" in stage.unmet_requirements(mentions_m3)
-    assert stage.remedy(mentions_m3) == "labtool create 3-master --name practice"
+    assert "a node named cp-3 instead of m3" in runner.unmet_requirements(mentions_m3)
+    assert runner.remedy(mentions_m3) == "labtool create 3-master --name practice"
