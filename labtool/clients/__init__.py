@@ -1,4 +1,4 @@
-"""How labtool talks to a running lab.
+"""Provides the clients with which labtool queries a running lab.
 
 Requests, retries and waits belong here. What to do with the responses is decided above.
 

@@ -1,4 +1,4 @@
-"""What is happening in a lab, and what is broken.
+"""Shows what is happening in a lab, and finds what is broken.
 
 Commands that explain a lab belong here. Those that repair it are in labtool.operations.
 

@@ -1,4 +1,4 @@
-"""Whether an etcd cluster is sound, be it a lab's or the user's own.
+"""Tests whether an etcd cluster is sound, either a lab's or the user's own.
 
 Checks and drills belong here. Backups and repairs are in labtool.operations.etcd.
 

@@ -1,4 +1,4 @@
-"""What a lab is: its configuration, its plan, its keys and its stored state.
+"""Defines a lab: its configuration, its plan, its keys and its stored state.
 
 Nothing here contacts a node or a Docker daemon. A new lab.yaml setting starts in spec/.
 

@@ -1,4 +1,4 @@
-"""How a lab changes: every operation that creates, modifies, repairs or deletes one.
+"""Implements every operation that creates, modifies, repairs or deletes a lab.
 
 lifecycle/       create, start, stop and delete
 nodes/           add, remove and replace nodes

@@ -1,4 +1,4 @@
-"""Whether the host can run a lab: the checks, their fixes, and the setup of a fresh host.
+"""Checks that the host can run a lab, suggests fixes, and sets up a fresh host.
 
 inspection.py        gathers facts, runs all checks and applies temporary fixes
 findings.py          the result of a check

@@ -1,4 +1,4 @@
-"""Where nodes come from, and what configures them.
+"""Provides the nodes of a lab, and configures them.
 
 Code that provides a node belongs here. What the node contains is in roles/ and templates/.
 

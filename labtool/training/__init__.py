@@ -1,4 +1,4 @@
-"""How people learn with a lab: tasks, exams, courses, classes and the web UI.
+"""Implements tasks, exams, courses, classes and the web UI.
 
 The built-in tasks themselves are data, in scenarios/ at the top of the repository.
 

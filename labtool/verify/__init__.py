@@ -1,4 +1,4 @@
-"""Whether everything works: `labtool verify` checks every component and port of a lab.
+"""Implements `labtool verify`, which checks every component and port of a lab.
 
 Each entry below imports only the entries above it. results.py defines the results of checks, and
 waits.py limits the time that checks spend waiting.

@@ -28,7 +28,7 @@ DETAIL_QUERIES = ("events", "pending_csrs", "policies")
 
 @dataclass(frozen=True, slots=True)
 class FollowUp:
-    """What to observe again.
+    """The nodes that a second observation covers.
 
     Attributes:
         suspects: the nodes whose details are needed.
