@@ -98,7 +98,8 @@ class Observer:
             for node in self._running
             if node.name in plan.suspects | plan.senders
         }
-        second = self._observe(probes, plan.queries, survey, factor=_SECOND_CHANCE)
+        queries = (*follow_up.SURVEY_QUERIES, *follow_up.DETAIL_QUERIES)
+        second = self._observe(probes, queries, survey, factor=_SECOND_CHANCE)
         return follow_up.merge(survey, second)
 
     def compare_objects(self, observation: Observation) -> Observation:

@@ -33,12 +33,10 @@ class FollowUp:
     Attributes:
         suspects: the nodes whose details are needed.
         senders: the nodes that only repeat their requests.
-        queries: the fields of `ApiFacts` to fill.
     """
 
     suspects: frozenset[str]
     senders: frozenset[str]
-    queries: tuple[str, ...]
 
 
 def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -> FollowUp | None:
@@ -63,7 +61,7 @@ def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -
     suspects, senders = suspects & survey.nodes.keys(), senders & survey.nodes.keys()
     if not (suspects or senders or unexplained or defects):
         return None
-    return FollowUp(frozenset(suspects), frozenset(senders), (*SURVEY_QUERIES, *DETAIL_QUERIES))
+    return FollowUp(frozenset(suspects), frozenset(senders))
 
 
 def _halted(survey: Observation) -> list[Part]:
