@@ -19,7 +19,7 @@ nav:
       - learn/observe.md
       - learn/workloads.md
       - learn/ui.md
-      - Prepare for the CKA: [learn/tutorial-cka.md, learn/scenarios.md, learn/kubeadm.md]
+      - CKA, CKAD and CKS: [learn/tutorial-cka.md, learn/scenarios.md, learn/kubeadm.md]
   - Teach: [teach/tutorial-class.md, teach/courses.md, teach/write-scenarios.md]
   - Validate etcd:
       - etcd/tutorial-etcd.md

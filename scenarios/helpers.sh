@@ -316,3 +316,38 @@ reset_node() {
   rm -rf /var/lib/etcd/member /etc/cni/net.d/* /var/lib/cni/networks /run/flannel/* /var/log/pods/* /root/.kube/config
   for link in cni0 flannel.1; do ip link delete $link 2>/dev/null || true; done
 }
+
+# The following functions run on m1, and need the builder and registry add-ons.
+# base_image: recreate localhost/busybox if it was removed
+base_image() { podman image exists localhost/busybox || dpkg-reconfigure labtool-builder; }
+
+# push_image NAME:TAG [PATH TEXT]...: push the base image with these files as $NODE:5000/$NS/NAME:TAG.
+# It serves /www on port 8080.
+push_image() {
+  local root image=$NODE:5000/$NS/$1 container
+  root=$(mktemp -d)
+  shift
+  while (($#)); do
+    install -D -m 644 /dev/stdin "$root$1" <<<"$2"
+    shift 2
+  done
+  container=$(buildah from --pull=never localhost/busybox)
+  buildah copy --quiet "$container" "$root" /
+  buildah config --cmd 'httpd -f -p 8080 -h /www' "$container"
+  buildah commit --quiet --rm --tls-verify=false "$container" "docker://$image"
+  rm -r "$root"
+}
+
+# from_registry PATH: download a manifest or a blob of a repository under $NS, such as site/manifests/1.0
+from_registry() {
+  curl -sfL -m $((10 * PACE)) "http://$NODE:5000/v2/$NS/$1" -H "Accept: $(printf 'application/vnd.%s+json,' \
+    oci.image.manifest.v1 docker.distribution.manifest.v2)"
+}
+
+# remove_images: on any node, remove the images under $NS from the container runtime, Podman and the registry
+remove_images() {
+  crictl images -o json | jq -r --arg NS "$NS" '.images[] | select(any(.repoTags[], .repoDigests[];
+    contains(":5000/\($NS)/"))).id' | xargs -r crictl rmi || true
+  podman images --format '{{.Repository}}:{{.Tag}}' | grep -F "/$NS/" | xargs -r podman rmi --force
+  rm -rf "/var/lib/kubelet/registry/docker/registry/v2/repositories/$NS"
+}

@@ -50,7 +50,6 @@ domains:
       services: Services
       ingress: Ingress
 # Why a competency has no task, by ID.
-no_task:
-  images: Nodes have no image builder
+no_task: {}
 # The program that the real exam uses where the tasks use another method, by ID.
 exam_uses: {}

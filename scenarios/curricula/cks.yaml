@@ -56,11 +56,12 @@ domains:
       immutability: Immutable containers
       audit-logs: Audit logs
 # Why a competency has no task, by ID.
-no_task:
-  pod-encryption: It needs WireGuard or a service mesh, which labs do not have
-  sbom: Nodes have no SBOM generator
+no_task: {}
 # The program that the real exam uses where the tasks use another method, by ID.
 exam_uses:
   cis-benchmark: kube-bench
+  pod-encryption: Cilium or Istio
+  sbom: bom or Trivy
+  static-analysis: KubeLinter or Kubesec
   behavioral-analytics: Falco
   threat-detection: Falco

@@ -1,183 +1,174 @@
 title:
-  en: Fix a Dockerfile by review
-  ru: Исправьте Dockerfile по итогам ревью
+  en: Harden an image's Dockerfile
+  ru: Усильте защиту образа в Dockerfile
 story:
   en: >
-    Fix /srv/$NS/Dockerfile on m1; you do not need to build it. The program must still be compiled with the same go
-    build command, but in the image golang:1.24. The final image must be based on scratch, contain only the compiled
-    program at /server, and start it as the user with ID 10001. The build does not need the token, so its value must
-    not appear in the file. The file must still declare port 8080.
+    Fix /srv/$NS/app/Dockerfile on m1, and change no other file. The build must still run build.sh, which writes a
+    program and its data to /out. The final image must contain /out and nothing else, start the same program with
+    the same arguments as user ID 10001, and declare port 8080. The build does not need the token, so its value must
+    appear in neither the Dockerfile nor the image. You can try your file with Podman; localhost/busybox is the only
+    base image available.
   ru: >
-    Исправьте /srv/$NS/Dockerfile на m1; собирать образ не нужно. Программа должна компилироваться той же командой
-    go build, но в образе golang:1.24. Итоговый образ должен строиться на scratch, содержать только скомпилированную
-    программу /server и запускать её от пользователя с ID 10001. Токен для сборки не нужен, поэтому его значения в
-    файле быть не должно. В файле по-прежнему должен быть объявлен порт 8080.
+    Исправьте /srv/$NS/app/Dockerfile на m1, не меняя других файлов. Сборка по-прежнему должна запускать build.sh,
+    который записывает программу и её данные в /out. В итоговом образе должен быть только каталог /out; образ должен
+    запускать ту же программу с теми же аргументами от пользователя с ID 10001 и объявлять порт 8080. Токен для
+    сборки не нужен, поэтому его значения не должно быть ни в Dockerfile, ни в образе. Проверить файл можно в
+    Podman; из базовых образов доступен только localhost/busybox.
 topology: 1-node
 exams:
-  cks: [base-images, static-analysis]
+  cks: [base-images]
+  ckad: [images]
+addons: [builder]
 isolated: true
 minutes: 7
 begin: m1
 prepare:
   - where: m1
     do: |
-      cat >"/srv/$NS/Dockerfile" <<'END'
-      FROM golang:latest
+      install -d -m 700 "/var/lib/task-$NS"
+      base_image
+      mkdir "/var/lib/task-$NS/app"
+      cd "/var/lib/task-$NS/app"
+      echo "catalog $(openssl rand -hex 6)" >page.txt
+      printf '%s\n' '#!/bin/sh' 'mkdir -p /out/www' 'cp /bin/busybox /out/httpd' 'cp page.txt /out/www/index.html' \
+        >build.sh
+      chmod 755 build.sh
+      cp -r . "/srv/$NS/app"
+      cat >"/srv/$NS/app/Dockerfile" <<'END'
+      FROM localhost/busybox
       ENV RELEASE_TOKEN=stand-in-4f7a
-      RUN apt-get update && apt-get install -y curl netcat-openbsd
       WORKDIR /src
       COPY . .
-      RUN CGO_ENABLED=0 go build -o /out/server ./cmd/server
-      RUN echo stand-in-4f7a >/root/.token && rm /root/.token
+      RUN ./build.sh
+      RUN echo stand-in-4f7a >/.token && rm /.token
       USER root
       EXPOSE 8080
-      CMD /out/server
+      CMD /out/httpd -f -p 8080 -h /out/www
       END
+cleanup:
+  - where: m1
+    undo: |
+      podman images --format '{{.Repository}}:{{.Tag}}' | grep -F "/$NS/" | xargs -r podman rmi --force
+      rm -rf "/var/lib/task-$NS"
 checks:
-  - points: 1
-    where: m1
-    claim:
-      en: The program is compiled in golang:1.24
-      ru: Программа компилируется в golang:1.24
-    look: |
-      # expect_stages FILTER MESSAGE: a jq filter is true for the list of stages, each a list of {op, words, text}.
-      expect_stages() {
-        sed 's/\r$//; /^\s*#/d' "/srv/$NS/Dockerfile" | jq -Rse 'gsub("\\\\[ \t]*\n"; " ") |
-          [split("\n")[] | capture("^\\s*(?<op>\\w+)\\s+(?<text>.*\\S)") | .op |= ascii_upcase |
-            .words = [.text | scan("[^\\s\\[\\],\"]+")]] |
-          reduce .[] as $line ([];
-            if $line.op == "FROM" then . + [[$line]] elif . == [] then . else .[-1] += [$line] end) |
-          def all_of($op): map(select(.op == $op));
-          def image: .[0].words | map(select(startswith("--") | not))[0] | sub("^docker.io/(library/)?"; "");
-          def builder: map(any(.[]; .op == "RUN" and (.text | test("go build")))) | index(true);
-          '"$1" >/dev/null 2>&1 || found "$2"
-      }
-      expect_stages '.[builder] | image == "golang:1.24"' "the build stage is not based on golang:1.24"
-      expect_stages '.[builder] | all_of("COPY") + all_of("ADD") != [] and any(.[]; .words | join(" ") |
-        contains("go build -o /out/server ./cmd/server")) and any(.[]; .text | contains("CGO_ENABLED=0"))' \
-        "the source is not copied, or the go build command changed"
-    advice:
-      en: the first stage
-      ru: первую стадию
   - points: 2
     where: m1
     claim:
-      en: The final image contains only the program
-      ru: В итоговом образе есть только программа
+      en: The image contains only /out
+      ru: В образе есть только /out
     look: |
-      # expect_stages FILTER MESSAGE: a jq filter is true for the list of stages, each a list of {op, words, text}.
-      expect_stages() {
-        sed 's/\r$//; /^\s*#/d' "/srv/$NS/Dockerfile" | jq -Rse 'gsub("\\\\[ \t]*\n"; " ") |
-          [split("\n")[] | capture("^\\s*(?<op>\\w+)\\s+(?<text>.*\\S)") | .op |= ascii_upcase |
-            .words = [.text | scan("[^\\s\\[\\],\"]+")]] |
-          reduce .[] as $line ([];
-            if $line.op == "FROM" then . + [[$line]] elif . == [] then . else .[-1] += [$line] end) |
-          def all_of($op): map(select(.op == $op));
-          def image: .[0].words | map(select(startswith("--") | not))[0] | sub("^docker.io/(library/)?"; "");
-          def builder: map(any(.[]; .op == "RUN" and (.text | test("go build")))) | index(true);
-          '"$1" >/dev/null 2>&1 || found "$2"
-      }
-      expect_stages '.[-1] | image == "scratch" and all_of("RUN") + all_of("ADD") == []' \
-        "the last stage is not based on scratch, or has RUN or ADD"
-      expect_stages '["--from=" + ((builder | tostring), (.[builder][0].words[-1] | ascii_downcase))] as $sources |
-        .[-1] | (all_of("WORKDIR")[-1].text // "/") as $directory | all_of("COPY") | length == 1 and (.[0].words |
-          any(ascii_downcase | IN($sources[])) and (map(select(startswith("--") | not)) | length == 2 and
-          .[0] == "/out/server" and (.[1] |
-            IN("/server", "/") or ($directory == "/" and test("^([.]/?)?(server)?$")))))' \
-        "the last stage does not copy only /out/server from the build stage to /server"
+      image=localhost/$NS/check:$(sha1sum <"/srv/$NS/app/Dockerfile" | cut -c-12)
+      flock "/var/lib/task-$NS" sh -c \
+        "podman image exists $image || podman build --layers=false --pull=never --network=none \
+        -t $image -f /srv/$NS/app/Dockerfile /var/lib/task-$NS/app" &>/dev/null || found "the Dockerfile does not build"
+      layers=$(mktemp -d)
+      trap 'rm -r "$layers"' EXIT
+      podman save --quiet --format oci-dir -o "$layers" "$image"
+      files=$(for blob in "$layers"/blobs/*/*; do tar -tf "$blob" 2>/dev/null || true; done | grep -v '/$' | sort -u |
+        xargs)
+      test "$files" = "out/httpd out/www/index.html" || found "its layers have other files: ${files:0:80}"
     advice:
       en: the last stage, and what it copies from where
       ru: "последнюю стадию: что и откуда она копирует"
-  - points: 2
+  - points: 3
     where: m1
     claim:
-      en: The image starts /server as user 10001, and declares its port
-      ru: Образ запускает /server от пользователя 10001 и объявляет порт
+      en: The image serves the page as user 10001, and declares its port
+      ru: Образ отдаёт страницу от пользователя 10001 и объявляет порт
     look: |
-      # expect_stages FILTER MESSAGE: a jq filter is true for the list of stages, each a list of {op, words, text}.
-      expect_stages() {
-        sed 's/\r$//; /^\s*#/d' "/srv/$NS/Dockerfile" | jq -Rse 'gsub("\\\\[ \t]*\n"; " ") |
-          [split("\n")[] | capture("^\\s*(?<op>\\w+)\\s+(?<text>.*\\S)") | .op |= ascii_upcase |
-            .words = [.text | scan("[^\\s\\[\\],\"]+")]] |
-          reduce .[] as $line ([];
-            if $line.op == "FROM" then . + [[$line]] elif . == [] then . else .[-1] += [$line] end) |
-          def all_of($op): map(select(.op == $op));
-          def image: .[0].words | map(select(startswith("--") | not))[0] | sub("^docker.io/(library/)?"; "");
-          def builder: map(any(.[]; .op == "RUN" and (.text | test("go build")))) | index(true);
-          '"$1" >/dev/null 2>&1 || found "$2"
-      }
-      expect_stages '.[-1] | all_of("USER")[-1].text | test("^10001(:[0-9]+)?$")' "the final user is not 10001"
-      expect_stages '.[-1] | [(all_of("ENTRYPOINT"), all_of("CMD"))[-1].text | values | fromjson[]] |
-        IN(["/server"], ["./server"])' "the image does not start /server without a shell"
-      expect_stages '.[-1] | any(all_of("EXPOSE")[].words[]; IN("8080", "8080/tcp"))' "port 8080 is not declared"
+      image=localhost/$NS/check:$(sha1sum <"/srv/$NS/app/Dockerfile" | cut -c-12)
+      flock "/var/lib/task-$NS" sh -c \
+        "podman image exists $image || podman build --layers=false --pull=never --network=none \
+        -t $image -f /srv/$NS/app/Dockerfile /var/lib/task-$NS/app" &>/dev/null || found "the Dockerfile does not build"
+      podman image inspect "$image" | jq -e '.[0].Config.ExposedPorts["8080/tcp"]' >/dev/null ||
+        found "port 8080 is not declared"
+      container=$(podman create --network=none "$image" 2>/dev/null) || found "the image has no command"
+      trap 'podman rm --force --time 0 "$container" >/dev/null' EXIT
+      podman start "$container" &>/dev/null || found "the container does not start"
+      pid=$(podman inspect "$container" --format '{{.State.Pid}}')
+      soon 3 "nsenter -t $pid -n curl -s 127.0.0.1:8080 | cmp - /var/lib/task-$NS/app/page.txt" >/dev/null ||
+        found "the container does not serve the page on port 8080"
+      test "$(ps -o uid= -p "$pid" | xargs)" = 10001 || found "it runs as another user"
     advice:
       en: the instructions of the last stage, which has no shell
       ru: инструкции последней стадии, в которой нет оболочки
   - points: 1
     where: m1
     claim:
-      en: The token is not in the file
-      ru: В файле нет токена
+      en: The token is gone, and the other files are unchanged
+      ru: Токена больше нет, а остальные файлы не изменились
     look: |
-      test -s "/srv/$NS/Dockerfile" || found "the file is missing or empty"
-      ! grep -q stand-in-4f7a "/srv/$NS/Dockerfile" || found "the token is still there"
+      ! grep -q 'stand-in-4f7a' "/srv/$NS/app/Dockerfile" || found "the Dockerfile contains the token"
+      for file in build.sh page.txt; do cmp -s "/var/lib/task-$NS/app/$file" "/srv/$NS/app/$file" ||
+        found "$file changed"; done
     advice:
-      en: every instruction and comment
-      ru: все инструкции и комментарии
+      en: every instruction and comment that mentions the token
+      ru: все инструкции и комментарии, где упоминается токен
 hints:
-  - en: A second FROM starts a new stage, which inherits nothing. COPY --from takes files from an earlier one.
-    ru: Второй FROM начинает новую стадию, которая ничего не наследует. COPY --from берёт файлы из предыдущей.
-  - en: scratch has no shell and no user database, so use a numeric USER and the JSON form of CMD.
-    ru: В scratch нет ни оболочки, ни базы пользователей, поэтому нужны числовой USER и CMD в форме JSON.
+  - en: Use two stages. The last one starts with FROM scratch, and has COPY --from.
+    ru: Используйте две стадии. Последняя начинается с FROM scratch и содержит COPY --from.
+  - en: CMD without brackets needs /bin/sh. Each stage has its own USER, EXPOSE and CMD.
+    ru: Для CMD без скобок нужен /bin/sh. У каждой стадии свои USER, EXPOSE и CMD.
 solutions:
   - name:
-      en: rewrite it with a named build stage
-      ru: переписать файл с именованной стадией сборки
+      en: copy from a named stage
+      ru: скопировать из именованной стадии
     steps:
       - where: m1
         do: |
-          cat >"/srv/$NS/Dockerfile" <<'END'
-          FROM docker.io/library/golang:1.24 AS build
+          cat >"/srv/$NS/app/Dockerfile" <<'END'
+          FROM localhost/busybox AS build
           WORKDIR /src
           COPY . .
-          RUN CGO_ENABLED=0 \
-              go build -o /out/server ./cmd/server
-
-          # Only the program is shipped.
+          RUN ./build.sh
           FROM scratch
-          COPY --chown=10001 --from=build /out/server /server
-          USER 10001:10001
-          EXPOSE 8080/tcp
-          ENTRYPOINT ["/server"]
+          COPY --from=build /out /out
+          USER 10001
+          EXPOSE 8080
+          CMD ["/out/httpd", "-f", "-p", "8080", "-h", "/out/www"]
           END
   - name:
-      en: delete the bad lines, and append a stage
-      ru: удалить плохие строки и дописать стадию
+      en: copy from a numbered stage, and use an entrypoint
+      ru: скопировать из стадии по номеру и задать ENTRYPOINT
     steps:
       - where: m1
         do: |
-          cd "/srv/$NS"
-          edit Dockerfile s/:latest/:1.24/ '/stand-in\|apt-get\|^USER\|^EXPOSE\|^CMD/d'
-          printf '%s\n' 'from scratch' 'copy --from=0 /out/server .' 'user 10001' 'expose 8080' 'cmd [ "/server" ]' \
-            >>Dockerfile
+          cat >"/srv/$NS/app/Dockerfile" <<'END'
+          from localhost/busybox
+          copy build.sh page.txt /
+          run sh build.sh
+          from scratch
+          workdir /out
+          copy --from=0 --chown=10001:10001 /out/ ./
+          user 10001:10001
+          expose 8080/tcp
+          entrypoint ["./httpd", "-f"]
+          cmd ["-p", "8080", "-h", "/out/www"]
+          END
 mistakes:
   - name:
-      en: append a stage that copies everything and needs a shell
-      ru: дописать стадию, которая копирует всё и требует оболочку
-    fails: [1, 2, 3, 4]
+      en: delete the sources in a later layer
+      ru: удалить исходные файлы в следующем слое
+    fails: [1, 3]
     steps:
       - where: m1
         do: |
-          cd "/srv/$NS"
-          edit Dockerfile /^ENV/d
-          printf '%s\n' 'FROM scratch' 'COPY --from=0 / /' 'USER 10001' 'EXPOSE 8080' 'CMD /server' >>Dockerfile
+          sed -i 's|^USER root|RUN rm -r /src\nUSER 10001|' "/srv/$NS/app/Dockerfile"
+  - name:
+      en: keep the shell form of CMD
+      ru: оставить CMD в форме оболочки
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          sed -i '/stand-in/d; s|^USER root|FROM scratch\nCOPY --from=0 /out /out\nUSER 10001|' \
+            "/srv/$NS/app/Dockerfile"
 explanation:
   en: >
-    A multi-stage build leaves the compiler, the package manager and the source behind, with their vulnerabilities.
-    An image's history records each instruction, so deleting a secret afterwards does not remove it. A numeric user
-    lets the kubelet verify runAsNonRoot. kubernetes.io/docs/concepts/security/application-security-checklist
+    An image without a shell or a package manager gives an intruder little to work with. Layers and the build
+    history keep whatever a later instruction removes, so a secret must never enter them.
+    kubernetes.io/docs/concepts/security/security-checklist/#images
   ru: >
-    Многостадийная сборка оставляет за пределами образа компилятор, менеджер пакетов и исходный код вместе с их
-    уязвимостями. История образа хранит каждую инструкцию, поэтому удалять секрет задним числом бесполезно. Числовой
-    пользователь позволяет kubelet проверить runAsNonRoot.
-    kubernetes.io/docs/concepts/security/application-security-checklist
+    В образе без оболочки и менеджера пакетов злоумышленнику почти нечем воспользоваться. Слои и история сборки
+    сохраняют всё, что удаляет следующая инструкция, поэтому секрет вообще не должен в них попадать.
+    kubernetes.io/docs/concepts/security/security-checklist/#images

@@ -22,7 +22,8 @@ apt --error-on=any update
 echo 'step: installing the kernel'
 cp -a /etc/systemd/system /run/units
 # The node image lacks systemd's generators, and a guest needs the one that reads /etc/fstab.
-apt install --reinstall systemd udev e2fsprogs tiny-initramfs-core
+# With AppArmor's parser, the container runtime confines pods, as it does on a Debian server.
+apt install --reinstall systemd udev e2fsprogs tiny-initramfs-core apparmor
 find /usr/lib/systemd/system-generators -type f ! -name systemd-fstab-generator -delete
 rm -r /etc/systemd/system
 cp -a /run/units /etc/systemd/system

@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.learn]
 ALL = [
     scenario
     for scenario in library.all_scenarios()
-    if not scenario.blank and "cri-o" not in scenario.only
+    if not scenario.blank and not {"cri-o", "vm"} & {*scenario.only}
 ]
 
 
@@ -70,6 +70,16 @@ def test_scenarios_for_two_load_balancers_pass_their_self_tests(labs: Labs) -> N
 @each_of(s for s in ALL if s.addons)
 def test_addon_scenario_passes_its_self_test(addons_lab: Lab, name: str) -> None:
     self_test(addons_lab, name)
+
+
+@pytest.mark.vm
+@each_of(s for s in library.all_scenarios() if "vm" in s.only)
+def test_vm_scenario_passes_its_self_test(labs: Labs, name: str) -> None:
+    lab = labs.create("1-master-1-worker", "vm-task", "--vm", "worker", timeout=2400)
+    try:
+        self_test(lab, name)
+    finally:
+        lab.delete()
 
 
 @each_of(s for s in library.all_scenarios() if s.blank)

@@ -1,4 +1,4 @@
-"""Tests the tools add-on on a real lab: using Helm and yq, and removing them."""
+"""Tests the add-ons that install programs on a real lab: using them, and removing them."""
 
 from __future__ import annotations
 
@@ -67,12 +67,32 @@ def test_helm_installs_and_upgrades_a_local_chart_with_and_without_crds(addons_l
 
 
 def test_tools_addon_is_removed_from_every_node_and_can_be_added_again(addons_lab: Lab) -> None:
-    list_files = "ls /usr/local/bin /usr/local/lib /usr/local/share/bash-completion/completions"
+    list_files = (
+        "ls /usr/local/bin /usr/local/lib/labtool /usr/local/share/bash-completion/completions"
+    )
     addons_lab.cli.run("addon", "remove", addons_lab.name, "tools")
     try:
         for node in addons_lab.cluster_nodes:
             remaining = addons_lab.script(node, list_files).split()
-            assert not {"helm", "yq", "labtool"} & set(remaining)
+            assert not {"helm", "yq"} & set(remaining)
     finally:
         addons_lab.cli.run("addon", "add", addons_lab.name, "tools")
     addons_lab.verified("TOOLS")
+
+
+def test_packaged_addons_are_removed_completely_and_leave_the_pod_network_alone(addons_lab):
+    programs = "for name in podman buildah crun strace wg syft; do command -v $name; done; true"
+    names = ("builder", "security-tools")
+    addons_lab.cli.run("addon", "remove", addons_lab.name, *names)
+    try:
+        for node in addons_lab.cluster_nodes:
+            assert (
+                addons_lab.script(node, f"{programs}; ls -d /usr/local/lib/labtool/s* || true")
+                == ""
+            )
+    finally:
+        addons_lab.cli.run("addon", "add", addons_lab.name, *names)
+    addons_lab.script("w1", "podman run --rm localhost/busybox true")
+    assert addons_lab.script("w1", "ls /etc/cni/net.d").split() == ["10-flannel.conflist"]
+    assert "podman" not in addons_lab.script("w1", "systemctl list-units --type=socket,timer")
+    addons_lab.verified("BUILDER", "SECURITY-TOOLS")

@@ -39,7 +39,7 @@ VIRTUAL_MACHINE = Capabilities(
 )
 
 Feature = Literal[
-    "faults", "node changes", "saves", "loads", "packages", "courses", "registry", "cloud provider"
+    "faults", "node changes", "saves", "loads", "packages", "courses", "cloud provider"
 ]
 # The features that each kind of lab lacks, each with its error and next step. `Topology.require`
 # fills in `lab`, and its caller supplies the other fields.
@@ -73,7 +73,6 @@ UNSUPPORTED: dict[str, dict[Feature, tuple[str, str]]] = {
             ),
             "{create_command}",
         ),
-        "registry": (addon_names.REGISTRY_NEEDS_DOCKER, ""),
     },
     "blank": {
         "courses": (

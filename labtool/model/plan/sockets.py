@@ -57,5 +57,7 @@ def registries(topology: Topology) -> dict[str, Any]:
     if topology.registry:
         mirror = f"http://{host_port(topology.masters[0].address, NODE_PORT)}"
         local = Registry(mirrors=(mirror,), plain_http=True)
-        defaults[topology.registry] = local.model_dump(mode="json")
+        # Nothing listens on a node's localhost, so nodes push to the second name.
+        for name in (topology.registry, f"{topology.masters[0].name}:{NODE_PORT}"):
+            defaults[name] = local.model_dump(mode="json")
     return {**defaults, **topology.spec["registries"]}

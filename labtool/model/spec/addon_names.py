@@ -20,26 +20,35 @@ class AddOnName(StrEnum):
     DASHBOARD = "dashboard"
     MONITORING = "monitoring"
     REGISTRY = "registry"
+    BUILDER = "builder"
+    SECURITY_TOOLS = "security-tools"
 
 
 # Each preset contains the add-ons that the scenarios of one certification exam need.
 PRESETS = {
     "cka": ("metrics", "storage", "gateway", "load-balancer", "tools"),
-    "ckad": ("metrics", "storage", "gateway", "load-balancer", "tools", "registry"),
-    "cks": ("gateway", "tools", "registry"),
+    "ckad": ("metrics", "storage", "gateway", "load-balancer", "tools", "registry", "builder"),
+    "cks": ("gateway", "tools", "registry", "builder", "security-tools"),
 }
 _ALIASES = {
     "ingress": "gateway",
     "traefik": "gateway",
     "gateway-api": "gateway",
+    "podman": "builder",
     "headlamp": "dashboard",
     "cloud-controller-manager": "cloud-controller",
 }
 
-REGISTRY_NEEDS_DOCKER = (
-    "add-on registry requires provider docker, because anyone on the hosts' network could push to "
-    "it; list your own registry under registries (docs/labs/registries.md)"
-)
+# The add-ons that SSH labs do not support, with the error for each.
+NEED_DOCKER = {
+    "registry": "add-on registry requires provider docker, because anyone on the hosts' network "
+    "could push to it; list your own registry under registries (docs/labs/registries.md)",
+    **{
+        name: f"add-on {name} requires provider docker, because its Debian packages are for the "
+        "node image; install the programs with the hosts' package manager"
+        for name in ("builder", "security-tools")
+    },
+}
 CLOUD_CONTROLLER_NOT_STOCK = (
     "add-on cloud-controller is not available in a stock lab, because it changes the kubelets' "
     "flags; create the lab without stock"

@@ -355,8 +355,9 @@ class LabSpec(Strict):
             raise ValueError("provider ssh requires ssh.inventory or --inventory FILE")
         if self.network.family != networks.IPV4:
             raise ValueError("provider ssh supports only IPv4: set network.family: ipv4")
-        if addon_names.AddOnName.REGISTRY in self.addons:
-            raise ValueError(addon_names.REGISTRY_NEEDS_DOCKER)
+        for name in self.addons:
+            if name in addon_names.NEED_DOCKER:
+                raise ValueError(addon_names.NEED_DOCKER[name])
         if self.lb > 1:
             raise ValueError("provider ssh supports only one load balancer: omit lb")
         return self

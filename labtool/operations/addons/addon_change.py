@@ -11,19 +11,20 @@ from labtool import parallel, paths
 from labtool.clients.kube import readiness
 from labtool.clients.kube.node_kubectl import kubectl
 from labtool.console import Console, Step
-from labtool.errors import LabtoolError
+from labtool.errors import LabtoolError, UsageError
 from labtool.model import render
 from labtool.model.plan.addons import ADD_ONS, AddOn
 from labtool.model.plan.addons.registry import REGISTRY
 from labtool.model.plan.node import Node
 from labtool.model.plan.planning import with_addons
 from labtool.model.plan.topology import Topology
+from labtool.model.spec.addon_names import NEED_DOCKER
 from labtool.model.state import lab, operations
 from labtool.operations import image_load
 from labtool.operations.addons import cloud_nodes, local_registry
 from labtool.provision.ansible import inventory
 from labtool.provision.ansible.playbook import Playbook
-from labtool.provision.artifacts.addons import addon_images
+from labtool.provision.artifacts.addons import addon_images, addon_packages
 from labtool.provision.providers import Provider, binaries, host_ports, require_running
 
 _MANIFEST_DIR = "/etc/kubernetes/addons"
@@ -79,8 +80,9 @@ def change(
             for addon in ADD_ONS.values()
             if addon.name in to_install and addon.name not in installed
         ]
-        if REGISTRY in new:
-            current.require("registry")
+        for add_on in new:
+            if add_on.name in NEED_DOCKER and not current.owns_nodes:
+                raise UsageError(NEED_DOCKER[add_on.name])
         if any(addon.cloud_provider for addon in new):
             current.require("cloud provider")
         if removed or new:
@@ -167,10 +169,12 @@ def _install(
 def distribute_artifacts(
     topology: Topology, provider: Provider, console: Console, add_ons: Collection[AddOn] = ()
 ) -> None:
-    """Copy the add-ons' images and binaries to every node; by default, those of all add-ons."""
+    """Copy the add-ons' images and programs to every node; by default, those of all add-ons."""
     for add_on in add_ons or topology.addons:
         if add_on.binaries:
             _install_binaries(topology, provider, console, add_on)
+        if add_on.packaged:
+            _install_packages(topology, provider, console, add_on)
         if not addon_images.has_archive(add_on):
             continue
         archive = addon_images.ensure(add_on, console)
@@ -209,6 +213,30 @@ def _install_binaries(
     with console.step(f"Install binaries for add-on {add_on.name}") as step:
         parallel.each(install_on, topology.cluster_nodes)
         step.update(", ".join(add_on.binaries))
+
+
+def _install_packages(
+    topology: Topology, provider: Provider, console: Console, add_on: AddOn
+) -> None:
+    package = f"labtool-{add_on.name}"
+    nodes = topology.cluster_nodes
+    missing = [n for n in nodes if not binaries.has_package(provider, topology, n, package)]
+    if not missing:
+        return
+    archive = addon_images.ensure(add_on, console).with_name(addon_packages.ARCHIVE)
+
+    def install_on(node: Node) -> None:
+        result = binaries.install_package(provider, topology, node, archive, package)
+        if result.code:
+            raise LabtoolError(
+                f"failed to install the packages of add-on {add_on.name} on {node.name}",
+                cause=(result.output + result.error).strip()[-2000:],
+                next_step=f"labtool shell {topology.name} {node.name} -- apt-get install -f",
+            )
+
+    with console.step(f"Install packages for add-on {add_on.name}") as step:
+        parallel.each(install_on, missing)
+        step.update(", ".join(add_on.packaged))
 
 
 def _deploy(topology: Topology, step: Step, skip_tags: Sequence[str] = ()) -> None:
@@ -273,7 +301,7 @@ def _delete(topology: Topology, provider: Provider, add_on: AddOn) -> None:
 
 
 def _clean_nodes(topology: Topology, provider: Provider, add_on: AddOn) -> None:
-    """Remove the add-on's empty directories, binaries and unused images from the nodes."""
+    """Remove the add-on's empty directories, programs and unused images from the nodes."""
     provider.execute(topology, topology.masters[0], ["rmdir", f"{_MANIFEST_DIR}/{add_on.name}"])
     for node in topology.cluster_nodes:
         if add_on.images:
@@ -282,3 +310,5 @@ def _clean_nodes(topology: Topology, provider: Provider, add_on: AddOn) -> None:
             provider.execute(topology, node, ["rmdir", *add_on.directories])
         if add_on.binaries:
             binaries.remove(provider, topology, node, add_on.binaries)
+        if add_on.packaged:
+            binaries.remove_package(provider, topology, node, f"labtool-{add_on.name}")

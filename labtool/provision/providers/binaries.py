@@ -1,6 +1,6 @@
 """Installs and removes command-line tools on a node without replacing existing ones.
 
-Add-ons use this for tools such as helm and yq.
+Add-ons use this for binaries such as helm, and for Debian packages such as Podman.
 """
 
 from __future__ import annotations
@@ -34,6 +34,19 @@ _REMOVE = """
 if [ "$(readlink {symlink})" = {binary} ]; then rm -f {symlink} {completions}/{name}; fi
 rm -f {binary}
 rmdir {directory} 2>/dev/null || true
+"""
+# Reads an archive of packages from stdin. $1 is the one that depends on all others. Debian's Podman
+# package has a CNI configuration that the node's container runtime would use for pods.
+_INSTALL_PACKAGES = """
+set -e
+scratch=$(mktemp -d -p /var/tmp); trap 'rm -rf "$scratch"' EXIT
+tar -xf - -C "$scratch"
+export DEBIAN_FRONTEND=noninteractive
+dpkg --configure --pending
+apt-get -qq -y --mark-auto --allow-downgrades -o DPkg::Lock::Timeout=120 -o Dpkg::Use-Pty=0 \\
+  -o DPkg::Options::=--force-confold -o DPkg::Options::=--force-unsafe-io \\
+  -o 'DPkg::Options::=--path-exclude=/etc/cni/*' install "$scratch"/*.deb
+apt-mark manual "$1"
 """
 
 
@@ -70,3 +83,24 @@ def remove(provider: Provider, topology: Topology, node: Node, names: Sequence[s
     """Remove binaries that `install` installed, leaving any others in place."""
     script = "".join(_render(_REMOVE, name) for name in names)
     return provider.execute(topology, node, ["sh", "-c", script])
+
+
+def has_package(provider: Provider, topology: Topology, node: Node, package: str) -> bool:
+    """Return whether a Debian package is installed and configured on a node."""
+    argv = ["dpkg-query", "--show", "--showformat=${db:Status-Status}", package]
+    return provider.execute(topology, node, argv).output == "installed"
+
+
+def install_package(
+    provider: Provider, topology: Topology, node: Node, archive: Path, package: str
+) -> ExecResult:
+    """Install a Debian package from an archive that also contains its dependencies."""
+    argv = ["sh", "-c", _INSTALL_PACKAGES, "sh", package]
+    return run_with_input(provider, topology, node, argv, archive)
+
+
+def remove_package(provider: Provider, topology: Topology, node: Node, package: str) -> ExecResult:
+    """Remove a Debian package, and the dependencies that nothing else needs."""
+    # The dependencies are not purged, because CRI-O uses some of their configuration files.
+    script = 'apt-get -qq -y purge "$1" && apt-get -qq -y autoremove'
+    return provider.execute(topology, node, ["sh", "-c", script, "sh", package])

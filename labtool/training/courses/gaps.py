@@ -55,8 +55,8 @@ def find(topology: Topology, provider: Provider, scenario: Scenario) -> list[Gap
         Gap(
             "programs",
             programs,
-            f"labtool addon add {lab} tools installs helm and yq"
-            if lab_config.TOOLS.intersection(programs)
+            f"labtool addon add {lab} {' '.join(add_ons)}"
+            if (add_ons := lab_config.add_ons_with(programs))
             else "not installed, unless the scenario installs them",
         ),
         Gap(

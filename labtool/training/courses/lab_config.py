@@ -11,16 +11,21 @@ from typing import Any
 from labtool import paths
 from labtool.console import Console, counted
 from labtool.errors import LabtoolError, UsageError
+from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.addons.security_tools import SECURITY_TOOLS
 from labtool.model.spec.addon_names import AddOnName
 from labtool.operations import image_load
 from labtool.training.courses import files, needs
 from labtool.training.courses.catalog import Course
 from labtool.training.courses.model import NODE_NAMES
 
-# The programs that the tools add-on installs.
-TOOLS = frozenset({"helm", "yq"})
 # After one of these errors, the registry's other images would fail too, each after a long wait.
 _UNREACHABLE = re.compile(r"dial tcp|lookup |[Tt]imeout|connection re|toomanyrequests")
+
+
+def add_ons_with(programs: Collection[str]) -> list[str]:
+    """Return the names of the add-ons that install any of these programs."""
+    return [a.name for a in ADD_ONS.values() if {*a.binaries, *a.packaged}.intersection(programs)]
 
 
 def values(course: Course) -> dict[str, Any]:
@@ -41,12 +46,14 @@ def values(course: Course) -> dict[str, Any]:
             next_step=f"labtool scenario list {course.directory}",
         )
     two_nodes = any(scenario.nodes > 1 for scenario in course.scenarios)
-    tools = any(TOOLS.intersection(needs.scan(scenario).programs) for scenario in course.scenarios)
+    programs = {name for scenario in course.scenarios for name in needs.scan(scenario).programs}
+    # A course that only uses strace should not download hundreds of megabytes.
+    programs -= {*SECURITY_TOOLS.packaged}
     return {
         "topology": "1-master-1-worker" if two_nodes else "1-node",
         "stock": True,
         "node_names": dict(zip(("m1", "w1"), NODE_NAMES, strict=True)),
-        "addons": [AddOnName.STORAGE.value, *([AddOnName.TOOLS.value] if tools else [])],
+        "addons": [AddOnName.STORAGE.value, *add_ons_with(programs)],
     }
 
 

@@ -43,9 +43,9 @@ _PACKAGES = re.compile(
 )
 # Programs that Killercoda's hosts have, or that scenarios commonly expect.
 _PROGRAMS = (
-    "aa-status apparmor_parser argocd buildah cilium crictl docker etcdctl etcdutl falco flux "
-    "gcc git go helm istioctl jq kube-bench kubeadm kubectx kubens kustomize make nerdctl npm "
-    "pip pip3 podman python rsync runsc snap strace tmux trivy yq bc"
+    "aa-status apparmor_parser argocd buildah cilium conftest cosign crictl docker etcdctl etcdutl "
+    "falco flux gcc git go helm istioctl jq kube-bench kubeadm kubectx kubens kustomize make "
+    "nerdctl npm pip pip3 podman python rsync runsc snap strace syft tmux trivy yq bc"
 )
 _PROGRAM = re.compile(
     rf"(?:^|[|;&(`]|\bsudo |\bif |\bthen |\bdo )[ \t!]*({'|'.join(_PROGRAMS.split())})(?= +[^ =:])"

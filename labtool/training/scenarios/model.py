@@ -37,7 +37,7 @@ NAMESPACE = "shop"
 # Lab requirements other than size. labtool.training.scenarios.script_runner tests them.
 Trait = Literal[
     "3 masters", "etcd on masters", "flannel", "network policies", "containerd", "cri-o",
-    "not stock",
+    "not stock", "vm",
 ]  # fmt: skip
 Line: TypeAlias = Annotated[str, StringConstraints(strip_whitespace=True, min_length=1)]
 
@@ -185,6 +185,7 @@ class Scenario(Strict):
             **{f"--addon {name}": True for name in self.addons},
             "--blank": self.blank,
             "--runtime cri-o": "cri-o" in self.only,
+            "--vm worker": "vm" in self.only,
         }
         return " ".join([self.topology, *(option for option, needed in options.items() if needed)])
 

@@ -44,6 +44,10 @@ _TRAITS: dict[Trait, tuple[Callable[[Topology], bool], str]] = {
     "containerd": (lambda lab: lab.masters[0] not in lab.cri_o_nodes, "CRI-O on m1"),
     "cri-o": (lambda lab: lab.masters[0] in lab.cri_o_nodes, "containerd on m1"),
     "not stock": (lambda lab: not lab.spec.get("stock"), "kubeadm's default settings"),
+    "vm": (
+        lambda lab: any(lab.capabilities(node).virtual_hardware for node in lab.workers[:1]),
+        "no VM as its first worker",
+    ),
     "network policies": (
         lambda lab: bool(lab.policy_enforcer),
         "no NetworkPolicy enforcement",

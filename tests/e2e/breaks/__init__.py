@@ -73,6 +73,8 @@ ADD_ONS = (
     gateway.BATCH,
     metallb.BATCH,
     tools.BATCH,
+    tools.BUILDER,
+    tools.SECURITY_TOOLS,
     monitoring.BATCH,
     registry.BATCH,
 )

@@ -1,4 +1,4 @@
-"""Faults for the tools add-on."""
+"""Faults for the add-ons that install programs."""
 
 from __future__ import annotations
 
@@ -37,4 +37,28 @@ BATCH = Batch(
         ),
     ),
     only=("TOOLS",),
+)
+
+BUILDER = Batch(
+    "builder",
+    (
+        Fault(
+            "Podman's container monitor is missing on w1",
+            (Step("w1", "keep /usr/bin/conmon; rm /usr/bin/conmon", "back /usr/bin/conmon"),),
+            {"BUILDER-IMAGE[w1]": "failed to build and run an image on w1"},
+        ),
+    ),
+    only=("BUILDER",),
+)
+
+SECURITY_TOOLS = Batch(
+    "security-tools",
+    (
+        Fault(
+            "cosign is missing on w1",
+            (Step("w1", f"keep {_HOME}/cosign; rm {_HOME}/cosign", f"back {_HOME}/cosign"),),
+            {"SECURITY-TOOLS-START[w1]": "cosign on w1 failed to start"},
+        ),
+    ),
+    only=("SECURITY-TOOLS",),
 )

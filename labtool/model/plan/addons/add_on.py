@@ -40,6 +40,7 @@ class AddOn:
         has_keys: whether its pods mount certificates and keys from their nodes.
         directories: directories that it creates on nodes. They are removed with it if empty.
         binaries: binaries that it installs on every node.
+        packaged: programs that it installs on every node from Debian packages.
         host_ports: the host ports that its pods use.
         slow: whether its pods take long to become ready. Slow add-ons are started first.
         pulled: its images are imported by the user or pulled by the nodes, never built.
@@ -59,6 +60,7 @@ class AddOn:
     has_keys: bool = False
     directories: tuple[str, ...] = ()
     binaries: tuple[str, ...] = ()
+    packaged: tuple[str, ...] = ()
     host_ports: tuple[int, ...] = ()
     slow: bool = False
     pulled: bool = False

@@ -16,6 +16,7 @@ from labtool import paths
 from labtool.console import Console
 from labtool.model.plan.addons import ADD_ONS, AddOn
 from labtool.provision.artifacts import missing_parts
+from labtool.provision.artifacts.addons import addon_packages
 from labtool.provision.artifacts.addons.addon_parts import IMAGES, PARTS, all_parts
 from labtool.provision.artifacts.binaries import builder
 from labtool.provision.artifacts.cache import store
@@ -33,7 +34,7 @@ _CRD_KIND = "\nkind: CustomResourceDefinition\n"
 
 
 def entry(add_on: AddOn) -> Entry:
-    """Return the cache entry of an add-on's image archive."""
+    """Return the cache entry of an add-on's images and Debian packages."""
     values = {
         "recipe": _RECIPE,
         "parts": [part_digest(part) for part in PARTS[add_on.name]],
@@ -42,7 +43,8 @@ def entry(add_on: AddOn) -> Entry:
     }
     if add_on.pulled:
         values["imported"] = [imported.digest for imported in imported_images.for_add_on(add_on)]
-    return Entry(f"add-on-{add_on.name}", add_on.version, digest(values))
+    files = addon_packages.sources(add_on)
+    return Entry(f"add-on-{add_on.name}", add_on.version, digest(values, files))
 
 
 def has_archive(add_on: AddOn) -> bool:
@@ -59,12 +61,12 @@ def cached_directories() -> Iterator[Path]:
 
 
 def ensure_all(add_on: AddOn, console: Console) -> None:
-    """Download or build everything that the add-on needs: images, and binaries for nodes.
+    """Download or build everything that the add-on needs: images, packages and binaries.
 
     Raises:
         ArtifactError: a binary cannot be downloaded or built.
     """
-    if has_archive(add_on):
+    if has_archive(add_on) or add_on.packaged:
         ensure(add_on, console)
     if add_on.binaries:
         ensure_binaries(add_on, console)
@@ -73,13 +75,16 @@ def ensure_all(add_on: AddOn, console: Console) -> None:
 def ensure(add_on: AddOn, console: Console) -> Path:
     """Return the add-on's image archive, building it if it is not cached.
 
+    The archive of its Debian packages, if it has any, is in the same directory.
+
     Raises:
         ArtifactError: a binary cannot be downloaded or built.
     """
     cache_entry = entry(add_on)
     if not cache_entry.present:
         missing_parts.obtain_parts(PARTS[add_on.name], console)
-        with store.build_lock(console), console.step(f"Build the {add_on.name} images") as step:
+        title = "Download the {} packages" if add_on.packaged else "Build the {} images"
+        with store.build_lock(console), console.step(title.format(add_on.name)) as step:
             if not cache_entry.present:  # another process may have built it while we waited
                 cache_entry.create(lambda directory: _write_archive(add_on, directory))
             step.update(f"{cache_entry.size() / 1e6:.0f} MB")
@@ -106,6 +111,8 @@ def ensure_binaries(add_on: AddOn, console: Console) -> list[Path]:
 
 
 def _write_archive(add_on: AddOn, directory: Path) -> dict[str, object]:
+    if add_on.packaged:
+        addon_packages.download(add_on, directory)
     part_dirs = {part.name: builder.entry(part).path for part in PARTS[add_on.name]}
     for path in (p for part_dir in part_dirs.values() for p in part_dir.glob("*.yaml")):
         # Keep only the CRDs. The API server modifies upstream's admission policies, so they would

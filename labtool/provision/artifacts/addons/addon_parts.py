@@ -17,6 +17,11 @@ from labtool.model.plan.addons.load_balancer import LOAD_BALANCER
 from labtool.model.plan.addons.metrics import METRICS
 from labtool.model.plan.addons.monitoring import MONITORING
 from labtool.model.plan.addons.registry import REGISTRY
+from labtool.model.plan.addons.security_tools import (
+    CONFTEST_VERSION,
+    COSIGN_VERSION,
+    SECURITY_TOOLS,
+)
 from labtool.model.plan.addons.storage import STORAGE
 from labtool.model.plan.addons.tools import TOOLS, YQ_VERSION
 from labtool.provision.artifacts.binaries.parts import STRIP_LDFLAGS, ArtifactPart, Binary
@@ -24,7 +29,7 @@ from labtool.provision.artifacts.container_images.images import BUSYBOX, STATIC,
 
 _TRAEFIK = "github.com/traefik/traefik/v3"
 _METALLB = "go.universe.tf/metallb"
-
+_CONFTEST = "github.com/open-policy-agent/conftest"
 _VICTORIA_METRICS = "github.com/VictoriaMetrics/VictoriaMetrics"
 # `PARTS` and `IMAGES` are keyed by add-on name.
 PARTS: dict[str, tuple[ArtifactPart, ...]] = {
@@ -136,6 +141,34 @@ PARTS: dict[str, tuple[ArtifactPart, ...]] = {
             module="github.com/distribution/distribution/v3",
             binaries=(Binary("registry", "labtool/artifacts/registry"),),
             seconds=35,
+        ),
+    ),
+    SECURITY_TOOLS.name: (
+        ArtifactPart(
+            name="syft",
+            version=SECURITY_TOOLS.version,
+            directory="syft",
+            module="github.com/anchore/syft",
+            binaries=(Binary("syft", "github.com/anchore/syft/cmd/syft"),),
+            seconds=240,
+            ldflags=f"{STRIP_LDFLAGS} -X main.version={SECURITY_TOOLS.version[1:]}",
+        ),
+        ArtifactPart(
+            name="cosign",
+            version=COSIGN_VERSION,
+            directory="cosign",
+            module="github.com/sigstore/cosign/v3",
+            binaries=(Binary("cosign", "github.com/sigstore/cosign/v3/cmd/cosign"),),
+            seconds=240,
+        ),
+        ArtifactPart(
+            name="conftest",
+            version=CONFTEST_VERSION,
+            directory="conftest",
+            module=_CONFTEST,
+            binaries=(Binary("conftest", _CONFTEST),),
+            seconds=160,
+            ldflags=f"{STRIP_LDFLAGS} -X {_CONFTEST}/internal/version.Version={CONFTEST_VERSION[1:]}",
         ),
     ),
 }

@@ -110,6 +110,19 @@ _FILES = {
     "gateway-api": ("kubernetes-sigs/gateway-api", "standard-install.yaml", None, ""),
     "helm": ("get.helm.sh", "helm-{version}-linux-{arch}.tar.gz", "linux-{arch}/", ".sha256sum"),
     "yq": ("mikefarah/yq", "yq_linux_{arch}", None, ""),
+    "syft": (
+        "anchore/syft",
+        "syft_{number}_linux_{arch}.tar.gz",
+        "",
+        "syft_{number}_checksums.txt",
+    ),
+    "cosign": ("sigstore/cosign", "cosign-linux-{arch}", None, "cosign_checksums.txt"),
+    "conftest": (
+        "open-policy-agent/conftest",
+        "conftest_{number}_Linux_{machine}.tar.gz",
+        "",
+        "checksums.txt",
+    ),
 }
 # Each entry has the image and the binaries' directory in it. Most of these parts are published only
 # as images.
@@ -138,6 +151,7 @@ def download_options(part: ArtifactPart, arch: str) -> list[tuple[Source, ...]]:
     if part.name in _FILES:
         project, file, directory, sums = _FILES[part.name]
         fields = {"version": part.version, "number": part.version.removeprefix("v"), "arch": arch}
+        fields["machine"] = arch.replace("amd64", "x86_64")
         release_url = f"github.com/{project}/releases/download/{part.version}"
         address = f"{project if '.' in project else release_url}/{file.format(**fields)}"
         paths = {n: "" if directory is None else f"{directory.format(**fields)}{n}" for n in names}
