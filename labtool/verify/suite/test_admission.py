@@ -51,7 +51,6 @@ def _rejection(cluster: Cluster, name: str, resources: Json) -> str:
     "APISERVER-ADMISSION-QUOTA",
     "a ResourceQuota rejects a pod that exceeds it and admits a pod that fits",
     component="kube-apiserver",
-    on=once,
     uses=["limits"],
 )
 def test_quota(cluster: Cluster) -> None:
@@ -72,7 +71,6 @@ def test_quota(cluster: Cluster) -> None:
     "APISERVER-ADMISSION-LIMITS",
     "a LimitRange applies default resources and rejects a pod above the maximum",
     component="kube-apiserver",
-    on=once,
     uses=["limits"],
 )
 def test_limit_range(cluster: Cluster) -> None:

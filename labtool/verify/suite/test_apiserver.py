@@ -6,8 +6,9 @@ In a blank lab, the user runs kubeadm.
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labtool.clients.nodes.probe_job import (
     KUBELET_CA,
@@ -20,11 +21,14 @@ from labtool.clients.nodes.probe_job import (
 )
 from labtool.diagnosis.root_cause.model import ETCD, KUBELET, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
+from labtool.model.plan.node import Node
 from labtool.model.plan.skew import is_patch
+from labtool.model.plan.topology import Topology
 from labtool.model.plan.urls import port_number
 from labtool.model.spec.networks import in_url
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.model import ProbeTarget, expect, masters, with_pods
 from labtool.verify.model import cluster as cluster_nodes
 from labtool.verify.node import cert_checks
@@ -49,17 +53,12 @@ from labtool.verify.node.node_jobs import (
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import HTTP, pod_on
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from labtool.model.plan.node import Node
-    from labtool.model.plan.topology import Topology
-    from labtool.verify.cluster.fixtures import Cluster
-
 _DECRYPTION_ERRORS = (
     "crictl logs --tail=500 $(crictl ps -q --name '^kube-apiserver$') 2>&1 | grep -m1 -E "
     "'no matching (prefix|key)|unable to transform key|tried to read encrypted data'"
 )
+
+api_server_check = partial(check, component="kube-apiserver", on=masters)
 
 
 def _health_job(node: ProbeTarget, endpoint: str) -> Jobs:
@@ -86,11 +85,9 @@ def _expect_healthy(node: NodeView, endpoint: str) -> None:
     )
 
 
-@check(
+@api_server_check(
     "APISERVER-READYZ",
     "every /readyz check of the API server passes, including etcd",
-    component="kube-apiserver",
-    on=masters,
     health=True,
     probe_jobs=lambda node: _health_job(node, "readyz"),
 )
@@ -109,11 +106,9 @@ def test_readyz(node: NodeView) -> None:
     _expect_healthy(node, "readyz")
 
 
-@check(
+@api_server_check(
     "APISERVER-LIVEZ",
     "every /livez check of the API server passes, including etcd",
-    component="kube-apiserver",
-    on=masters,
     health=True,
     probe_jobs=lambda node: _health_job(node, "livez"),
 )
@@ -121,11 +116,9 @@ def test_livez(node: NodeView) -> None:
     _expect_healthy(node, "livez")
 
 
-@check(
+@api_server_check(
     "APISERVER-VERSION",
     "the API server runs the configured Kubernetes version",
-    component="kube-apiserver",
-    on=masters,
     probe_jobs=api_version_job,
 )
 def test_version(node: NodeView) -> None:
@@ -140,11 +133,9 @@ def test_version(node: NodeView) -> None:
     )
 
 
-@check(
+@api_server_check(
     "APISERVER-METRICS",
     "/metrics is served to authorized clients and denied to anonymous clients",
-    component="kube-apiserver",
-    on=masters,
     probe_jobs=lambda node: {
         # The metrics are several megabytes, and grow with each resource type.
         "metrics": web(
@@ -168,11 +159,9 @@ def test_metrics(node: NodeView) -> None:
     expect_status(node["metrics_anonymous"], {401, 403}, url, "an anonymous client", server)
 
 
-@check(
+@api_server_check(
     "APISERVER-ANONYMOUS",
     "anonymous clients cannot read Secrets, but can read the health endpoints if configured to",
-    component="kube-apiserver",
-    on=masters,
     probe_jobs=lambda node: {
         "api_anonymous": web(
             f"{api_url(node)}/api/v1/namespaces/kube-system/secrets", ca=KUBELET_CA
@@ -201,11 +190,9 @@ def test_anonymous(node: NodeView) -> None:
     )
 
 
-@check(
+@api_server_check(
     "APISERVER-ETCD",
     "the API server is connected to etcd, and lists only the lab's members",
-    component="kube-apiserver",
-    on=masters,
     probe_jobs=lambda node: {
         "api_to_etcd": command("ss", "-Hntp", "state", "established", _etcd_filter(node.topology))
     },
@@ -248,11 +235,9 @@ def _etcd_urls(node: NodeView, settings: Callable[[Node], Topology]) -> set[str]
     return urls
 
 
-@check(
+@api_server_check(
     "APISERVER-CERT",
     "the serving certificate is signed by the cluster CA and has all required SANs",
-    component="kube-apiserver",
-    on=masters,
     probe_jobs=lambda node: _health_job(node, "readyz"),
 )
 def test_cert(node: NodeView) -> None:
@@ -289,11 +274,9 @@ def _required_names(node: NodeView) -> list[str]:
     return [name for name in topology.api_sans if name not in unused]
 
 
-@check(
+@api_server_check(
     "APISERVER-TLS",
     "the API server uses TLS 1.2 or later on the node IP and, if it listens there, on loopback",
-    component="kube-apiserver",
-    on=masters,
     probe_jobs=lambda node: {
         **_health_job(node, "readyz"),
         "api_loopback": web(
@@ -370,11 +353,9 @@ def _front_proxy_jobs(node: ProbeTarget) -> Jobs:
     }
 
 
-@check(
+@api_server_check(
     "APISERVER-FRONT-PROXY",
     "the API server trusts user headers only with the front-proxy client certificate",
-    component="kube-apiserver",
-    on=masters,
     probe_jobs=_front_proxy_jobs,
 )
 def test_front_proxy(node: NodeView) -> None:
@@ -460,12 +441,7 @@ def test_node_restriction(node: NodeView) -> None:
         )
 
 
-@check(
-    "APISERVER-ADMISSION-PLUGINS",
-    "the NodeRestriction admission plugin is enabled",
-    component="kube-apiserver",
-    on=masters,
-)
+@api_server_check("APISERVER-ADMISSION-PLUGINS", "the NodeRestriction admission plugin is enabled")
 def test_plugins(node: NodeView) -> None:
     plugins = flags(node, "kube-apiserver").get("--enable-admission-plugins", "")
     expect(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+from functools import partial
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -23,11 +24,12 @@ from labtool.verify.resources.objects import APPS, CORE, CSRS, NAMESPACE, NONCE,
 from labtool.verify.suite.test_scheduler import expect_leader
 from labtool.verify.waits import poll, wait
 
+kcm_check = partial(check, component="kube-controller-manager")
 
-@check(
+
+@kcm_check(
     "KCM-HEALTHZ",
     "the controller manager's /healthz returns 200",
-    component="kube-controller-manager",
     on=masters,
     health=True,
     probe_jobs=lambda node: {"kcm_healthz": web(f"{node.url(10257)}/healthz", **RETRY_UNTIL_OK)},
@@ -37,10 +39,9 @@ def test_healthz(node: NodeView) -> None:
     expect_ok(node["kcm_healthz"], f"{node.url(10257)}/healthz", server)
 
 
-@check(
+@kcm_check(
     "KCM-METRICS",
     "/metrics is denied to anonymous clients",
-    component="kube-controller-manager",
     on=masters,
     probe_jobs=lambda node: {"kcm_metrics": web(f"{node.url(10257)}/metrics")},
 )
@@ -49,22 +50,12 @@ def test_metrics(node: NodeView) -> None:
     expect_status(node["kcm_metrics"], {401, 403}, url, "an anonymous client", server)
 
 
-@check(
-    "KCM-LEADER",
-    "one controller manager holds and renews the leader Lease",
-    component="kube-controller-manager",
-)
+@kcm_check("KCM-LEADER", "one controller manager holds and renews the leader Lease")
 def test_leader(lab: Lab, api: CheckApi) -> None:
     expect_leader(lab, api, "controller_manager", "kube-controller-manager")
 
 
-@check(
-    "KCM-REPLICAS",
-    "the replicas of a Deployment are created",
-    component="kube-controller-manager",
-    on=once,
-    uses=["replaced"],
-)
+@kcm_check("KCM-REPLICAS", "the replicas of a Deployment are created", uses=["replaced"])
 def test_replicas(cluster: Cluster) -> None:
     wait(
         "the Deployment gets a pod",
@@ -74,12 +65,8 @@ def test_replicas(cluster: Cluster) -> None:
     )
 
 
-@check(
-    "KCM-REPLACEMENT",
-    "a Deployment replaces a deleted pod",
-    component="kube-controller-manager",
-    on=with_pods(once),
-    uses=["replaced"],
+@kcm_check(
+    "KCM-REPLACEMENT", "a Deployment replaces a deleted pod", on=with_pods(once), uses=["replaced"]
 )
 def test_replacement(cluster: Cluster) -> None:
     pods = wait("the Deployment gets a pod", lambda: of_app(cluster.pods(), "replaced"), seconds=25)
@@ -97,11 +84,9 @@ def test_replacement(cluster: Cluster) -> None:
     expect(owner == "ReplicaSet", f"the new pod is owned by a {owner}, not a ReplicaSet", got=owner)
 
 
-@check(
+@kcm_check(
     "KCM-CSR",
     "an approved CertificateSigningRequest is signed by the cluster CA",
-    component="kube-controller-manager",
-    on=once,
     uses=["namespace"],
 )
 def test_csr(cluster: Cluster, lab: Lab) -> None:
@@ -161,11 +146,9 @@ def _csr(name: str) -> Json:
     }
 
 
-@check(
+@kcm_check(
     "KCM-NAMESPACE",
     "a new namespace gets its default service account and the cluster CA",
-    component="kube-controller-manager",
-    on=once,
     uses=["namespace"],
 )
 def test_namespace(cluster: Cluster) -> None:
@@ -182,11 +165,9 @@ def test_namespace(cluster: Cluster) -> None:
     cert_checks.load(config_map["data"]["ca.crt"])
 
 
-@check(
+@kcm_check(
     "KCM-TOKEN",
     "a service account token Secret is populated with a valid token",
-    component="kube-controller-manager",
-    on=once,
     uses=["namespace"],
 )
 def test_token(cluster: Cluster) -> None:
@@ -220,13 +201,7 @@ def test_token(cluster: Cluster) -> None:
     )
 
 
-@check(
-    "KCM-GC",
-    "the dependents of a deleted object are garbage collected",
-    component="kube-controller-manager",
-    on=once,
-    uses=["namespace"],
-)
+@kcm_check("KCM-GC", "the dependents of a deleted object are garbage collected", uses=["namespace"])
 def test_gc(cluster: Cluster) -> None:
     owner = cluster.api.create(f"{CORE}/configmaps", manifest("ConfigMap", "owner"))
     reference = {

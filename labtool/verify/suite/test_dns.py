@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import shlex
 import time
+from functools import partial
 
 from labtool.diagnosis.root_cause.model import NODE, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
@@ -27,6 +28,8 @@ from labtool.verify.waits import wait_for
 QUICK_SECONDS = 2.0
 LABEL = "labelSelector=k8s-app%3Dkube-dns"
 PODS = f"/api/v1/namespaces/kube-system/pods?{LABEL}"
+
+dns_check = partial(check, component="coredns", uses=["probes"])
 
 
 def parse_nslookup(text: str) -> list[str]:
@@ -81,12 +84,10 @@ def _expect_resolves(
     )
 
 
-@check(
+@dns_check(
     "DNS-SERVICE",
     "a pod on the node resolves a Service by short name and by FQDN",
-    component="coredns",
     on=with_pods(per_family(cluster)),
-    uses=["probes"],
 )
 def test_service(node: NodeView, where: str, cluster: Cluster) -> None:
     pod, domain = pod_on("probe", node.name), cluster.topology.domain
@@ -96,12 +97,10 @@ def test_service(node: NodeView, where: str, cluster: Cluster) -> None:
     _expect_resolves(cluster, pod, "probe", address)
 
 
-@check(
+@dns_check(
     "DNS-POD",
     "a pod's DNS name under a headless Service resolves to the pod IP",
-    component="coredns",
     on=with_pods(per_family(cluster)),
-    uses=["probes"],
 )
 def test_pod(node: NodeView, where: str, cluster: Cluster) -> None:
     target = cluster.topology.cluster_nodes[-1].name
@@ -110,12 +109,8 @@ def test_pod(node: NodeView, where: str, cluster: Cluster) -> None:
     _expect_resolves(cluster, pod_on("probe", node.name), name, expected)
 
 
-@check(
-    "DNS-API",
-    "kubernetes.default resolves to the ClusterIP of the API",
-    component="coredns",
-    on=with_pods(cluster),
-    uses=["probes"],
+@dns_check(
+    "DNS-API", "kubernetes.default resolves to the ClusterIP of the API", on=with_pods(cluster)
 )
 def test_api(node: NodeView, cluster: Cluster) -> None:
     name = f"kubernetes.default.svc.{cluster.topology.domain}."
@@ -123,13 +118,7 @@ def test_api(node: NodeView, cluster: Cluster) -> None:
     _expect_resolves(cluster, pod_on("probe", node.name), name, expected)
 
 
-@check(
-    "DNS-NODE",
-    "the node can query the DNS Service over UDP",
-    component="coredns",
-    on=with_pods(cluster),
-    uses=["probes"],
-)
+@dns_check("DNS-NODE", "the node can query the DNS Service over UDP", on=with_pods(cluster))
 def test_node(node: NodeView, cluster: Cluster) -> None:
     expect_live_endpoints(cluster)
     result = cluster.reachability(node.name)["dns"]
@@ -144,12 +133,8 @@ def test_node(node: NodeView, cluster: Cluster) -> None:
     )
 
 
-@check(
-    "DNS-UNKNOWN",
-    "a nonexistent name returns NXDOMAIN without delay",
-    component="coredns",
-    on=with_pods(cluster),
-    uses=["probes"],
+@dns_check(
+    "DNS-UNKNOWN", "a nonexistent name returns NXDOMAIN without delay", on=with_pods(cluster)
 )
 def test_unknown(node: NodeView, cluster: Cluster) -> None:
     pod = pod_on("probe", node.name)
@@ -196,12 +181,8 @@ def test_resolv(node: NodeView, cluster: Cluster) -> None:
         )
 
 
-@check(
-    "DNS-REPLICA",
-    "CoreDNS has at least one pod, and each resolves names",
-    component="coredns",
-    on=with_pods(once),
-    uses=["probes"],
+@dns_check(
+    "DNS-REPLICA", "CoreDNS has at least one pod, and each resolves names", on=with_pods(once)
 )
 def test_replica(cluster: Cluster) -> None:
     pods = _replicas(cluster.api)

@@ -6,7 +6,8 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import Any
 
 from labtool.clients.etcd import responses
 from labtool.clients.nodes.probe_job import (
@@ -20,17 +21,17 @@ from labtool.clients.nodes.probe_job import (
 from labtool.diagnosis.root_cause.model import NODE, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import command_kind, response_kind
 from labtool.model.plan.components import ETCD_READY
+from labtool.model.plan.node import Node
 from labtool.model.plan.skew import is_patch
+from labtool.model.plan.topology import Topology
 from labtool.model.plan.urls import node_url
 from labtool.verify.check_registry import check
-from labtool.verify.model import ProbeTarget, etcd_members, expect, once
+from labtool.verify.cluster.fixtures import Cluster
+from labtool.verify.model import ProbeTarget, etcd_members, expect
 from labtool.verify.node.http_assertions import is_ok, summarise_response
 from labtool.verify.node.node_view import Lab, NodeView
 
-if TYPE_CHECKING:
-    from labtool.model.plan.node import Node
-    from labtool.model.plan.topology import Topology
-    from labtool.verify.cluster.fixtures import Cluster
+etcd_check = partial(check, component="etcd")
 
 
 def _query(node: ProbeTarget, *argv: str) -> dict[str, Any]:
@@ -57,10 +58,9 @@ def status(node: NodeView) -> responses.Status:
     return responses.Status.read(node.json("etcd_status")[0]["Status"])
 
 
-@check(
+@etcd_check(
     "ETCD-HEALTH",
     "the etcd member serves linearizable reads",
-    component="etcd",
     on=etcd_members,
     health=True,
     probe_jobs=lambda node: {
@@ -83,10 +83,9 @@ def test_health(node: NodeView) -> None:
     )
 
 
-@check(
+@etcd_check(
     "ETCD-MEMBERS",
     "the member list contains exactly the expected voting members and URLs",
-    component="etcd",
     on=etcd_members,
     probe_jobs=_members_job,
 )
@@ -127,10 +126,9 @@ def _urls(topology: Topology, member: Node) -> tuple[str, ...]:
     return tuple(node_url(topology, member, port) for port in (2380, 2379))
 
 
-@check(
+@etcd_check(
     "ETCD-ODD",
     "the number of etcd members is odd, or matches the lab's topology",
-    component="etcd",
     probe_jobs=_members_job,
     probe_on=etcd_members,
 )
@@ -145,10 +143,9 @@ def test_odd(lab: Lab) -> None:
     )
 
 
-@check(
+@etcd_check(
     "ETCD-LEADER",
     "all etcd members agree on the leader and the Raft term",
-    component="etcd",
     probe_jobs=_status_job,
     probe_on=etcd_members,
 )
@@ -170,10 +167,9 @@ def test_leader(lab: Lab) -> None:
     )
 
 
-@check(
+@etcd_check(
     "ETCD-VERSION",
     "the etcd member runs the expected version",
-    component="etcd",
     on=etcd_members,
     probe_jobs=_status_job,
 )
@@ -187,10 +183,9 @@ def test_version(node: NodeView) -> None:
     )
 
 
-@check(
+@etcd_check(
     "ETCD-ALARM",
     "etcd has no active alarms (NOSPACE, CORRUPT)",
-    component="etcd",
     probe_jobs=lambda node: {"etcd_alarms": _query(node, "alarm", "list")},
     probe_on=etcd_members,
 )
@@ -215,12 +210,8 @@ def test_alarm(lab: Lab) -> None:
     )
 
 
-@check(
-    "ETCD-HASH",
-    "all etcd members have the same HashKV at the same revision",
-    component="etcd",
-    on=once,
-    uses=["secret"],
+@etcd_check(
+    "ETCD-HASH", "all etcd members have the same HashKV at the same revision", uses=["secret"]
 )
 def test_hash(cluster: Cluster, lab: Lab) -> None:
     for name in (member.name for member in lab.topology.etcd_members):

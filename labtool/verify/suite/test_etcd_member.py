@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 from labtool.clients.nodes.probe_job import (
@@ -50,6 +51,8 @@ FOREIGN_CLIENTS = {
     "kubernetes": ("a client certificate from the Kubernetes CA", ADMIN),
 }
 
+member_check = partial(check, component="etcd", on=etcd_members)
+
 
 def _port_jobs(node: ProbeTarget, port: int) -> Jobs:
     """Connect to the node's member with a trusted certificate, without one, and without TLS."""
@@ -83,11 +86,9 @@ def _mutual_tls_jobs(node: ProbeTarget, port: int) -> Jobs:
     }
 
 
-@check(
+@member_check(
     "ETCD-CLIENT-TLS",
     "the client port requires a certificate signed by the etcd CA",
-    component="etcd",
-    on=etcd_members,
     probe_jobs=lambda node: _mutual_tls_jobs(node, 2379),
     probe_on=all_nodes,
 )
@@ -95,11 +96,9 @@ def test_client_tls(node: NodeView, lab: Lab) -> None:
     _expect_mutual_tls(node, lab, 2379)
 
 
-@check(
+@member_check(
     "ETCD-PEER-TLS",
     "the peer port requires a certificate signed by the etcd CA",
-    component="etcd",
-    on=etcd_members,
     probe_jobs=lambda node: _mutual_tls_jobs(node, 2380),
     probe_on=all_nodes,
 )
@@ -119,11 +118,9 @@ def _expect_mutual_tls(node: NodeView, lab: Lab, port: int) -> None:
     expect_rejected(node[f"etcd_{port}_plain"], plain, "plain HTTP", server)
 
 
-@check(
+@member_check(
     "ETCD-SERVER-CERT",
     "the server certificate is signed by the etcd CA and covers the node name, IP and loopback",
-    component="etcd",
-    on=etcd_members,
     probe_jobs=lambda node: _port_jobs(node, 2379),
 )
 def test_server_cert(node: NodeView) -> None:
@@ -131,11 +128,9 @@ def test_server_cert(node: NodeView) -> None:
     _expect_certificate(node, "etcd_client", 2379, names)
 
 
-@check(
+@member_check(
     "ETCD-PEER-CERT",
     "the peer certificate is signed by the etcd CA and covers the node name and IP",
-    component="etcd",
-    on=etcd_members,
     probe_jobs=lambda node: _port_jobs(node, 2380),
 )
 def test_peer_cert(node: NodeView) -> None:
@@ -170,11 +165,9 @@ def _expect_certificate(node: NodeView, key: str, default: int, names: tuple[str
     )
 
 
-@check(
+@member_check(
     "ETCD-METRICS",
     "etcd serves metrics, which show that it has a leader",
-    component="etcd",
-    on=etcd_members,
     probe_jobs=lambda node: {
         "etcd_metrics": web(f"{node.url(2381)}/metrics", **ETCD_CLIENT, limit=400_000)
     },
@@ -186,12 +179,7 @@ def test_metrics(node: NodeView) -> None:
     expect("etcd_server_has_leader 1" in body, f"etcd on {node.name} has no leader", tried=url)
 
 
-@check(
-    "ETCD-DATA",
-    "only its owner can access the etcd data directory",
-    component="etcd",
-    on=etcd_members,
-)
+@member_check("ETCD-DATA", "only its owner can access the etcd data directory")
 def test_data(node: NodeView) -> None:
     path = locate(node, "etcd", configuration.flag(node.running, "etcd", "data-dir", DATA))
     # The CIS benchmark asks for the owner `etcd`.

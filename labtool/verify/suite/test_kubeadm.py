@@ -9,7 +9,7 @@ import hmac
 import re
 import secrets
 import urllib.parse
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import yaml
 
@@ -24,10 +24,13 @@ from labtool.clients.nodes.probe_job import (
 from labtool.diagnosis.root_cause.model import CERTIFICATES, KUBEADM, Kind
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.model.plan.node import API_PORT
+from labtool.model.plan.topology import Topology
 from labtool.model.spec.networks import host_port
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.api import CheckApi
+from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.configuration import allows_anonymous
-from labtool.verify.model import expect, masters, once
+from labtool.verify.model import expect, masters
 from labtool.verify.node import cert_checks
 from labtool.verify.node.http_assertions import is_ok, summarise_response
 from labtool.verify.node.inspection import (
@@ -38,11 +41,6 @@ from labtool.verify.node.node_jobs import KUBECONFIGS_JOB
 from labtool.verify.node.node_view import Lab, NodeView, run_probe
 from labtool.verify.resources.objects import meta
 from labtool.verify.waits import wait
-
-if TYPE_CHECKING:
-    from labtool.model.plan.topology import Topology
-    from labtool.verify.cluster.api import CheckApi
-    from labtool.verify.cluster.fixtures import Cluster
 
 SYSTEM = "/api/v1/namespaces/kube-system"
 CLUSTER_INFO = "/api/v1/namespaces/kube-public/configmaps/cluster-info"
@@ -200,7 +198,6 @@ def test_kubelet_config(api: CheckApi, lab: Lab) -> None:
     "KUBEADM-CLUSTER-INFO",
     "the cluster-info ConfigMap has a working API endpoint and the cluster CA, for joining nodes",
     component="kube-apiserver",
-    on=once,
     uses=["namespace"],
     subject=KUBEADM,
 )
@@ -251,7 +248,6 @@ def signature(token_id: str, secret: str, content: str) -> str:
     "KUBEADM-TOKEN",
     "a new bootstrap token signs cluster-info and is allowed to create a CSR",
     component="kube-controller-manager",
-    on=once,
     uses=["namespace"],
     subject=KUBEADM,
 )

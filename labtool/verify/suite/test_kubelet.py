@@ -34,13 +34,11 @@ DNS_PORT = 53
 LEASE_CREATION_SECONDS = 10.0  # a re-registering kubelet retries at least every 7 s
 LEASE_SECONDS = 40.0  # the smallest upstream default of node-monitor-grace-period
 
+kubelet_check = partial(check, component="kubelet", on=cluster)
 
-@check(
-    "KUBELET-UNIT",
-    "kubelet.service is running and enabled, with kubeadm's drop-in",
-    component="kubelet",
-    on=cluster,
-    presence=True,
+
+@kubelet_check(
+    "KUBELET-UNIT", "kubelet.service is running and enabled, with kubeadm's drop-in", presence=True
 )
 def test_unit(host: Host, node: NodeView) -> None:
     expect_service(node, "kubelet")
@@ -53,11 +51,9 @@ def test_unit(host: Host, node: NodeView) -> None:
     )
 
 
-@check(
+@kubelet_check(
     "KUBELET-FLAGS",
     "the kubelet runs with --config and --kubeconfig, and kubeadm's flags file exists",
-    component="kubelet",
-    on=cluster,
 )
 def test_flags(node: NodeView) -> None:
     actual = flags(node, "kubelet")
@@ -71,11 +67,9 @@ def test_flags(node: NodeView) -> None:
     node.file("/var/lib/kubelet/kubeadm-flags.env")
 
 
-@check(
+@kubelet_check(
     "KUBELET-HEALTHZ",
     "the kubelet's /healthz returns 200",
-    component="kubelet",
-    on=cluster,
     health=True,
     probe_jobs=lambda node: {
         "kubelet_healthz": web(f"{node.url(10248)}/healthz", **RETRY_UNTIL_OK)
@@ -85,11 +79,9 @@ def test_healthz(node: NodeView) -> None:
     expect_ok(node["kubelet_healthz"], f"{node.url(10248)}/healthz", f"kubelet on {node.name}")
 
 
-@check(
+@kubelet_check(
     "KUBELET-ANONYMOUS",
     "the kubelet API returns 401 to anonymous clients",
-    component="kubelet",
-    on=cluster,
     probe_jobs=lambda node: {"kubelet_anonymous": web(f"{node.url(KUBELET_PORT)}/pods")},
 )
 def test_anonymous(node: NodeView) -> None:
@@ -99,11 +91,9 @@ def test_anonymous(node: NodeView) -> None:
     )  # fmt: skip
 
 
-@check(
+@kubelet_check(
     "KUBELET-SERVING-CERT",
     "the kubelet serving certificate is signed by the cluster CA and covers the node name and IP",
-    component="kubelet",
-    on=cluster,
     probe_jobs=lambda node: {
         "kubelet_by_address": web(f"{node.url(KUBELET_PORT)}/healthz", ca=KUBELET_CA),
         "kubelet_by_name": web(f"{node.url(KUBELET_PORT)}/healthz", ca=KUBELET_CA, name=node.name),
@@ -121,11 +111,9 @@ def test_serving_cert(node: NodeView) -> None:
         )
 
 
-@check(
+@kubelet_check(
     "KUBELET-ROTATION",
     "kubelet client certificate rotation is enabled",
-    component="kubelet",
-    on=cluster,
     probe_jobs=lambda node: CLIENT_CERT_JOB | own_node_job(node),
 )
 def test_rotation(node: NodeView) -> None:
@@ -157,11 +145,9 @@ def test_rotation(node: NodeView) -> None:
     )
 
 
-@check(
+@kubelet_check(
     "KUBELET-CONFIG",
     "the running kubelet has working DNS and static pod settings, and restricts access to its API",
-    component="kubelet",
-    on=cluster,
 )
 def test_config(node: NodeView, api: CheckApi) -> None:
     config = api.get(f"/api/v1/nodes/{node.name}/proxy/configz")["kubeletconfig"]
@@ -204,12 +190,7 @@ def _is_dns_server(api: CheckApi, address: str) -> bool:
     )
 
 
-@check(
-    "KUBELET-NODE",
-    "the Node is Ready and has the expected IP and version",
-    component="kubelet",
-    on=cluster,
-)
+@kubelet_check("KUBELET-NODE", "the Node is Ready and has the expected IP and version")
 def test_node(node: NodeView, api: CheckApi) -> None:
     node_object = api.get(f"/api/v1/nodes/{node.name}")
     status = node_object["status"]
@@ -239,12 +220,7 @@ def test_node(node: NodeView, api: CheckApi) -> None:
     )
 
 
-@check(
-    "KUBELET-LEASE",
-    "the kubelet renews its node Lease",
-    component="kubelet",
-    on=cluster,
-)
+@kubelet_check("KUBELET-LEASE", "the kubelet renews its node Lease")
 def test_lease(node: NodeView, api: CheckApi) -> None:
     path = f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node.name}"
     lease = wait(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 import urllib.parse
+from functools import partial
 
 from labtool.diagnosis.root_cause.model import Kind
 from labtool.diagnosis.root_cause.upstream_errors import error_kind
@@ -15,14 +16,10 @@ from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import CORE, HTTP, READY_FILE, pod_on
 from labtool.verify.waits import LISTEN_SECONDS, STEP, wait, wait_for
 
+pod_check = partial(check, component="kubelet", on=with_pods(cluster), uses=["probes"])
 
-@check(
-    "KUBELET-LOGS",
-    "`kubectl logs` works for a pod on the node",
-    component="kubelet",
-    on=with_pods(cluster),
-    uses=["probes"],
-)
+
+@pod_check("KUBELET-LOGS", "`kubectl logs` works for a pod on the node")
 def test_logs(node: NodeView, cluster: Cluster) -> None:
     name = pod_on("probe", node.name)
     cluster.ready_pod(name)
@@ -35,13 +32,7 @@ def test_logs(node: NodeView, cluster: Cluster) -> None:
     )
 
 
-@check(
-    "KUBELET-EXEC",
-    "`kubectl exec` works for a pod on the node",
-    component="kubelet",
-    on=with_pods(cluster),
-    uses=["probes"],
-)
+@pod_check("KUBELET-EXEC", "`kubectl exec` works for a pod on the node")
 def test_exec(node: NodeView, cluster: Cluster) -> None:
     name = pod_on("probe", node.name)
     cluster.ready_pod(name)
@@ -54,13 +45,7 @@ def test_exec(node: NodeView, cluster: Cluster) -> None:
     )
 
 
-@check(
-    "KUBELET-PORT-FORWARD",
-    "`kubectl port-forward` works for a pod on the node",
-    component="kubelet",
-    on=with_pods(cluster),
-    uses=["probes"],
-)
+@pod_check("KUBELET-PORT-FORWARD", "`kubectl port-forward` works for a pod on the node")
 def test_port_forward(node: NodeView, cluster: Cluster) -> None:
     name = pod_on("probe", node.name)
     cluster.ready_pod(name)

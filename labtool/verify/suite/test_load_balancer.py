@@ -5,13 +5,14 @@ from __future__ import annotations
 import csv
 import io
 import re
-from typing import TYPE_CHECKING
+from functools import partial
 
 from labtool.clients.nodes.probe_job import Jobs, web
 from labtool.diagnosis.root_cause.model import API, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.model.plan.components import STATS_PORT
 from labtool.verify.check_registry import check
+from labtool.verify.cluster.api import CheckApi
 from labtool.verify.configuration import allows_anonymous
 from labtool.verify.model import ProbeTarget, balancers, expect
 from labtool.verify.node.http_assertions import is_ok, summarise_response
@@ -19,9 +20,6 @@ from labtool.verify.node.inspection import (
     expect_service,
 )
 from labtool.verify.node.node_view import Lab, NodeView
-
-if TYPE_CHECKING:
-    from labtool.verify.cluster.api import CheckApi
 
 HAPROXY = "/etc/haproxy/haproxy.cfg"
 _API_SERVERS = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
@@ -32,6 +30,8 @@ _CHECK_KINDS = {
     "L4CON": Kind.REFUSED,
     **dict.fromkeys(("L4TOUT", "L6TOUT", "L7TOUT"), Kind.TIMEOUT),
 }
+
+haproxy_check = partial(check, component="haproxy", on=balancers)
 
 
 def servers(text: str) -> dict[str, dict[str, str]]:
@@ -63,13 +63,7 @@ def timeouts(config: str) -> dict[str, float]:
     }
 
 
-@check(
-    "LB-UNIT",
-    "haproxy.service is running and enabled",
-    component="haproxy",
-    on=balancers,
-    presence=True,
-)
+@haproxy_check("LB-UNIT", "haproxy.service is running and enabled", presence=True)
 def test_unit(node: NodeView) -> None:
     expect_service(node, "haproxy")
 
@@ -112,11 +106,9 @@ def _spread_job(node: ProbeTarget) -> Jobs:
     return {"spread": {"kind": "steps", "steps": [stats, requests, stats]}}
 
 
-@check(
+@haproxy_check(
     "LB-BACKENDS",
     "every control-plane node is an HAProxy backend and passes its health check",
-    component="haproxy",
-    on=balancers,
     probe_jobs=_spread_job,
 )
 def test_backends(node: NodeView) -> None:
@@ -155,11 +147,9 @@ def _has_public_health(node: NodeView) -> bool:
     return all(allows_anonymous(node.running_on(m), "/readyz") for m in node.topology.masters)
 
 
-@check(
+@haproxy_check(
     "LB-SPREAD",
     "new connections are balanced across all control-plane nodes",
-    component="haproxy",
-    on=balancers,
     probe_jobs=_spread_job,
 )
 def test_spread(node: NodeView) -> None:
@@ -201,22 +191,15 @@ def _statistics(node: NodeView, index: int) -> str:
     return str(response["body"])
 
 
-@check(
-    "LB-STATISTICS",
-    "the HAProxy stats page is served on loopback",
-    component="haproxy",
-    on=balancers,
-    probe_jobs=_spread_job,
+@haproxy_check(
+    "LB-STATISTICS", "the HAProxy stats page is served on loopback", probe_jobs=_spread_job
 )
 def test_statistics(node: NodeView) -> None:
     _statistics(node, 0)
 
 
-@check(
-    "LB-TIMEOUTS",
-    "idle connections, such as watches and `kubectl logs -f`, stay open for an hour",
-    component="haproxy",
-    on=balancers,
+@haproxy_check(
+    "LB-TIMEOUTS", "idle connections, such as watches and `kubectl logs -f`, stay open for an hour"
 )
 def test_timeouts(node: NodeView) -> None:
     configured = timeouts(node.text(HAPROXY))
@@ -229,11 +212,8 @@ def test_timeouts(node: NodeView) -> None:
     )
 
 
-@check(
-    "LB-CHECK",
-    "the health check requests /readyz over HTTPS and verifies the certificate",
-    component="haproxy",
-    on=balancers,
+@haproxy_check(
+    "LB-CHECK", "the health check requests /readyz over HTTPS and verifies the certificate"
 )
 def test_check(node: NodeView) -> None:
     config = node.text(HAPROXY)

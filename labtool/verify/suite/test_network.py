@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from labtool.diagnosis.root_cause.model import Kind, Part
 from labtool.model.spec import networks
 from labtool.model.spec.networks import IPV4, IPV6, host_port
@@ -29,6 +31,13 @@ UDP_BUFFER = 2048
 # target pod logs its response before sending it.
 SEQ_LENGTH = 5000
 
+pair_check = partial(
+    check, component=POD_NETWORK, on=with_pods(per_family(ordered_pairs)), uses=["probes"]
+)
+node_check = partial(
+    check, component=POD_NETWORK, on=with_pods(per_family(cluster)), uses=["probes"]
+)
+
 
 def _source_and_target(where: str, cluster: Cluster) -> tuple[str, str]:
     """Return a row's source pod and target address."""
@@ -51,37 +60,19 @@ def _target(where: str) -> str:
     return pod_on("probe", where.partition(":")[0].partition(">")[2])
 
 
-@check(
-    "CNI-TCP",
-    "a pod reaches a pod on another node over TCP",
-    component=POD_NETWORK,
-    on=with_pods(per_family(ordered_pairs)),
-    uses=["probes"],
-)
+@pair_check("CNI-TCP", "a pod reaches a pod on another node over TCP")
 def test_tcp(where: str, cluster: Cluster) -> None:
     pod, address = _source_and_target(where, cluster)
     _expect_responder(cluster.dial(pod, address, HTTP), address, _target(where))
 
 
-@check(
-    "CNI-UDP",
-    "a pod reaches a pod on another node over UDP",
-    component=POD_NETWORK,
-    on=with_pods(per_family(ordered_pairs)),
-    uses=["probes"],
-)
+@pair_check("CNI-UDP", "a pod reaches a pod on another node over UDP")
 def test_udp(where: str, cluster: Cluster) -> None:
     pod, address = _source_and_target(where, cluster)
     _expect_responder(cluster.dial(pod, address, UDP, protocol="udp"), address, _target(where))
 
 
-@check(
-    "CNI-FULL-SIZE",
-    "MTU-sized packets and large responses pass between the nodes",
-    component=POD_NETWORK,
-    on=with_pods(per_family(ordered_pairs)),
-    uses=["probes"],
-)
+@pair_check("CNI-FULL-SIZE", "MTU-sized packets and large responses pass between the nodes")
 def test_full_size(where: str, cluster: Cluster) -> None:
     pod, address = _source_and_target(where, cluster)
     mtu = int(cluster.shell(pod, "cat /sys/class/net/eth0/mtu")[0])
@@ -116,13 +107,7 @@ def test_full_size(where: str, cluster: Cluster) -> None:
     )
 
 
-@check(
-    "CNI-SAME-NODE",
-    "a pod reaches another pod on the same node",
-    component=POD_NETWORK,
-    on=with_pods(per_family(cluster)),
-    uses=["probes"],
-)
+@node_check("CNI-SAME-NODE", "a pod reaches another pod on the same node")
 def test_same_node(node: NodeView, where: str, cluster: Cluster) -> None:
     address = cluster.address(pod_on("peer", node.name), family_of(node.topology, where))
     _expect_responder(
@@ -130,13 +115,7 @@ def test_same_node(node: NodeView, where: str, cluster: Cluster) -> None:
     )
 
 
-@check(
-    "CNI-NODE",
-    "the node reaches pods on every node",
-    component=POD_NETWORK,
-    on=with_pods(per_family(cluster)),
-    uses=["probes"],
-)
+@node_check("CNI-NODE", "the node reaches pods on every node")
 def test_from_node(node: NodeView, where: str, cluster: Cluster) -> None:
     family = family_of(node.topology, where)
     for other in cluster.topology.cluster_nodes:
@@ -148,13 +127,7 @@ def test_from_node(node: NodeView, where: str, cluster: Cluster) -> None:
         )
 
 
-@check(
-    "CNI-SOURCE",
-    "pod-to-pod traffic between nodes keeps its source IP",
-    component=POD_NETWORK,
-    on=with_pods(per_family(ordered_pairs)),
-    uses=["probes"],
-)
+@pair_check("CNI-SOURCE", "pod-to-pod traffic between nodes keeps its source IP")
 def test_source(where: str, cluster: Cluster) -> None:
     pod, address = _source_and_target(where, cluster)
     expected = cluster.address(pod, family_of(cluster.topology, where))

@@ -8,6 +8,7 @@ from __future__ import annotations
 import base64
 import shlex
 from collections.abc import Iterable
+from functools import partial
 
 from testinfra.modules.file import File
 
@@ -51,6 +52,8 @@ KUBECONFIGS = {
     "scheduler": ("system:kube-scheduler", ""),
 }
 
+pki_check = partial(check, subject=CERTIFICATES)
+
 
 def leaves(node: NodeView) -> dict[str, str]:
     """Return the leaf certificates that a node should have in /etc/kubernetes/pki."""
@@ -85,12 +88,8 @@ def _fix_command(node: NodeView, *argv: str) -> str:
     return f"labtool shell {node.topology.name} {node.name} -- {shlex.join(argv)}"
 
 
-@check(
-    "PKI-KEY-MODES",
-    "only root can access the private keys",
-    component="kubelet",
-    on=key_holders,
-    subject=CERTIFICATES,
+@pki_check(
+    "PKI-KEY-MODES", "only root can access the private keys", component="kubelet", on=key_holders
 )
 def test_key_modes(node: NodeView) -> None:
     paths = (*node.find(PKI), *node.find(KUBELET_PKI))
@@ -98,23 +97,21 @@ def test_key_modes(node: NodeView) -> None:
     _expect_private(node, "private keys", keys)
 
 
-@check(
+@pki_check(
     "PKI-KUBECONFIG-MODES",
     "only root can access kubeadm's kubeconfig files",
     component="kubelet",
     on=cluster,
-    subject=CERTIFICATES,
 )
 def test_kubeconfig_modes(node: NodeView) -> None:
     _expect_private(node, "kubeconfigs", KUBECONFIG_FILES)
 
 
-@check(
+@pki_check(
     "PKI-CHAIN",
     "every certificate in /etc/kubernetes/pki has the expected issuer and an accepted name",
     component="kube-apiserver",
     on=lambda topology: (*masters(topology), *etcd_nodes(topology)),
-    subject=CERTIFICATES,
 )
 def test_chain(node: NodeView) -> None:
     for leaf, ca in leaves(node).items():
@@ -139,12 +136,11 @@ def test_chain(node: NodeView) -> None:
         )
 
 
-@check(
+@pki_check(
     "PKI-PAIRS",
     "every certificate matches its private key",
     component="kube-apiserver",
     on=key_holders,
-    subject=CERTIFICATES,
     probe_jobs={
         "key_pairs": {"kind": "key_pairs", "paths": [f"{PKI}/**/*.crt", f"{KUBELET_PKI}/*.crt"]}
     },
@@ -166,12 +162,11 @@ def test_pairs(node: NodeView) -> None:
     )
 
 
-@check(
+@pki_check(
     "PKI-EXPIRY",
     f"no certificate is about to expire (within {MAX_VALID_DAYS} days, if issued for a year)",
     component="kube-apiserver",
     on=key_holders,
-    subject=CERTIFICATES,
     probe_jobs=lambda node: (
         KUBECONFIGS_JOB | (CLIENT_CERT_JOB if node.node in node.topology.cluster_nodes else {})
     ),
@@ -203,12 +198,11 @@ def test_expiry(node: NodeView) -> None:
         )
 
 
-@check(
+@pki_check(
     "PKI-KUBECONFIGS",
     "each control-plane kubeconfig has its user's certificate, signed by the cluster CA",
     component="kube-controller-manager",
     on=masters,
-    subject=CERTIFICATES,
     probe_jobs=KUBECONFIGS_JOB,
 )
 def test_kubeconfigs(node: NodeView) -> None:
@@ -238,9 +232,7 @@ def test_kubeconfigs(node: NodeView) -> None:
         )
 
 
-@check(
-    "PKI-ONE-CA", "all nodes trust the same CAs", component="kube-apiserver", subject=CERTIFICATES
-)
+@pki_check("PKI-ONE-CA", "all nodes trust the same CAs", component="kube-apiserver")
 def test_one_ca(lab: Lab) -> None:
     external_members = lab.etcd_members if lab.topology.etcd_external else []
     for name, holders in (
@@ -251,11 +243,10 @@ def test_one_ca(lab: Lab) -> None:
         _expect_identical(holders, f"{PKI}/{name}")
 
 
-@check(
+@pki_check(
     "PKI-SERVICE-ACCOUNT",
     "all control-plane nodes have the same service account key pair",
     component="kube-apiserver",
-    subject=CERTIFICATES,
 )
 def test_service_account(lab: Lab) -> None:
     for name in ("sa.key", "sa.pub"):
@@ -275,12 +266,11 @@ def _expect_identical(nodes: Iterable[NodeView], path: str) -> None:
     )
 
 
-@check(
+@pki_check(
     "PKI-CA-KEYS",
     "workers and external etcd nodes have no CA or control-plane keys",
     component="kubelet",
     on=lambda topology: (*workers(topology), *etcd_nodes(topology)),
-    subject=CERTIFICATES,
 )
 def test_ca_keys(node: NodeView) -> None:
     forbidden = {"ca", "front-proxy-ca", "etcd/ca", "sa", *LEAVES, *MEMBER_LEAVES} - {*leaves(node)}

@@ -6,6 +6,7 @@ From each node, a test pod connects to pods on every node, including its own.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import NamedTuple
 
 from labtool.diagnosis.root_cause.model import Kind, Part
@@ -28,6 +29,13 @@ from labtool.verify.waits import poll
 # Rules can lag briefly behind a pod or a policy, and a busy node can be slow to respond.
 SECONDS = 6
 READY_SECONDS = 20
+
+rule_check = partial(
+    check,
+    component=POLICY_ENFORCER,
+    on=with_policies(per_family(cluster)),
+    uses=["probes", "policies"],
+)
 
 
 class PodPort(NamedTuple):
@@ -99,57 +107,29 @@ def _expect_port_pair(where: str, cluster: Cluster, ports: PortPair) -> None:
     _expect_enforced(client, lambda line: cluster.shell(client, line)[0], allowed, denied)
 
 
-@check(
-    "NETPOL-PORT",
-    "a NetworkPolicy allows ingress only on the listed ports",
-    component=POLICY_ENFORCER,
-    on=with_policies(per_family(cluster)),
-    uses=["probes", "policies"],
-)
+@rule_check("NETPOL-PORT", "a NetworkPolicy allows ingress only on the listed ports")
 def test_port(where: str, cluster: Cluster) -> None:
     _expect_port_pair(where, cluster, policies.BY_PORT)
 
 
-@check(
-    "NETPOL-POD",
-    "a podSelector rule allows ingress only from matching pods",
-    component=POLICY_ENFORCER,
-    on=with_policies(per_family(cluster)),
-    uses=["probes", "policies"],
-)
+@rule_check("NETPOL-POD", "a podSelector rule allows ingress only from matching pods")
 def test_pod(where: str, cluster: Cluster) -> None:
     _expect_port_pair(where, cluster, policies.BY_POD)
 
 
-@check(
-    "NETPOL-NAMESPACE",
-    "a namespaceSelector rule allows ingress only from matching namespaces",
-    component=POLICY_ENFORCER,
-    on=with_policies(per_family(cluster)),
-    uses=["probes", "policies"],
+@rule_check(
+    "NETPOL-NAMESPACE", "a namespaceSelector rule allows ingress only from matching namespaces"
 )
 def test_namespace(where: str, cluster: Cluster) -> None:
     _expect_port_pair(where, cluster, policies.BY_NAMESPACE)
 
 
-@check(
-    "NETPOL-CIDR",
-    "an ipBlock rule allows ingress from its CIDR and blocks its exceptions",
-    component=POLICY_ENFORCER,
-    on=with_policies(per_family(cluster)),
-    uses=["probes", "policies"],
-)
+@rule_check("NETPOL-CIDR", "an ipBlock rule allows ingress from its CIDR and blocks its exceptions")
 def test_cidr(where: str, cluster: Cluster) -> None:
     _expect_port_pair(where, cluster, policies.BY_CIDR)
 
 
-@check(
-    "NETPOL-EGRESS",
-    "an egress rule allows only the listed destinations",
-    component=POLICY_ENFORCER,
-    on=with_policies(per_family(cluster)),
-    uses=["probes", "policies"],
-)
+@rule_check("NETPOL-EGRESS", "an egress rule allows only the listed destinations")
 def test_egress(where: str, cluster: Cluster) -> None:
     client = pod_on(GUARDED, where.partition(":")[0])
     family = family_of(cluster.topology, where)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 from labtool.clients.nodes.probe_job import RETRY_UNTIL_OK, web
 from labtool.diagnosis.root_cause.model import Part
@@ -20,6 +21,10 @@ _SERVICE_LABEL = "kubernetes.io/service-name"
 STICKY_TRIES = 8
 # Connections per netexec request, which must finish in time even on a busy host.
 BALANCE_TRIES = 8
+
+service_check = partial(
+    check, component="kube-proxy", on=with_pods(per_family(cluster)), uses=["probes"]
+)
 
 
 @check(
@@ -53,13 +58,7 @@ def test_healthz(node: NodeView) -> None:
     expect_ok(node["proxy_healthz"], f"{node.url(10256)}/healthz", f"kube-proxy on {node.name}")
 
 
-@check(
-    "PROXY-NODE",
-    "a ClusterIP is reachable from the node",
-    component="kube-proxy",
-    on=with_pods(per_family(cluster)),
-    uses=["probes"],
-)
+@service_check("PROXY-NODE", "a ClusterIP is reachable from the node")
 def test_from_node(node: NodeView, where: str, cluster: Cluster) -> None:
     family = family_of(node.topology, where)
     address = cluster.service_address("probe", family)
@@ -68,13 +67,7 @@ def test_from_node(node: NodeView, where: str, cluster: Cluster) -> None:
     expect_ok(response, url, f"Service probe, from {node.name},")
 
 
-@check(
-    "PROXY-POD",
-    "a ClusterIP is reachable from a pod on the node over TCP and UDP",
-    component="kube-proxy",
-    on=with_pods(per_family(cluster)),
-    uses=["probes"],
-)
+@service_check("PROXY-POD", "a ClusterIP is reachable from a pod on the node over TCP and UDP")
 def test_from_pod(node: NodeView, where: str, cluster: Cluster) -> None:
     address = cluster.service_address("probe", family_of(node.topology, where))
     pod = pod_on("probe", node.name)
@@ -82,12 +75,8 @@ def test_from_pod(node: NodeView, where: str, cluster: Cluster) -> None:
     _retry(lambda: cluster.dial(pod, address, 81, protocol="udp"))
 
 
-@check(
-    "PROXY-SAME-NODE",
-    "internalTrafficPolicy: Local routes to an endpoint on the same node",
-    component="kube-proxy",
-    on=with_pods(per_family(cluster)),
-    uses=["probes"],
+@service_check(
+    "PROXY-SAME-NODE", "internalTrafficPolicy: Local routes to an endpoint on the same node"
 )
 def test_same_node(node: NodeView, where: str, cluster: Cluster) -> None:
     address = cluster.service_address("peer-local", family_of(node.topology, where))
@@ -101,13 +90,7 @@ def test_same_node(node: NodeView, where: str, cluster: Cluster) -> None:
     )
 
 
-@check(
-    "PROXY-HAIRPIN",
-    "a pod reaches itself through its own Service",
-    component="kube-proxy",
-    on=with_pods(per_family(cluster)),
-    uses=["probes"],
-)
+@service_check("PROXY-HAIRPIN", "a pod reaches itself through its own Service")
 def test_hairpin(node: NodeView, where: str, cluster: Cluster) -> None:
     address = cluster.service_address("peer-local", family_of(node.topology, where))
     responses = _retry(lambda: cluster.dial(pod_on("peer", node.name), address, 80))
@@ -118,13 +101,7 @@ def test_hairpin(node: NodeView, where: str, cluster: Cluster) -> None:
     )
 
 
-@check(
-    "PROXY-SOURCE",
-    "pod traffic through a ClusterIP keeps its source IP",
-    component="kube-proxy",
-    on=with_pods(per_family(cluster)),
-    uses=["probes"],
-)
+@service_check("PROXY-SOURCE", "pod traffic through a ClusterIP keeps its source IP")
 def test_source(node: NodeView, where: str, cluster: Cluster) -> None:
     family = family_of(node.topology, where)
     address, pod = cluster.service_address("peer-local", family), pod_on("probe", node.name)
@@ -154,13 +131,7 @@ def test_node_port(node: NodeView, where: str, cluster: Cluster) -> None:
         expect_ok(response, url, f"NodePort {port}, from {other.name},", peer=Part("", other.name))
 
 
-@check(
-    "PROXY-AFFINITY",
-    "session affinity sends a client to the same pod every time",
-    component="kube-proxy",
-    on=with_pods(per_family(cluster)),
-    uses=["probes"],
-)
+@service_check("PROXY-AFFINITY", "session affinity sends a client to the same pod every time")
 def test_affinity(node: NodeView, where: str, cluster: Cluster) -> None:
     family = family_of(node.topology, where)
     address, pod = cluster.service_address("probe-sticky", family), pod_on("probe", node.name)
@@ -207,12 +178,8 @@ def _wait_for_several_endpoints(cluster: Cluster, node: str, family: str) -> Non
     )
 
 
-@check(
-    "PROXY-BALANCE",
-    "a Service without session affinity balances connections across all pods",
-    component="kube-proxy",
-    on=with_pods(per_family(cluster)),
-    uses=["probes"],
+@service_check(
+    "PROXY-BALANCE", "a Service without session affinity balances connections across all pods"
 )
 def test_balance(node: NodeView, where: str, cluster: Cluster) -> None:
     address = cluster.service_address("probe", family_of(node.topology, where))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.fixtures import Cluster
-from labtool.verify.model import expect, once
+from labtool.verify.model import expect
 from labtool.verify.resources.objects import (
     LIMITS,
     manifest,
@@ -18,7 +18,6 @@ from labtool.verify.waits import wait
     "OBJECTS-RESOURCEQUOTA",
     "a ResourceQuota tracks usage",
     component="kube-controller-manager",
-    on=once,
     uses=["limits"],
 )
 def test_quota(cluster: Cluster) -> None:
@@ -42,7 +41,6 @@ def test_quota(cluster: Cluster) -> None:
     "OBJECTS-LIMITRANGE",
     "a LimitRange enforces per-pod limits",
     component="kube-apiserver",
-    on=once,
     uses=["limits"],
 )
 def test_limit_range(cluster: Cluster) -> None:

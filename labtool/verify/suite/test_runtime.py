@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 
 from labtool.clients.nodes.probe_job import command
 from labtool.diagnosis.root_cause.model import Kind, Part
@@ -21,12 +22,12 @@ _INFO_JOB = {"cri_info": command("crictl", "info")}
 _SANDBOX = re.compile(r"""^\s*sandbox(?:_image)?\s*=\s*["']([^"']+)""", re.MULTILINE)
 _POD_CGROUPS = "find /sys/fs/cgroup -maxdepth 3 -type d -name 'kubepods*' | head -3"
 
+runtime_check = partial(check, component=RUNTIME, on=cluster)
 
-@check(
+
+@runtime_check(
     "RUNTIME-CRI",
     "the CRI reports RuntimeReady and NetworkReady",
-    component=RUNTIME,
-    on=cluster,
     health=True,
     probe_jobs=_INFO_JOB,
 )
@@ -52,11 +53,9 @@ def test_cri(node: NodeView) -> None:
         )
 
 
-@check(
+@runtime_check(
     "RUNTIME-VERSION",
     "the runtime has the expected version",
-    component=RUNTIME,
-    on=cluster,
     probe_jobs={"cri_version": command("crictl", "version")},
 )
 def test_version(node: NodeView) -> None:
@@ -77,11 +76,9 @@ def test_version(node: NodeView) -> None:
     )
 
 
-@check(
+@runtime_check(
     "RUNTIME-CGROUP-DRIVER",
     "the runtime, the kubelet and the pod cgroups use the same cgroup driver",
-    component=RUNTIME,
-    on=cluster,
     probe_jobs=_INFO_JOB,
 )
 def test_cgroup_driver(node: NodeView) -> None:
@@ -105,11 +102,9 @@ def test_cgroup_driver(node: NodeView) -> None:
     )
 
 
-@check(
+@runtime_check(
     "RUNTIME-RUNC",
     "runc has the expected version and supports seccomp",
-    component=RUNTIME,
-    on=cluster,
     probe_jobs={"runc": command("runc", "--version")},
 )
 def test_runc(node: NodeView) -> None:
@@ -124,11 +119,9 @@ def test_runc(node: NodeView) -> None:
     expect("libseccomp" in text, "runc was built without seccomp", tried="runc --version", got=text)
 
 
-@check(
+@runtime_check(
     "RUNTIME-SANDBOX",
     "the runtime's sandbox image is present",
-    component=RUNTIME,
-    on=cluster,
     probe_jobs={"cri_images": command("crictl", "images", "-o", "json"), **_INFO_JOB},
 )
 def test_sandbox(node: NodeView) -> None:

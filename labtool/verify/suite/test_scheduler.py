@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 from labtool.clients.nodes.probe_job import RETRY_UNTIL_OK, web
@@ -20,6 +21,8 @@ from labtool.verify.waits import CheckTimeout, age_seconds, poll, wait
 LEASE_SECONDS = 15.0
 # A brief period without a leader is not a failure.
 TAKEOVER_SECONDS = 6.0
+
+scheduler_check = partial(check, component="kube-scheduler")
 
 
 def expect_leader(lab: Lab, api: CheckApi, section: str, component: str) -> None:
@@ -67,10 +70,9 @@ def _holder_hostname(lease: Json) -> str:
     return held_by.partition("_")[0] if "_" in held_by else held_by.rpartition("-")[0]
 
 
-@check(
+@scheduler_check(
     "SCHEDULER-HEALTHZ",
     "the scheduler's /healthz returns 200",
-    component="kube-scheduler",
     on=masters,
     health=True,
     probe_jobs=lambda node: {
@@ -82,10 +84,9 @@ def test_healthz(node: NodeView) -> None:
     expect_ok(node["scheduler_healthz"], f"{node.url(10259)}/healthz", server)
 
 
-@check(
+@scheduler_check(
     "SCHEDULER-METRICS",
     "/metrics is denied to anonymous clients",
-    component="kube-scheduler",
     on=masters,
     probe_jobs=lambda node: {"scheduler_metrics": web(f"{node.url(10259)}/metrics")},
 )
@@ -94,11 +95,7 @@ def test_metrics(node: NodeView) -> None:
     expect_status(node["scheduler_metrics"], {401, 403}, url, "an anonymous client", server)
 
 
-@check(
-    "SCHEDULER-LEADER",
-    "one scheduler holds and renews the leader Lease",
-    component="kube-scheduler",
-)
+@scheduler_check("SCHEDULER-LEADER", "one scheduler holds and renews the leader Lease")
 def test_leader(lab: Lab, api: CheckApi) -> None:
     expect_leader(lab, api, "scheduler", "kube-scheduler")
 
@@ -110,10 +107,9 @@ def _unschedulable_reason(pod: dict[str, Any] | None) -> str:
     return str(messages[0]) if messages else ""
 
 
-@check(
+@scheduler_check(
     "SCHEDULER-POD",
     "a new pod is scheduled",
-    component="kube-scheduler",
     # Without a pod network no node is Ready, so a pod without tolerations cannot be scheduled.
     on=with_pods(once),
     uses=["scheduled"],
@@ -144,11 +140,9 @@ def test_pod(cluster: Cluster) -> None:
     )
 
 
-@check(
+@scheduler_check(
     "SCHEDULER-AFFINITY",
     "a pod with required node affinity is scheduled on the matching node",
-    component="kube-scheduler",
-    on=once,
     uses=["scheduled"],
 )
 def test_affinity(cluster: Cluster) -> None:
@@ -166,11 +160,9 @@ def test_affinity(cluster: Cluster) -> None:
     )
 
 
-@check(
+@scheduler_check(
     "SCHEDULER-NOWHERE",
     "an unschedulable pod stays Pending and reports the reason",
-    component="kube-scheduler",
-    on=once,
     uses=["scheduled"],
 )
 def test_nowhere(cluster: Cluster) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from labtool.model import Json
 from labtool.model.plan.addons.storage import STORAGE
 from labtool.verify.check_registry import check
@@ -14,12 +16,15 @@ from labtool.verify.resources.objects import CORE, NONCE, pod_on
 from labtool.verify.resources.volumes import CLASSLESS, DEFAULT, KEPT, MOUNT_PATH, RETAIN, UNUSED
 from labtool.verify.waits import wait
 
-_COMPONENT = "local-path-provisioner"
 _CLAIMS = f"{CORE}/persistentvolumeclaims"
 _FILE = f"{MOUNT_PATH}/written"
 SECONDS = 25
 # The provisioner creates and deletes directories with a helper pod, which it polls every second.
 HELPER_POD_SECONDS = 30
+
+storage_check = partial(
+    check, component="local-path-provisioner", on=with_add_on(STORAGE, once), uses=["volumes"]
+)
 
 
 def _write(cluster: Cluster, pod: str) -> None:
@@ -43,13 +48,7 @@ def _read_on_node(node: NodeView, directory: str) -> str:
     return str(file.content_string).strip() if file.exists else ""
 
 
-@check(
-    "STORAGE-DEFAULT",
-    "a PVC without a class gets the default StorageClass",
-    component=_COMPONENT,
-    on=with_add_on(STORAGE, once),
-    uses=["volumes"],
-)
+@storage_check("STORAGE-DEFAULT", "a PVC without a class gets the default StorageClass")
 def test_default(cluster: Cluster) -> None:
     path = f"{_CLAIMS}/{CLASSLESS}"
     actual = cluster.api.get(path)["spec"].get("storageClassName")
@@ -62,13 +61,7 @@ def test_default(cluster: Cluster) -> None:
     )
 
 
-@check(
-    "STORAGE-WAITS",
-    "an unused PVC waits for its first consumer",
-    component=_COMPONENT,
-    on=with_add_on(STORAGE, once),
-    uses=["volumes"],
-)
+@storage_check("STORAGE-WAITS", "an unused PVC waits for its first consumer")
 def test_waits(cluster: Cluster) -> None:
     for kind, name in UNUSED.items():
         path = f"{CORE}/events?fieldSelector=involvedObject.name%3D{name}"
@@ -88,7 +81,7 @@ def test_waits(cluster: Cluster) -> None:
 @check(
     "STORAGE-NODE",
     "a pod gets a local volume, and its data is stored on the node",
-    component=_COMPONENT,
+    component="local-path-provisioner",
     on=with_add_on(STORAGE, cluster),
     uses=["volumes"],
 )
@@ -108,13 +101,7 @@ def test_node(node: NodeView, cluster: Cluster) -> None:
     )
 
 
-@check(
-    "STORAGE-KEPT",
-    "a StatefulSet pod keeps its data when it is recreated",
-    component=_COMPONENT,
-    on=with_add_on(STORAGE, once),
-    uses=["volumes"],
-)
+@storage_check("STORAGE-KEPT", "a StatefulSet pod keeps its data when it is recreated")
 def test_kept(cluster: Cluster) -> None:
     pod = f"{KEPT}-0"
     old = cluster.ready_pod(pod)
@@ -149,13 +136,7 @@ def _wait_for_deletion(cluster: Cluster, volume: str) -> None:
     )
 
 
-@check(
-    "STORAGE-DELETED",
-    "deleting a PVC removes its data from the node",
-    component=_COMPONENT,
-    on=with_add_on(STORAGE, once),
-    uses=["volumes"],
-)
+@storage_check("STORAGE-DELETED", "deleting a PVC removes its data from the node")
 def test_deleted(cluster: Cluster, lab: Lab) -> None:
     volume, node, directory = _write_and_release(cluster, "deleted")
     _wait_for_deletion(cluster, volume)
@@ -168,12 +149,8 @@ def test_deleted(cluster: Cluster, lab: Lab) -> None:
     )
 
 
-@check(
-    "STORAGE-RETAINED",
-    f"a volume of class {RETAIN} keeps its data after the PVC is deleted",
-    component=_COMPONENT,
-    on=with_add_on(STORAGE, once),
-    uses=["volumes"],
+@storage_check(
+    "STORAGE-RETAINED", f"a volume of class {RETAIN} keeps its data after the PVC is deleted"
 )
 def test_retained(cluster: Cluster, lab: Lab) -> None:
     volume, node, directory = _write_and_release(cluster, "retained")

@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from labtool.clients.nodes.probe_job import command
 from labtool.diagnosis.root_cause.upstream_errors import command_kind
 from labtool.model.plan.addons.tools import TOOLS
+from labtool.model.plan.topology import Topology
 from labtool.verify.check_registry import check
 from labtool.verify.model import cluster, expect, with_add_on
-
-if TYPE_CHECKING:
-    from labtool.model.plan.topology import Topology
-    from labtool.verify.node.node_view import NodeView
+from labtool.verify.node.node_view import NodeView
 
 
 def _with_managed_bashrc(topology: Topology) -> tuple[str, ...]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 import time
+from functools import partial
 
 from labtool.diagnosis.root_cause.model import Kind
 from labtool.verify.check_registry import check
@@ -20,14 +21,13 @@ from labtool.verify.suite.test_dns import expect_live_endpoints, nslookup_comman
 from labtool.verify.waits import wait, wait_for
 
 SECONDS = 25
-COMPONENT = "kube-controller-manager"
+
+controller_check = partial(check, component="kube-controller-manager", on=with_pods(once))
 
 
-@check(
+@controller_check(
     "OBJECTS-DEPLOYMENT",
     "a rolling update replaces a Deployment's pods without losing availability",
-    component=COMPONENT,
-    on=with_pods(once),
     uses=["deployment"],
 )
 def test_deployment(cluster: Cluster) -> None:
@@ -65,11 +65,9 @@ def test_deployment(cluster: Cluster) -> None:
     )
 
 
-@check(
+@controller_check(
     "OBJECTS-STATEFULSET",
     "a StatefulSet creates pods in order and recreates a deleted pod with the same name",
-    component=COMPONENT,
-    on=with_pods(once),
     uses=["stateful"],
 )
 def test_stateful_set(cluster: Cluster) -> None:
@@ -106,13 +104,7 @@ def test_stateful_dns(cluster: Cluster) -> None:
     )
 
 
-@check(
-    "OBJECTS-DAEMONSET",
-    "a DaemonSet has one pod on each node",
-    component=COMPONENT,
-    on=with_pods(once),
-    uses=["daemon"],
-)
+@controller_check("OBJECTS-DAEMONSET", "a DaemonSet has one pod on each node", uses=["daemon"])
 def test_daemon_set(cluster: Cluster) -> None:
     # A manually joined node may have an additional pod.
     expected = {n.name for n in cluster.topology.cluster_nodes}
@@ -126,12 +118,8 @@ def test_daemon_set(cluster: Cluster) -> None:
     )
 
 
-@check(
-    "OBJECTS-JOB",
-    "a Job runs to completion and its logs are available",
-    component=COMPONENT,
-    on=with_pods(once),
-    uses=["job"],
+@controller_check(
+    "OBJECTS-JOB", "a Job runs to completion and its logs are available", uses=["job"]
 )
 def test_job(cluster: Cluster) -> None:
     path = f"{BATCH}/jobs/job"
@@ -152,13 +140,7 @@ def test_job(cluster: Cluster) -> None:
     expect(text.strip() == "done", "the Job printed unexpected output", got=text)
 
 
-@check(
-    "OBJECTS-CRONJOB",
-    "a CronJob creates a Job when it is due",
-    component=COMPONENT,
-    on=with_pods(once),
-    uses=["cronjob"],
-)
+@controller_check("OBJECTS-CRONJOB", "a CronJob creates a Job when it is due", uses=["cronjob"])
 def test_cron_job(cluster: Cluster) -> None:
     # Backdate the last run, so that a Job is due now instead of at the next full minute.
     before = dt.datetime.now(dt.UTC) - dt.timedelta(minutes=2)
