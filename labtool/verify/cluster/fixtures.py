@@ -15,7 +15,7 @@ import urllib.parse
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
-from labtool.diagnosis.root_cause.model import Kind, Part
+from labtool.diagnosis.root_cause.model import NODE, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import (
     CNI_ERROR,
     NO_NETWORK,
@@ -191,6 +191,11 @@ class Cluster(ObjectManager):
             waiting = on_node and f"{name}-".startswith(prefixes) and not pod_state.is_ready(pod)
             if waiting and NOT_STARTED.search(self._event(name)):
                 raise self._not_ready(name)
+
+    def expect_running(self, node: str, what: str, got: object = "") -> None:
+        """Fail if a node that the check needs is stopped, and blame that node."""
+        if node in self.off:
+            raise CheckFailed(what, got=got, node=node, kind=Kind.ABSENT, subject=Part(NODE, node))
 
     def _startup_stalled(self) -> bool:
         """Return whether pod startup has stalled: some became ready, but none recently."""

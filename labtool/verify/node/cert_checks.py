@@ -1,30 +1,13 @@
-"""Certificate helpers for the checks of `labtool verify`: PEM parsing, and `pki.x509_info`."""
+"""Parses certificates and asserts on them, for the checks of `labtool verify`."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from cryptography import x509
 
-from labtool.model.pki.x509_info import (
-    common_name,
-    days_left,
-    is_ca,
-    missing_names,
-    names,
-    organisation,
-    signed_by,
-)
-from labtool.verify.model import CheckFailed
-
-__all__ = [
-    "common_name",
-    "days_left",
-    "is_ca",
-    "load",
-    "missing_names",
-    "names",
-    "organisation",
-    "signed_by",
-]
+from labtool.model.pki import x509_info
+from labtool.verify.model import CheckFailed, expect
 
 
 def load(pem: str) -> x509.Certificate:
@@ -37,3 +20,14 @@ def load(pem: str) -> x509.Certificate:
         return x509.load_pem_x509_certificate(pem.encode())
     except ValueError as error:
         raise CheckFailed("failed to parse a PEM certificate", got=pem[:200]) from error
+
+
+def expect_signed(leaf: x509.Certificate, ca: x509.Certificate, what: str, tried: str = "") -> None:
+    """Fail unless a CA has issued a certificate. The evidence is the actual issuer."""
+    expect(x509_info.signed_by(leaf, ca), what, tried=tried, got=leaf.issuer.rfc4514_string())
+
+
+def expect_names(leaf: x509.Certificate, names: Iterable[str], subject: str, tried: str) -> None:
+    """Fail unless a certificate, which `subject` describes, covers these names and addresses."""
+    missing, got = x509_info.missing_names(leaf, names), ", ".join(sorted(x509_info.names(leaf)))
+    expect(not missing, f"{subject} has no SAN for {', '.join(missing)}", tried=tried, got=got)

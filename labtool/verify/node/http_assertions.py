@@ -35,16 +35,18 @@ def is_rejected(response: Response) -> bool:
     return status is None or status >= FIRST_ERROR_STATUS
 
 
+def expect_response(
+    condition: object, what: str, *, tried: str, got: Response, peer: Part | None = None
+) -> None:
+    """Like `expect`, if the evidence is a response. It also determines the kind of failure."""
+    summary, kind = summarise_response(got), response_kind(got)
+    expect(condition, what, tried=tried, got=summary, kind=kind, peer=peer)
+
+
 def expect_ok(response: Response, url: str, server: str, peer: Part | None = None) -> None:
     """Fail unless the status is 200."""
-    expect(
-        is_ok(response),
-        f"{server} did not return 200 for {url}",
-        tried=f"GET {url}",
-        got=summarise_response(response),
-        kind=response_kind(response),
-        peer=peer,
-    )
+    what = f"{server} did not return 200 for {url}"
+    expect_response(is_ok(response), what, tried=f"GET {url}", got=response, peer=peer)
 
 
 def expect_reached(response: Response, url: str, server: str) -> None:

@@ -1,12 +1,14 @@
 """Defines the probe jobs that checks in several modules of the suite declare.
 
-`vxlan_link` reads the result of `vxlan_jobs`. Any other job is defined beside the check that reads
-it, in `@check(probe_jobs=...)`.
+`vxlan_link` and `expect_success` read their results. Any other job is defined beside the check that
+reads it, in `@check(probe_jobs=...)`.
 """
 
 from __future__ import annotations
 
 from labtool.clients.nodes.probe_job import ADMIN, KUBELET_CA, RETRY_UNTIL_OK, Jobs, command, web
+from labtool.diagnosis.root_cause.model import Part
+from labtool.diagnosis.root_cause.upstream_errors import command_kind
 from labtool.model import Json
 from labtool.verify.model import ProbeTarget, expect, is_master
 from labtool.verify.node.node_view import NodeView
@@ -29,6 +31,12 @@ AS_KUBELET = {"ca": KUBELET_CA, "cert": KUBELET_CERT}
 # These files contain private keys, which must stay on the node.
 CLIENT_CERT_JOB = {"client_cert": command("openssl", "x509", "-in", KUBELET_CERT)}
 KUBECONFIGS_JOB: Jobs = {"kubeconfigs": {"kind": "kubeconfigs", "paths": KUBECONFIG_FILES}}
+
+
+def expect_success(result: Json, what: str, tried: str, peer: Part | None = None) -> None:
+    """Fail unless a command job exited with code 0."""
+    kind = command_kind(result)
+    expect(result["code"] == 0, what, tried=tried, got=result["err"], kind=kind, peer=peer)
 
 
 def api_url(node: ProbeTarget) -> str:

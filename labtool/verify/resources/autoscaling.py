@@ -12,7 +12,7 @@ from labtool.verify.resources.objects import (
     NAMESPACE,
     Manifests,
     agnhost,
-    meta,
+    manifest,
     pause,
     pod_spec,
     workload,
@@ -39,15 +39,11 @@ def objects(topology: Topology) -> Manifests:
 def _autoscaler(name: str) -> Json:
     """Return an autoscaler for one or two pods at 50% CPU, which scales down without delay."""
     target = {"type": "Utilization", "averageUtilization": 50}
-    return {
-        "apiVersion": "autoscaling/v2",
-        "kind": "HorizontalPodAutoscaler",
-        "metadata": meta(name),
-        "spec": {
-            "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": name},
-            "minReplicas": 1,
-            "maxReplicas": 2,
-            "metrics": [{"type": "Resource", "resource": {"name": "cpu", "target": target}}],
-            "behavior": {"scaleDown": {"stabilizationWindowSeconds": 0}},
-        },
+    spec = {
+        "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": name},
+        "minReplicas": 1,
+        "maxReplicas": 2,
+        "metrics": [{"type": "Resource", "resource": {"name": "cpu", "target": target}}],
+        "behavior": {"scaleDown": {"stabilizationWindowSeconds": 0}},
     }
+    return manifest("HorizontalPodAutoscaler", name, "autoscaling/v2", spec=spec)

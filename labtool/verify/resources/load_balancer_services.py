@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
-from labtool.verify.resources.objects import Manifests, service
+from labtool.verify.resources.objects import Manifests, app_service
 
 # The names of the two Services.
 ANY_ADDRESS, FIXED_ADDRESS = "outside", "outside-asking"
@@ -31,16 +31,11 @@ def last_addresses(ranges: Iterable[str]) -> tuple[str, ...]:
 
 def objects(topology: Topology) -> Manifests:
     """Return the Service that takes any address. Both select the per-node test server pods."""
-    return [_service(topology, ANY_ADDRESS)]
+    return [app_service(topology, ANY_ADDRESS, "probe", type="LoadBalancer")]
 
 
 def requesting_service(topology: Topology, addresses: Iterable[str]) -> tuple[str, Json]:
     """Return the Service that requests these addresses."""
-    path, body = _service(topology, FIXED_ADDRESS)
+    path, body = app_service(topology, FIXED_ADDRESS, "probe", type="LoadBalancer")
     body["metadata"]["annotations"] = {_REQUESTED_IPS: ",".join(addresses)}
     return path, body
-
-
-def _service(topology: Topology, name: str) -> tuple[str, Json]:
-    fields = {"ipFamilyPolicy": "RequireDualStack"} if len(topology.families) > 1 else {}
-    return service(name, {"app": "probe"}, type="LoadBalancer", **fields)

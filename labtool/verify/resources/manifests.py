@@ -14,7 +14,6 @@ and `peer` pods run netexec on every node as clients and targets of the network 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
@@ -42,6 +41,7 @@ from labtool.verify.resources.objects import (
     SECRET_TEXT,
     Manifests,
     agnhost,
+    app_service,
     manifest,
     meta,
     only_on,
@@ -95,27 +95,20 @@ def probes(topology: Topology) -> Manifests:
     several = {"app": "probe"} if len(topology.cluster_nodes) > 1 else {"set": "probes"}
     return [
         *pods,
-        _service(topology, "probe", "probe"),
-        _service(topology, "pods", "probe", clusterIP="None"),
-        _service(topology, "probe-sticky", several, sessionAffinity="ClientIP"),
-        _service(topology, "probe-control", several),
-        _service(topology, "peer-local", "peer", internalTrafficPolicy="Local"),
+        app_service(topology, "probe", "probe"),
+        app_service(topology, "pods", "probe", clusterIP="None"),
+        app_service(topology, "probe-sticky", several, sessionAffinity="ClientIP"),
+        app_service(topology, "probe-control", several),
+        app_service(topology, "peer-local", "peer", internalTrafficPolicy="Local"),
     ]
 
 
 def node_ports(topology: Topology) -> Manifests:
     """Return the NodePort Services. They are a separate set because some clusters forbid them."""
     return [
-        _service(topology, "probe-nodes", "probe", type="NodePort"),
-        _service(topology, "peer-nodes", "peer", type="NodePort", externalTrafficPolicy="Local"),
+        app_service(topology, "probe-nodes", "probe", type="NodePort"),
+        app_service(topology, "peer-nodes", "peer", type="NodePort", externalTrafficPolicy="Local"),
     ]
-
-
-def _service(topology: Topology, name: str, pods: str | Json, **spec: Any) -> tuple[str, Json]:
-    """Return a Service for an app or a selector, with a cluster IP in each address family."""
-    if len(topology.families) > 1:
-        spec["ipFamilyPolicy"] = "RequireDualStack"
-    return service(name, {"app": pods} if isinstance(pods, str) else pods, **spec)
 
 
 def families(topology: Topology) -> Manifests:

@@ -159,17 +159,20 @@ def service(name: str, selector: Json, **fields: Any) -> tuple[str, Json]:
     return f"{CORE}/services", manifest("Service", name, spec=spec)
 
 
+def app_service(topology: Topology, name: str, pods: str | Json, **spec: Any) -> tuple[str, Json]:
+    """Return a Service for an app or a selector, with a cluster IP in each address family."""
+    if len(topology.families) > 1:
+        spec["ipFamilyPolicy"] = "RequireDualStack"
+    return service(name, {"app": pods} if isinstance(pods, str) else pods, **spec)
+
+
 def workload(kind: str, name: str, replicas: int | None, spec: Json, **fields: Any) -> Json:
     """Return a Deployment, StatefulSet or DaemonSet."""
     labels = {"app": name}
-    return {
-        "apiVersion": "apps/v1",
-        "kind": kind,
-        "metadata": meta(name),
-        "spec": {
-            **({"replicas": replicas} if replicas is not None else {}),
-            "selector": {"matchLabels": labels},
-            "template": {"metadata": {"labels": labels}, "spec": spec},
-            **fields,
-        },
+    workload_spec = {
+        **({"replicas": replicas} if replicas is not None else {}),
+        "selector": {"matchLabels": labels},
+        "template": {"metadata": {"labels": labels}, "spec": spec},
+        **fields,
     }
+    return manifest(kind, name, "apps/v1", spec=workload_spec)

@@ -21,7 +21,6 @@ from labtool.verify.resources.objects import (
     Manifests,
     agnhost,
     manifest,
-    meta,
     pod,
     pod_spec,
 )
@@ -69,25 +68,19 @@ def _configuration(kind: str, path: str, ca: bytes) -> Json:
         "resources": ["configmaps"], "scope": "Namespaced",
     }  # fmt: skip
     target = {"namespace": NAMESPACE, "name": "webhook", "path": path, "port": 443}
-    return {
-        "apiVersion": "admissionregistration.k8s.io/v1",
-        "kind": kind,
-        "metadata": meta(NAMESPACE),
-        "webhooks": [
-            {
-                "name": "verify.labtool.example",
-                "clientConfig": {"service": target, "caBundle": base64.b64encode(ca).decode()},
-                "rules": [rule],
-                # Match only labelled ConfigMaps in the test namespace.
-                "objectSelector": {"matchLabels": {"labtool/webhook": "yes"}},
-                "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": NAMESPACE}},
-                "failurePolicy": "Fail",
-                "sideEffects": "None",
-                "timeoutSeconds": 3,
-                "admissionReviewVersions": ["v1"],
-            }
-        ],
+    webhook = {
+        "name": "verify.labtool.example",
+        "clientConfig": {"service": target, "caBundle": base64.b64encode(ca).decode()},
+        "rules": [rule],
+        # Match only labelled ConfigMaps in the test namespace.
+        "objectSelector": {"matchLabels": {"labtool/webhook": "yes"}},
+        "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": NAMESPACE}},
+        "failurePolicy": "Fail",
+        "sideEffects": "None",
+        "timeoutSeconds": 3,
+        "admissionReviewVersions": ["v1"],
     }
+    return manifest(kind, NAMESPACE, "admissionregistration.k8s.io/v1", webhooks=[webhook])
 
 
 def self_signed(name: str) -> tuple[bytes, bytes]:

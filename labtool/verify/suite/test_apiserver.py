@@ -35,6 +35,7 @@ from labtool.verify.node import cert_checks
 from labtool.verify.node.http_assertions import (
     expect_ok,
     expect_reached,
+    expect_response,
     expect_status,
     failed_health_checks,
     is_ok,
@@ -243,27 +244,17 @@ def _etcd_urls(node: NodeView, settings: Callable[[Node], Topology]) -> set[str]
 def test_cert(node: NodeView) -> None:
     response = node["readyz"]
     tried = f"a TLS handshake with {node.url_host}:6443, trusting {KUBELET_CA}"
-    expect(
+    subject = f"the certificate of kube-apiserver on {node.name}"
+    expect_response(
         response.get("certificate"),
-        f"the certificate of kube-apiserver on {node.name} failed verification",
+        f"{subject} failed verification",
         tried=tried,
-        got=summarise_response(response),
-        kind=response_kind(response),
+        got=response,
     )
     certificate = cert_checks.load(response["certificate"])
-    expect(
-        cert_checks.signed_by(certificate, cert_checks.load(node.text(KUBELET_CA))),
-        f"the certificate of kube-apiserver on {node.name} is not signed by the cluster CA",
-        tried=tried,
-        got=certificate.issuer.rfc4514_string(),
-    )
-    missing = cert_checks.missing_names(certificate, _required_names(node))
-    expect(
-        not missing,
-        f"the certificate of kube-apiserver on {node.name} has no SAN for {', '.join(missing)}",
-        tried=tried,
-        got=", ".join(sorted(cert_checks.names(certificate))),
-    )
+    ca = cert_checks.load(node.text(KUBELET_CA))
+    cert_checks.expect_signed(certificate, ca, f"{subject} is not signed by the cluster CA", tried)
+    cert_checks.expect_names(certificate, _required_names(node), subject, tried)
 
 
 def _required_names(node: NodeView) -> list[str]:
@@ -290,12 +281,11 @@ def test_tls(node: NodeView) -> None:
         del addresses["api_loopback"]
     for key, address in addresses.items():
         version = node[key].get("tls")
-        expect(
+        expect_response(
             version in {"TLSv1.2", "TLSv1.3"},
             f"kube-apiserver on {node.name} uses {version or 'no TLS'} on {address}",
             tried=f"a TLS handshake with {address}:6443",
-            got=summarise_response(node[key]),
-            kind=response_kind(node[key]),
+            got=node[key],
         )
 
 
@@ -416,12 +406,11 @@ def test_node_restriction(node: NodeView) -> None:
             "a reserved label on itself" if key == "restricted_own" else "a label on another node"
         )
         tried = f"PATCH nodes as system:node:{node.name} (dry run)"
-        expect(
+        expect_response(
             "status" in response,
             f"the API did not respond to the kubelet on {node.name}",
             tried=tried,
-            got=summarise_response(response),
-            kind=response_kind(response),
+            got=response,
             peer=Part(KUBELET, node.name),
         )
         if key == "restricted_other":

@@ -7,12 +7,11 @@ import uuid
 
 from labtool.clients.nodes.probe_job import Jobs, command, web
 from labtool.diagnosis.root_cause.model import API, Kind
-from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import ProbeTarget, expect, masters
 from labtool.verify.node.audit_policy import records_test_request
-from labtool.verify.node.http_assertions import summarise_response
+from labtool.verify.node.http_assertions import expect_response
 from labtool.verify.node.inspection import (
     expect_private,
     flags,
@@ -54,12 +53,11 @@ def _own_call_job(node: ProbeTarget) -> Jobs:
 def test_audit_log(node: NodeView) -> None:
     call, search = node["own_call"]["answers"]
     tried = f"DELETE configmaps/{_MARK}-{node.name} at {api_url(node)}, then search the audit log"
-    expect(
+    expect_response(
         call.get("status") == 404,  # noqa: PLR2004
         f"kube-apiserver on {node.name} did not respond to the test request",
         tried=tried,
-        got=summarise_response(call),
-        kind=response_kind(call),
+        got=call,
     )
     if search["code"] != 0 and not _policy_records_test_request(node):
         return

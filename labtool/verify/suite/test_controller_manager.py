@@ -12,6 +12,7 @@ from cryptography.x509.oid import NameOID
 
 from labtool.clients.nodes.probe_job import RETRY_UNTIL_OK, web
 from labtool.model import Json
+from labtool.model.pki import x509_info
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.fixtures import Cluster
@@ -118,8 +119,7 @@ def test_csr(cluster: Cluster, lab: Lab) -> None:
         lab.nodes[cluster.topology.masters[0].name].text("/etc/kubernetes/pki/ca.crt")
     )
     expect(
-        cert_checks.signed_by(certificate, ca)
-        and cert_checks.common_name(certificate) == NAMESPACE,
+        x509_info.signed_by(certificate, ca) and x509_info.common_name(certificate) == NAMESPACE,
         "the issued certificate is not signed by the cluster CA",
         tried="a CSR for signer kubernetes.io/kube-apiserver-client",
         got=certificate.issuer.rfc4514_string(),
@@ -133,17 +133,13 @@ def _csr(name: str) -> Json:
         x509.CertificateSigningRequestBuilder().subject_name(subject).sign(key, hashes.SHA256())
     )
     pem = request.public_bytes(serialization.Encoding.PEM)
-    return {
-        "apiVersion": "certificates.k8s.io/v1",
-        "kind": "CertificateSigningRequest",
-        "metadata": meta(name),
-        "spec": {
-            "request": base64.b64encode(pem).decode(),
-            "signerName": "kubernetes.io/kube-apiserver-client",
-            "expirationSeconds": 600,
-            "usages": ["client auth", "digital signature"],
-        },
+    spec = {
+        "request": base64.b64encode(pem).decode(),
+        "signerName": "kubernetes.io/kube-apiserver-client",
+        "expirationSeconds": 600,
+        "usages": ["client auth", "digital signature"],
     }
+    return manifest("CertificateSigningRequest", name, "certificates.k8s.io/v1", spec=spec)
 
 
 @kcm_check(

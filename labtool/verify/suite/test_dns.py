@@ -10,7 +10,7 @@ import shlex
 import time
 from functools import partial
 
-from labtool.diagnosis.root_cause.model import NODE, Kind, Part
+from labtool.diagnosis.root_cause.model import Kind
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.model import Json
 from labtool.model.spec import networks
@@ -49,14 +49,7 @@ def expect_live_endpoints(cluster: Cluster) -> None:
     for pod in filter(is_ready, _replicas(cluster.api) if cluster.off else ()):
         node = pod["spec"]["nodeName"]
         message = f"the DNS Service still routes to a pod on {node}, which is off"
-        expect(
-            node not in cluster.off,
-            message,
-            got=pod["metadata"]["name"],
-            node=node,
-            kind=Kind.ABSENT,
-            subject=Part(NODE, node),
-        )
+        cluster.expect_running(node, message, got=pod["metadata"]["name"])
 
 
 def _lookup(cluster: Cluster, pod: str, name: str, family: str, server: str = "") -> str:
@@ -192,14 +185,7 @@ def test_replica(cluster: Cluster) -> None:
     for pod in pods:
         node, address = pod["spec"].get("nodeName", ""), pod["status"].get("podIP", "")
         message = f"pod {pod['metadata']['name']} is on {node}, which is off"
-        expect(
-            node not in cluster.off,
-            message,
-            got=pod["status"].get("phase"),
-            node=node,
-            kind=Kind.ABSENT,
-            subject=Part(NODE, node),
-        )
+        cluster.expect_running(node, message, got=pod["status"].get("phase"))
         expect(
             address,
             f"pod {pod['metadata']['name']} has no IP address",

@@ -8,7 +8,6 @@ from collections import Counter
 
 from labtool.clients.nodes.probe_job import etcdctl
 from labtool.diagnosis.root_cause.model import API, ETCD, Kind, Part
-from labtool.diagnosis.root_cause.upstream_errors import command_kind
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.model import etcd_members, expect
@@ -18,6 +17,7 @@ from labtool.verify.node.inspection import (
     in_container,
     locate,
 )
+from labtool.verify.node.node_jobs import expect_success
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.resources.objects import NAMESPACE, SECRET_TEXT
 
@@ -37,14 +37,7 @@ def test_at_rest(node: NodeView, cluster: Cluster, lab: Lab) -> None:
     job = etcdctl(node.running, node.node, "etcdctl", "get", key, "-w", "json", seconds=4)
     result = cluster.probe_from(node.node, "secret", job)
     tried = f"etcdctl get {key} on {node.name}"
-    expect(
-        result["code"] == 0,
-        "no response from etcd",
-        tried=tried,
-        got=result["err"],
-        kind=command_kind(result),
-        peer=Part(ETCD, node.name),
-    )
+    expect_success(result, "no response from etcd", tried, peer=Part(ETCD, node.name))
     entries = json.loads(result["out"]).get("kvs") or []
     expect(
         entries,

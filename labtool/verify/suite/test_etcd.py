@@ -1,7 +1,4 @@
-"""Checks the etcd cluster: health, membership, leader, alarms and data consistency.
-
-`cluster.off` lists the stopped nodes.
-"""
+"""Checks the etcd cluster: health, membership, leader, alarms and data consistency."""
 
 from __future__ import annotations
 
@@ -18,8 +15,6 @@ from labtool.clients.nodes.probe_job import (
     etcdctl,
     web,
 )
-from labtool.diagnosis.root_cause.model import NODE, Kind, Part
-from labtool.diagnosis.root_cause.upstream_errors import command_kind, response_kind
 from labtool.model.plan.components import ETCD_READY
 from labtool.model.plan.node import Node
 from labtool.model.plan.skew import is_patch
@@ -28,7 +23,8 @@ from labtool.model.plan.urls import node_url
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.model import ProbeTarget, etcd_members, expect
-from labtool.verify.node.http_assertions import is_ok, summarise_response
+from labtool.verify.node.http_assertions import expect_response, is_ok
+from labtool.verify.node.node_jobs import expect_success
 from labtool.verify.node.node_view import Lab, NodeView
 
 etcd_check = partial(check, component="etcd")
@@ -74,12 +70,11 @@ def status(node: NodeView) -> responses.Status:
 )
 def test_health(node: NodeView) -> None:
     response = node["etcd_health"]
-    expect(
+    expect_response(
         is_ok(response),
         f"the etcd member on {node.name} is not healthy",
         tried=f"GET {node.url(2379)}{ETCD_READY}",
-        got=summarise_response(response),
-        kind=response_kind(response),
+        got=response,
     )
 
 
@@ -193,13 +188,7 @@ def test_alarm(lab: Lab) -> None:
     # Alarms are cluster-wide, so any member that responds lists all of them.
     results = [node["etcd_alarms"] for node in lab.etcd_members]
     result = next((a for a in results if a["code"] == 0), results[0])
-    expect(
-        result["code"] == 0,
-        "failed to list alarms on any etcd member",
-        tried="etcdctl alarm list",
-        got=result["err"],
-        kind=command_kind(result),
-    )
+    expect_success(result, "failed to list alarms on any etcd member", "etcdctl alarm list")
     alarms = json.loads(result["out"]).get("alarms")
     expect(
         not alarms,
@@ -214,14 +203,8 @@ def test_alarm(lab: Lab) -> None:
     "ETCD-HASH", "all etcd members have the same HashKV at the same revision", uses=["secret"]
 )
 def test_hash(cluster: Cluster, lab: Lab) -> None:
-    for name in (member.name for member in lab.topology.etcd_members):
-        expect(
-            name not in cluster.off,
-            f"the etcd member on {name} is off",
-            node=name,
-            kind=Kind.ABSENT,
-            subject=Part(NODE, name),
-        )
+    for member in lab.topology.etcd_members:
+        cluster.expect_running(member.name, f"the etcd member on {member.name} is off")
     # Compare all members at one revision, so that concurrent writes have no effect.
     print_revision = "etcdctl endpoint status -w fields | sed -n 's/^\"Revision\" : //p'"
     line = f'etcdctl endpoint hashkv --cluster --rev "$({print_revision})" -w json'
@@ -229,13 +212,7 @@ def test_hash(cluster: Cluster, lab: Lab) -> None:
     job = etcdctl(first.running, first.node, "sh", "-c", line, seconds=4)
     result = cluster.probe_from(first.node, "hash", job)
     tried = "etcdctl endpoint hashkv --cluster --rev REVISION"
-    expect(
-        result["code"] == 0,
-        "failed to query all etcd members",
-        tried=tried,
-        got=result["err"],
-        kind=command_kind(result),
-    )
+    expect_success(result, "failed to query all etcd members", tried)
     hashes = parse_hashes(result["out"])
     count = len(cluster.topology.etcd_members)
     expect(

@@ -14,7 +14,6 @@ from labtool.clients.nodes.probe_job import (
     Jobs,
     web,
 )
-from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.model.plan import urls
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
@@ -25,7 +24,7 @@ from labtool.verify.node import cert_checks
 from labtool.verify.node.http_assertions import (
     expect_ok,
     expect_rejected,
-    summarise_response,
+    expect_response,
 )
 from labtool.verify.node.inspection import (
     expect_private,
@@ -141,28 +140,18 @@ def _expect_certificate(node: NodeView, key: str, default: int, names: tuple[str
     response = node[key]
     port = urls.port_number(node.running, node.node, default)
     tried = f"a TLS handshake with {node.url_host}:{port}"
-    expect(
+    expect_response(
         response.get("certificate"),
         f"etcd on {node.name} presented no certificate on port {port}",
         tried=tried,
-        got=summarise_response(response),
-        kind=response_kind(response),
+        got=response,
     )
     certificate = cert_checks.load(response["certificate"])
     ca = cert_checks.load(node.text(f"{ETCD_PKI}/ca.crt"))
-    expect(
-        cert_checks.signed_by(certificate, ca),
-        f"the certificate on port {port} of {node.name} is not signed by {ETCD_PKI}/ca.crt",
-        tried=tried,
-        got=certificate.issuer.rfc4514_string(),
-    )
-    missing = cert_checks.missing_names(certificate, names)
-    expect(
-        not missing,
-        f"the certificate on port {port} of {node.name} has no SAN for {', '.join(missing)}",
-        tried=tried,
-        got=", ".join(sorted(cert_checks.names(certificate))),
-    )
+    subject = f"the certificate on port {port} of {node.name}"
+    what = f"{subject} is not signed by {ETCD_PKI}/ca.crt"
+    cert_checks.expect_signed(certificate, ca, what, tried)
+    cert_checks.expect_names(certificate, names, subject, tried)
 
 
 @member_check(

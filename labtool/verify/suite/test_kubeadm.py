@@ -22,7 +22,7 @@ from labtool.clients.nodes.probe_job import (
     web,
 )
 from labtool.diagnosis.root_cause.model import CERTIFICATES, KUBEADM, Kind
-from labtool.diagnosis.root_cause.upstream_errors import response_kind
+from labtool.model.pki import x509_info
 from labtool.model.plan.node import API_PORT
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.networks import host_port
@@ -32,14 +32,14 @@ from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.configuration import allows_anonymous
 from labtool.verify.model import expect, masters
 from labtool.verify.node import cert_checks
-from labtool.verify.node.http_assertions import is_ok, summarise_response
+from labtool.verify.node.http_assertions import expect_response, is_ok
 from labtool.verify.node.inspection import (
     KUBELET_CONFIG,
     read_yaml,
 )
 from labtool.verify.node.node_jobs import KUBECONFIGS_JOB
 from labtool.verify.node.node_view import Lab, NodeView, run_probe
-from labtool.verify.resources.objects import meta
+from labtool.verify.resources.objects import manifest
 from labtool.verify.waits import wait
 
 SYSTEM = "/api/v1/namespaces/kube-system"
@@ -105,7 +105,7 @@ def _expect_unexpired(node: NodeView, names: tuple[str, ...]) -> None:
             path = f"{PKI}/{re.sub('^etcd-', 'etcd/', name)}.crt"
             pem = node.text(path)
         expect(
-            pem and cert_checks.days_left(cert_checks.load(pem)) > 0,
+            pem and x509_info.days_left(cert_checks.load(pem)) > 0,
             f"the certificate in {path} on {node.name} is missing or has expired",
             tried=f"read {path}",
         )
@@ -206,12 +206,11 @@ def test_cluster_info(lab: Lab, cluster: Cluster) -> None:
     response = cluster.probe_from(
         first, "info", web(f"https://{first.url_host}:6443{CLUSTER_INFO}")
     )
-    expect(
+    expect_response(
         is_ok(response) or not allows_anonymous(lab.nodes[first.name].running, CLUSTER_INFO),
         "anonymous clients cannot read cluster-info, so `kubeadm join` would fail",
         tried=f"GET {CLUSTER_INFO} without a certificate",
-        got=summarise_response(response),
-        kind=response_kind(response),
+        got=response,
     )
     data = cluster.api.get(CLUSTER_INFO)["data"]
     entry = yaml.safe_load(data["kubeconfig"])["clusters"][0]["cluster"]
@@ -257,20 +256,15 @@ def test_token(cluster: Cluster) -> None:
     token_id, secret = secrets.token_hex(3), secrets.token_hex(8)
     name = f"bootstrap-token-{token_id}"
     expires = dt.datetime.now(dt.UTC) + dt.timedelta(minutes=10)
-    body = {
-        "apiVersion": "v1",
-        "kind": "Secret",
-        "type": "bootstrap.kubernetes.io/token",
-        "metadata": meta(name),
-        "stringData": {
-            "token-id": token_id,
-            "token-secret": secret,
-            "expiration": expires.isoformat(timespec="seconds").replace("+00:00", "Z"),
-            "usage-bootstrap-signing": "true",
-            "usage-bootstrap-authentication": "true",
-            "auth-extra-groups": BOOTSTRAP_GROUP,
-        },
+    token = {
+        "token-id": token_id,
+        "token-secret": secret,
+        "expiration": expires.isoformat(timespec="seconds").replace("+00:00", "Z"),
+        "usage-bootstrap-signing": "true",
+        "usage-bootstrap-authentication": "true",
+        "auth-extra-groups": BOOTSTRAP_GROUP,
     }
+    body = manifest("Secret", name, type="bootstrap.kubernetes.io/token", stringData=token)
     api.create(f"{SYSTEM}/secrets", body)
     try:
 

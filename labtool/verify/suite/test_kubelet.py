@@ -10,8 +10,9 @@ from testinfra.host import Host
 
 from labtool.clients.nodes.probe_job import KUBELET_CA, RETRY_UNTIL_OK, command, web
 from labtool.diagnosis.root_cause.model import Kind, Part
-from labtool.diagnosis.root_cause.upstream_errors import NO_NETWORK, response_kind
+from labtool.diagnosis.root_cause.upstream_errors import NO_NETWORK
 from labtool.model import Json
+from labtool.model.pki import x509_info
 from labtool.model.plan.components import KUBELET_PORT, RunsAs
 from labtool.model.plan.skew import is_patch
 from labtool.verify import configuration
@@ -20,7 +21,12 @@ from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import POD_NETWORK, cluster, expect, has_pod_network, is_master, masters
 from labtool.verify.node import cert_checks
-from labtool.verify.node.http_assertions import expect_ok, expect_status, is_ok, summarise_response
+from labtool.verify.node.http_assertions import (
+    expect_ok,
+    expect_response,
+    expect_status,
+    is_ok,
+)
 from labtool.verify.node.inspection import (
     expect_service,
     flags,
@@ -102,12 +108,11 @@ def test_anonymous(node: NodeView) -> None:
 def test_serving_cert(node: NodeView) -> None:
     for key, name in (("kubelet_by_address", node.address), ("kubelet_by_name", node.name)):
         response = node[key]
-        expect(
+        expect_response(
             response.get("tls") and response.get("certificate"),
             f"the kubelet's certificate on {node.name} is not valid for {name}",
             tried=f"a TLS handshake with {node.url(KUBELET_PORT)} as {name}, trusting {KUBELET_CA}",
-            got=summarise_response(response),
-            kind=response_kind(response),
+            got=response,
         )
 
 
@@ -130,18 +135,17 @@ def test_rotation(node: NodeView) -> None:
     )
     certificate = cert_checks.load(node.output("client_cert"))
     expect(
-        cert_checks.common_name(certificate) == f"system:node:{node.name}"
-        and cert_checks.organisation(certificate) == "system:nodes",
+        x509_info.common_name(certificate) == f"system:node:{node.name}"
+        and x509_info.organisation(certificate) == "system:nodes",
         f"the kubelet's client certificate is not for system:node:{node.name}",
         tried=f"openssl x509 -subject -in {KUBELET_CERT}",
         got=certificate.subject.rfc4514_string(),
     )
-    expect(
+    expect_response(
         is_ok(node["own_node"]),
         f"{node.name} cannot read its Node object with the kubelet client certificate",
         tried=f"GET /api/v1/nodes/{node.name} with {KUBELET_CERT}",
-        got=summarise_response(node["own_node"]),
-        kind=response_kind(node["own_node"]),
+        got=node["own_node"],
     )
 
 

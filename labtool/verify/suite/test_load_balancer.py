@@ -15,7 +15,7 @@ from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.configuration import allows_anonymous
 from labtool.verify.model import ProbeTarget, balancers, expect
-from labtool.verify.node.http_assertions import is_ok, summarise_response
+from labtool.verify.node.http_assertions import expect_response, is_ok, summarise_response
 from labtool.verify.node.inspection import (
     expect_service,
 )
@@ -181,12 +181,11 @@ def test_spread(node: NodeView) -> None:
 def _statistics(node: NodeView, index: int) -> str:
     """Return HAProxy's CSV statistics from before (0) or after (-1) the test connections."""
     response = node["spread"]["answers"][index]
-    expect(
+    expect_response(
         is_ok(response),
         "haproxy's stats page did not respond on loopback",
         tried=f"GET http://{node.loopback}:{STATS_PORT}/stats;csv",
-        got=summarise_response(response),
-        kind=response_kind(response),
+        got=response,
     )
     return str(response["body"])
 

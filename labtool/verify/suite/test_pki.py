@@ -14,6 +14,7 @@ from testinfra.modules.file import File
 
 from labtool.clients.nodes.probe_job import PKI
 from labtool.diagnosis.root_cause.model import CERTIFICATES, Kind
+from labtool.model.pki import x509_info
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
@@ -118,15 +119,12 @@ def test_chain(node: NodeView) -> None:
         path = f"{PKI}/{leaf}.crt"
         certificate = cert_checks.load(node.text(path))
         issuer = cert_checks.load(node.text(f"{PKI}/{ca}.crt"))
-        expect(
-            cert_checks.signed_by(certificate, issuer),
-            f"{path} is not signed by {PKI}/{ca}.crt",
-            tried=f"openssl verify -CAfile {PKI}/{ca}.crt {path}",
-            got=certificate.issuer.rfc4514_string(),
-        )
+        what = f"{path} is not signed by {PKI}/{ca}.crt"
+        tried = f"openssl verify -CAfile {PKI}/{ca}.crt {path}"
+        cert_checks.expect_signed(certificate, issuer, what, tried)
         if leaf != "front-proxy-client":
             continue
-        name = cert_checks.common_name(certificate)
+        name = x509_info.common_name(certificate)
         allowed = configuration.flag(node.running, "apiserver", "requestheader-allowed-names")
         expect(
             not allowed or name in allowed.split(","),
@@ -184,7 +182,7 @@ def test_expiry(node: NodeView) -> None:
             pems[path] = base64.b64decode(config["client-certificate-data"]).decode()
     for path, pem in pems.items():
         certificate = cert_checks.load(pem)
-        days = cert_checks.days_left(certificate)
+        days = x509_info.days_left(certificate)
         lifetime = certificate.not_valid_after_utc - certificate.not_valid_before_utc
         # The kubelet renews its own certificate, at 90% of any lifetime at the latest.
         minimum = 0 if path == KUBELET_CLIENT else MIN_VALID_DAYS
@@ -218,12 +216,9 @@ def test_kubeconfigs(node: NodeView) -> None:
             )
         pem = base64.b64decode(config["client-certificate-data"]).decode()
         certificate = cert_checks.load(pem)
-        expect(
-            cert_checks.signed_by(certificate, ca),
-            f"the certificate in {path} is not signed by the cluster CA",
-            got=certificate.issuer.rfc4514_string(),
-        )
-        actual = (cert_checks.common_name(certificate), cert_checks.organisation(certificate))
+        what = f"the certificate in {path} is not signed by the cluster CA"
+        cert_checks.expect_signed(certificate, ca, what)
+        actual = (x509_info.common_name(certificate), x509_info.organisation(certificate))
         expect(
             actual == (user, group),
             f"{path} is for user {actual[0]!r} in group {actual[1]!r}",
