@@ -68,9 +68,7 @@ def links(facts: ObjectFacts, claim: Json, consumer: Json | None = None) -> Link
     elif error := facts.inactive("kube-controller-manager"):
         yield check.broken(error, cluster=True)
     elif static:
-        yield check.link(
-            LinkStatus.WAITING, "a volume matches, but is not bound yet", facts.event(claim)
-        )
+        yield check.waiting("a volume matches, but is not bound yet", facts.event(claim))
     else:
         yield _provisioning(facts, claim, provisioner, users)
 
@@ -81,7 +79,7 @@ def _first_consumer(
     check, event = LinkBuilder("consumer", claim), facts.event(claim, "WaitForFirstConsumer")
     if not users:
         summary = "no pod uses the claim yet; with WaitForFirstConsumer, it is Pending until then"
-        return check.link(LinkStatus.WARNING, summary, event)
+        return check.warning(summary, event)
     pod = users[0]
     if pod["spec"].get("nodeName"):
         summary = f"{ref(pod)} sets nodeName, which bypasses the scheduler that binds the claim"
@@ -107,9 +105,7 @@ def _provisioning(facts: ObjectFacts, claim: Json, provisioner: str, users: list
     started = facts.event(claim, "Provisioning")
     age = min(facts.age(obj["metadata"]["creationTimestamp"]) for obj in (claim, *users))
     if started or age < _PATIENCE_SECONDS:
-        return check.link(
-            LinkStatus.WAITING, f"{provisioner} has not created the volume yet", started
-        )
+        return check.waiting(f"{provisioner} has not created the volume yet", started)
     return check.broken(
         f"the provisioner {provisioner} has not responded: it is not installed or not running",
         facts.event(claim, "ExternalProvisioning"),

@@ -203,7 +203,7 @@ class _Container:
             return self._exit(last, previous=True)
         if waiting:
             event = self._event("Pulling") or self._facts.event(self._pod)
-            return check.link(LinkStatus.WAITING, f"{title} has not started yet", event)
+            return check.waiting(f"{title} has not started yet", event)
         return self._running(last)
 
     def _running(self, last: Json) -> Link:
@@ -211,14 +211,12 @@ class _Container:
             lines = (f"log: {line}" for line in self._log(previous=False))
             commands = self._show_log(previous=False)
             summary = f"{self._title} is still running, and the other containers wait for it"
-            return self._check.link(LinkStatus.WAITING, summary, *lines, commands=commands)
+            return self._check.waiting(summary, *lines, commands=commands)
         if not last or last.get("reason") == "Unknown":
             return self._check.ok(f"{self._title} is running")
         earlier = self._exit(last, previous=True)
         summary = f"{self._title} is running after a restart. Before that, {earlier.summary}"
-        return self._check.link(
-            LinkStatus.WARNING, summary, *earlier.evidence, commands=earlier.commands
-        )
+        return self._check.warning(summary, *earlier.evidence, commands=earlier.commands)
 
     def _in_crash_loop(self, last: Json) -> bool:
         if not (last.get("startedAt") and last.get("finishedAt")):
@@ -275,15 +273,13 @@ class _Container:
             kind = "readiness" if self._status.get("started") else "startup"
             if kind in kinds and self._probe_event(kind):
                 yield self._failed_probe(kind)
-            yield check.link(
-                LinkStatus.WAITING, f"{self._title} has not passed its {kind} probe yet"
-            )
+            yield check.waiting(f"{self._title} has not passed its {kind} probe yet")
         # A liveness probe that fails leaves the container ready until the kubelet kills it.
         if "liveness" in kinds and self._probe_event("liveness"):
             if self._port_problem("liveness"):
                 yield self._failed_probe("liveness", self._event("Killing", containing="liveness"))
             summary = f"the liveness probe of {self._title} has failed before"
-            yield check.link(LinkStatus.WARNING, summary, self._probe_event("liveness"))
+            yield check.warning(summary, self._probe_event("liveness"))
         else:
             yield check.ok(f"{self._title} passes its probes: {listed(kinds)}")
 

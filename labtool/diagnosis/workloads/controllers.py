@@ -48,8 +48,7 @@ def links(facts: ObjectFacts, controller: Json) -> Links:
     if is_true(controller, "Failed"):
         yield _failed_job(controller)
     elif len(current) < _desired(controller):
-        yield check.link(
-            LinkStatus.WAITING,
+        yield check.waiting(
             f"only {len(current)} of {counted(_desired(controller), 'pod')} exist so far",
             condition(controller, "Progressing").get("message", ""),
         )
@@ -84,9 +83,7 @@ def _without_pods(facts: ObjectFacts, controller: Json, *, waiting: bool) -> Lin
     if is_true(controller, "Failed"):
         return _failed_job(controller)
     if waiting:
-        return check.link(
-            LinkStatus.WAITING, "no pod has been created yet", facts.event(controller)
-        )
+        return check.waiting("no pod has been created yet", facts.event(controller))
     if controller["kind"] == "DaemonSet":
         reasons = scheduling.node_reasons(facts, controller["spec"]["template"]["spec"])
         return check.broken("no node is eligible for the DaemonSet", *reasons)

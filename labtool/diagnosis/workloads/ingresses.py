@@ -15,7 +15,6 @@ from labtool.diagnosis.workloads.link import (
     Link,
     LinkBuilder,
     Links,
-    LinkStatus,
     is_true,
     kubectl,
     listed,
@@ -115,13 +114,11 @@ def _controller(
     check, name = LinkBuilder("controller", ingress), ingress_class["spec"]["controller"]
     if candidates:
         if not is_true(candidates[-1], "Ready"):
-            yield check.link(LinkStatus.WARNING, f"no pod of {name} is ready", commands=())
+            yield check.warning(f"no pod of {name} is ready", commands=())
             yield from pods.links(facts, candidates[-1])
         yield check.ok(f"pod {network.full_name(candidates[-1])} is ready")
     elif ingress["status"].get("loadBalancer", {}).get("ingress"):
-        yield check.link(
-            LinkStatus.UNKNOWN, f"found no pod of {name}, so no request is sent through it"
-        )
+        yield check.unknown(f"found no pod of {name}, so no request is sent through it")
     else:
         summary = f"found no pod of {name}, and no controller has given the Ingress an address"
         yield check.broken(summary, commands=("kubectl get pods --all-namespaces",))
@@ -155,9 +152,7 @@ def _backend(
             commands=(kubectl(ingress, "get services"),),
         )
     if service["spec"]["type"] == "ExternalName":
-        yield check.link(
-            LinkStatus.UNKNOWN, f"Service {name} is a DNS alias, which is not followed"
-        )
+        yield check.unknown(f"Service {name} is a DNS alias, which is not followed")
         return
     if not (service_port := _service_port(service, port)):
         ports = service["spec"].get("ports", ())
@@ -196,7 +191,7 @@ def _request(facts: ObjectFacts, ingress: Json, route: _Route, controller: Json)
     url = f"{scheme}://{host_port(address, port or 0)}{path}"
     result = facts.http(node_of(controller), url, host) if port else {}
     if not result:
-        return check.link(LinkStatus.UNKNOWN, f"{request} could not be sent")
+        return check.unknown(f"{request} could not be sent")
     status = result.get("status", 0)
     if status and status != HTTPStatus.NOT_FOUND and status < HTTPStatus.INTERNAL_SERVER_ERROR:
         return check.ok(f"{request} returns {status} through the controller")
@@ -232,4 +227,4 @@ def _application_error(
             f"{summary}: this controller ignores the annotation {_REWRITE}", evidence
         )
     # The application may serve only longer paths under this prefix.
-    return check.link(LinkStatus.WARNING, f"{summary}; the path is passed on unchanged", evidence)
+    return check.warning(f"{summary}; the path is passed on unchanged", evidence)

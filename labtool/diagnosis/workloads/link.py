@@ -87,6 +87,15 @@ class LinkBuilder:
     def ok(self, summary: str) -> Link:
         return self.link(LinkStatus.OK, summary)
 
+    def warning(self, summary: str, *evidence: str, **fields: Any) -> Link:
+        return self.link(LinkStatus.WARNING, summary, *evidence, **fields)
+
+    def unknown(self, summary: str, *evidence: str, **fields: Any) -> Link:
+        return self.link(LinkStatus.UNKNOWN, summary, *evidence, **fields)
+
+    def waiting(self, summary: str, *evidence: str, **fields: Any) -> Link:
+        return self.link(LinkStatus.WAITING, summary, *evidence, **fields)
+
     def broken(self, summary: str, *evidence: str, **fields: Any) -> Link:
         return self.link(LinkStatus.BROKEN, summary, *evidence, **fields)
 

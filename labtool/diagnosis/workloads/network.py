@@ -11,7 +11,6 @@ from labtool.diagnosis.workloads.link import (
     Link,
     LinkBuilder,
     Links,
-    LinkStatus,
     is_true,
     kubectl,
     listed,
@@ -88,9 +87,7 @@ def connection(facts: ObjectFacts, owner: Json, flow: Flow) -> Link:
     )
     if denying and (result.get("connected") or not facts.lab["enforces_policies"]):
         summary = f"NetworkPolicy {names} denies connections {route}, but is not enforced"
-        return check.link(
-            LinkStatus.WARNING, summary, commands=("kubectl get pods -n kube-system",)
-        )
+        return check.warning(summary, commands=("kubectl get pods -n kube-system",))
     if denying:
         return check.broken(
             f"NetworkPolicy {names} blocks connections {route}",
@@ -100,7 +97,7 @@ def connection(facts: ObjectFacts, owner: Json, flow: Flow) -> Link:
             commands=(kubectl(denying[0], f"describe {ref(denying[0])}"),),
         )
     if not result:
-        return check.link(LinkStatus.UNKNOWN, f"no {flow.protocol} connection was made {route}")
+        return check.unknown(f"no {flow.protocol} connection was made {route}")
     if result.get("connected"):
         return check.ok(f"connected {route}")
     return check.broken(
@@ -134,7 +131,7 @@ def dns(facts: ObjectFacts, owner: Json, client: Json, service: str) -> Link:
     check, name = LinkBuilder("dns", owner), f"{service}.svc.{facts.lab['domain']}"
     result, source = facts.resolve(client, name), f"pod {full_name(client)}"
     if not result:
-        return check.link(LinkStatus.UNKNOWN, f"no query could be sent from {source}")
+        return check.unknown(f"no query could be sent from {source}")
     if addresses := result.get("addresses"):
         return check.ok(f"{name} resolves to {listed(addresses)} in {source}")
     outcome = result.get("error") or f"no address, response code {result['code']}"

@@ -39,7 +39,7 @@ def links(
     check, number = LinkBuilder("node-port", service), port["nodePort"]
     subject = f"NodePort {number}/{port['protocol']}"
     if port["protocol"] != "TCP":
-        yield check.link(LinkStatus.UNKNOWN, f"{subject} is not tested, because it is not TCP")
+        yield check.unknown(f"{subject} is not tested, because it is not TCP")
         return
     nodes = [name_of(node) for node in facts.items("nodes")]
     addresses = _addresses(facts, service)
@@ -58,7 +58,7 @@ def links(
         reached = (f"{host_port(addresses[node], number)} ({node})" for node in connected)
         yield check.ok(f"connected to {listed(reached)}")
     if untested := [node for node in nodes if node not in {*connected, *failures}]:
-        yield check.link(LinkStatus.UNKNOWN, f"{subject} could not be tested on {listed(untested)}")
+        yield check.unknown(f"{subject} could not be tested on {listed(untested)}")
     if dropped := {node: failures.pop(node) for node in sorted(dropping & {*failures})}:
         yield _dropped(service, subject, dropped, reachable=bool(hosts))
     if failures:

@@ -8,7 +8,6 @@ from labtool.diagnosis.workloads.link import (
     Link,
     LinkBuilder,
     Links,
-    LinkStatus,
     condition,
     is_true,
     listed,
@@ -54,12 +53,12 @@ def _kubelet(facts: ObjectFacts, pod: Json) -> Links:
         finalizers = pod["metadata"].get("finalizers")
         if finalizers and facts.age(deleted) >= 0:
             yield check.broken(f"the pod was deleted, but has the finalizers {listed(finalizers)}")
-        yield check.link(LinkStatus.WAITING, "the pod is terminating")
+        yield check.waiting("the pod is terminating")
     if reason := status.get("reason"):
         summary = f"the kubelet on {name} has stopped or rejected the pod: {reason}"
         yield check.broken(summary, status.get("message", ""))
     if not status.get("containerStatuses"):
-        yield check.link(LinkStatus.WAITING, f"the kubelet on {name} has not reported the pod")
+        yield check.waiting(f"the kubelet on {name} has not reported the pod")
 
 
 def _sandbox(facts: ObjectFacts, pod: Json) -> Links:
@@ -78,12 +77,10 @@ def _readiness(facts: ObjectFacts, pod: Json) -> Link:
     unready = [status for status in pod["status"]["containerStatuses"] if not status["ready"]]
     if unready and all("terminated" in status["state"] for status in unready):
         names = listed(status["name"] for status in unready)
-        return check.link(
-            LinkStatus.WARNING, f"the pod is not ready, because {names} has completed"
-        )
+        return check.warning(f"the pod is not ready, because {names} has completed")
     for gate in pod["spec"].get("readinessGates", ()):
         if not is_true(pod, gate["conditionType"]):
             summary = f"nothing has set the readiness gate {gate['conditionType']}"
-            return check.link(LinkStatus.WAITING, summary)
+            return check.waiting(summary)
     message = condition(pod, "Ready").get("message", "")
-    return check.link(LinkStatus.WAITING, "the pod is not ready", message, facts.event(pod))
+    return check.waiting("the pod is not ready", message, facts.event(pod))

@@ -51,9 +51,7 @@ def cluster_links(facts: ObjectFacts, service: Json, client: Json | None = None)
     flows = flows_to(facts, service, spec.get("ports", []))
     clients = [client] if client else _clients(facts, service, flows)
     if not clients:
-        yield LinkBuilder("cluster-ip", service).link(
-            LinkStatus.UNKNOWN, "no running pod can be the client"
-        )
+        yield LinkBuilder("cluster-ip", service).unknown("no running pod can be the client")
         return
     if not any(policies.denying(facts, replace(f, client=clients[0]))[0] for f in flows):
         yield from _cluster_ip(facts, service, clients[0])
@@ -81,9 +79,7 @@ def _alias(service: Json) -> Link:
         ipaddress.ip_address(name)
         summary = f"externalName is the IP address {name}, which DNS treats as a host name"
         return check.broken(summary, fix="use a Service without a selector, and an EndpointSlice")
-    return check.link(
-        LinkStatus.UNKNOWN, f"the Service is a DNS alias for {name}, which is not contacted"
-    )
+    return check.unknown(f"the Service is a DNS alias for {name}, which is not contacted")
 
 
 def _selected(facts: ObjectFacts, service: Json, namespace: str) -> list[Json]:
@@ -163,7 +159,7 @@ def _endpoints(facts: ObjectFacts, service: Json) -> Links:
     selected = sorted(_selected(facts, service, namespace_of(service)), key=pods.health)
     serving, addresses = _serving(facts, service), _addresses(facts, service)
     if not serving:
-        yield check.link(LinkStatus.WARNING, "no selected pod is ready", commands=())
+        yield check.warning("no selected pod is ready", commands=())
         yield from pods.links(facts, selected[0])
         yield check.broken("the containers of the selected pods have completed", commands=commands)
     if not addresses:
@@ -178,7 +174,7 @@ def _endpoints(facts: ObjectFacts, service: Json) -> Links:
             f"labtool explain {facts.lab['name']} {ref(unready[0])} -n {namespace_of(service)}"
         )
         summary = f"ready: {listed(addresses)}; not ready: {listed(map(ref, unready))}"
-        yield check.link(LinkStatus.WARNING, summary, commands=(explain,))
+        yield check.warning(summary, commands=(explain,))
     else:
         yield check.ok(f"ready: {listed(addresses)}")
 
@@ -212,7 +208,7 @@ def target_port(facts: ObjectFacts, service: Json, port: Json, backends: list[Js
             identified=bool(problem),
         )
     if None in results.values():
-        return check.link(LinkStatus.UNKNOWN, f"{route}, which could not be checked in every pod")
+        return check.unknown(f"{route}, which could not be checked in every pod")
     return check.ok(f"{route}, which is open in {counted(len(numbered), 'pod')}")
 
 
@@ -298,8 +294,7 @@ def _connection(facts: ObjectFacts, service: Json, flow: Flow, client: Json | No
     ]
     if link.id == "network" and (denied or isolating):
         explain = f"labtool explain {facts.lab['name']} {ref(service)} -n {namespace_of(service)}"
-        yield check.link(
-            LinkStatus.WARNING,
+        yield check.warning(
             f"NetworkPolicies allow that connection, but may deny others to port {flow.port}",
             *(policies.describe(policy, "Ingress") for policy in isolating),
             f"denied pods in this namespace: {listed(denied)}",
@@ -322,7 +317,7 @@ def _cluster_ip(facts: ObjectFacts, service: Json, client: Json) -> Links:
         result = facts.connect(client, address, port, network.PROXY_SECONDS)
         route = f"from pod {network.full_name(client)} to {host_port(address, port)}"
         if not result:
-            yield check.link(LinkStatus.UNKNOWN, f"no connection could be attempted {route}")
+            yield check.unknown(f"no connection could be attempted {route}")
         elif result.get("connected"):
             yield check.ok(f"connected {route}")
         else:
