@@ -15,13 +15,11 @@ from __future__ import annotations
 import base64
 import concurrent.futures
 import contextlib
-import hashlib
 import http.client
 import os
 import pathlib
 import socket
 import ssl
-import stat
 import struct
 import subprocess
 import time
@@ -45,7 +43,6 @@ Result = dict[str, Any]
 WORKERS = 6
 # The factor by which timeouts are multiplied. `run_jobs` sets it.
 PATIENCE = 1
-MAX_DIGEST_BYTES = 1_000_000
 # A and AAAA: RFC 1035, 3.2.2, and RFC 3596, 2.1.
 _RECORDS = {socket.AF_INET: 1, socket.AF_INET6: 28}
 
@@ -106,34 +103,17 @@ def read(job: Job) -> Result:
 
 
 def files(job: Job) -> Result:
-    """Return the mode, owner and digest of the files and directories that match glob patterns."""
+    """Return the modification time of the files and directories that match glob patterns."""
     stats = {}
     for path in _expand(job["paths"]):
         with contextlib.suppress(OSError):
-            stats[path] = _stat(path)
+            stats[path] = {"mtime": pathlib.Path(path).stat().st_mtime}
     return stats
 
 
 def _expand(patterns: list[str]) -> list[str]:
     root = pathlib.Path("/")
     return sorted({str(p) for pattern in patterns for p in root.glob(pattern.lstrip("/"))})
-
-
-def _stat(path: str) -> Result:
-    file = pathlib.Path(path)
-    info = file.stat()
-    regular = stat.S_ISREG(info.st_mode)
-    small = regular and info.st_size < MAX_DIGEST_BYTES
-    digest = hashlib.sha256(file.read_bytes()).hexdigest() if small else ""
-    return {
-        "mode": f"{stat.S_IMODE(info.st_mode):04o}",
-        "uid": info.st_uid,
-        "gid": info.st_gid,
-        "kind": "file" if regular else "folder" if stat.S_ISDIR(info.st_mode) else "other",
-        "link": str(file.readlink()) if file.is_symlink() else "",
-        "mtime": info.st_mtime,
-        "sha256": digest,
-    }
 
 
 def key_pairs(job: Job) -> Result:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import http.server
 import json
-import os
 import socket
 import ssl
 import struct
@@ -89,14 +88,10 @@ def test_probe_files_job_returns_metadata_but_not_content(tmp_path: Path) -> Non
     key = tmp_path / "pki" / "etcd" / "server.key"
     key.parent.mkdir(parents=True)
     key.write_text("secret", encoding="ascii")
-    key.chmod(0o600)
-    (tmp_path / "pki" / "link").symlink_to(key)
+    link = tmp_path / "pki" / "link"
+    link.symlink_to(key)
     stats = probe.run_job({"kind": "files", "paths": [f"{tmp_path}/pki/**/*"]})
-    assert stats[str(key)]["mode"] == "0600"
-    assert stats[str(key)]["uid"] == os.getuid()
-    assert stats[str(key.parent)]["kind"] == "folder"
-    assert stats[str(tmp_path / "pki" / "link")]["link"] == str(key)
-    assert "secret" not in json.dumps(stats)
+    assert stats == {str(path): {"mtime": path.stat().st_mtime} for path in (key.parent, key, link)}
 
 
 def test_probe_key_pairs_job_detects_mismatched_key(tmp_path: Path) -> None:
