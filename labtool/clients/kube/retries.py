@@ -87,17 +87,16 @@ def _is_retryable(response: httpx2.Response, retry_after: float | None) -> bool:
     return overloaded and retry_after is not None
 
 
-def on_conflict(change: Callable[[], _T], seconds: float = SECONDS) -> _T:
+def on_conflict(change: Callable[[], _T]) -> _T:
     """Retry a read-modify-write after a conflict, like client-go's RetryOnConflict.
 
     Args:
         change: reads the object and writes it back with its resourceVersion.
-        seconds: how long to retry for.
 
     Raises:
         ApiError: another error occurred, or the conflict persisted.
     """
-    deadline = time.monotonic() + seconds
+    deadline = time.monotonic() + SECONDS
     while True:
         try:
             return change()

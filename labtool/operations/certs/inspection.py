@@ -15,7 +15,6 @@ from typing import Any
 
 from cryptography import x509
 
-from labtool import parallel
 from labtool.clients.nodes.probe_client import run_probe_jobs
 from labtool.clients.nodes.probe_job import Jobs
 from labtool.errors import LabtoolError
@@ -81,11 +80,6 @@ def inspect_node(provider: Provider, store: Store, topology: Topology, node: Nod
     except LabtoolError as error:
         return NodeCerts(node.name, str(error).splitlines()[0])
     return parse_results(node, topology.components(node), watched, results)
-
-
-def inspect_all_nodes(provider: Provider, store: Store, topology: Topology) -> list[NodeCerts]:
-    """Query the certificates of all nodes in parallel."""
-    return parallel.each(lambda node: inspect_node(provider, store, topology, node), topology.nodes)
 
 
 def _startup_files(store: Store, node: Node, component: Component) -> tuple[str, ...]:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from functools import partial
+
+from labtool import parallel
 from labtool.model.pki import CertSpec, Store
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
 from labtool.node_scripts import probe
 from labtool.operations.certs.inspection import (
     NodeCerts,
-    inspect_all_nodes,
+    inspect_node,
     kubeconfig_certificates,
     parse_certificates,
 )
@@ -26,7 +29,7 @@ def show(topology: Topology, provider: Provider) -> tuple[list[CertRow], dict[st
     lab.require_keys(topology)
     store = lab.pki_store(topology)
     leaves = all_leaves(topology)
-    observations = inspect_all_nodes(provider, store, topology)
+    observations = parallel.each(partial(inspect_node, provider, store, topology), topology.nodes)
     result = []
     for observed in observations:
         expected = {

@@ -50,6 +50,12 @@ class FileEntry:
     sha256: str
 
     @classmethod
+    def of(cls, name: str, path: Path) -> FileEntry:
+        """Hash a file, which is listed under `name`."""
+        with path.open("rb") as file:
+            return cls(name, path.stat().st_size, hashlib.file_digest(file, "sha256").hexdigest())
+
+    @classmethod
     def read_all(cls, items: Iterable[dict[str, Any]]) -> tuple[FileEntry, ...]:
         """Parse the `kept` list of a manifest. The caller must validate the file names.
 
@@ -331,13 +337,7 @@ def _fsync(path: Path) -> None:
 
 def hash_files(files: Iterable[Path]) -> tuple[FileEntry, ...]:
     """Return the size and digest of each file."""
-    return tuple(parallel.each(_hash_file, files))
-
-
-def _hash_file(file: Path) -> FileEntry:
-    with file.open("rb") as stream:
-        digest = hashlib.file_digest(stream, "sha256").hexdigest()
-    return FileEntry(file.name, file.stat().st_size, digest)
+    return tuple(parallel.each(lambda file: FileEntry.of(file.name, file), files))
 
 
 def verify_checksums(save: Save, only: str = "") -> None:

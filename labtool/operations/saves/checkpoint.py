@@ -20,6 +20,7 @@ from labtool.clients.kube.json_client import Api
 from labtool.clients.kube.workloads import TERMINAL_PHASES
 from labtool.clients.nodes.remote_call import json_of
 from labtool.console import Console
+from labtool.diagnosis.workloads.link import is_true
 from labtool.errors import LabtoolError
 from labtool.model import Json
 from labtool.model.plan.components import CLUSTER, RunsAs
@@ -218,12 +219,6 @@ def runtime_uid(pod: Json) -> str:
     return str(metadata.get("annotations", {}).get("kubernetes.io/config.mirror", metadata["uid"]))
 
 
-def is_ready(status: Json) -> bool:
-    """Return whether a pod with this status is Ready."""
-    conditions = status.get("conditions", ())
-    return any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)
-
-
 def _printable(text: str) -> str:
     """Make text safe for a terminal. A course's scripts choose the names of files and keys."""
     return "".join(character if character.isprintable() else "?" for character in text[:300])
@@ -235,8 +230,8 @@ def _file(save: Save) -> Path:
 
 def _record(connection: Connection, pod_seconds: float) -> None:
     for _ in poll(pod_seconds, every=0.5):
-        statuses = [pod["status"] for pod in _scheduled_pods(connection)]
-        if all(is_ready(status) or status["phase"] in TERMINAL_PHASES for status in statuses):
+        pods = _scheduled_pods(connection)
+        if all(is_true(pod, "Ready") or pod["status"]["phase"] in TERMINAL_PHASES for pod in pods):
             break
     for _ in range(_ATTEMPTS):
         # Two equal observations show that the lab has settled. Pods may keep writing data.
@@ -310,7 +305,7 @@ def _pod(topology: Topology, pod: Json) -> Pod:
         node,
         is_system,
         has_memory=not is_system and pod["status"]["phase"] not in TERMINAL_PHASES,
-        is_ready=is_ready(pod["status"]),
+        is_ready=is_true(pod, "Ready"),
         is_etcd=name == f"kube-system/etcd-{node}",
         host_network=spec.get("hostNetwork", False),
         paths=[*host_paths.values()],

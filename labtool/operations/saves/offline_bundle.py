@@ -8,7 +8,6 @@ verified.
 
 from __future__ import annotations
 
-import hashlib
 import json
 import platform
 import tarfile
@@ -131,7 +130,7 @@ def create(  # noqa: PLR0913 - one for each kind of content
     with _scratch() as scratch, ThreadPoolExecutor(1) as pool:
         # Hash the binaries in the background while the Docker daemon exports the images.
         hashed = {
-            name: pool.submit(_hash_file, name, path)
+            name: pool.submit(FileEntry.of, name, path)
             for name, path in _files(versions, scratch).items()
         }
         with console.step("Export images") as step:
@@ -145,7 +144,7 @@ def create(  # noqa: PLR0913 - one for each kind of content
         with console.step(f"Write {file.name}") as step:
             metadata = (__version__, versions.kubernetes, platform.machine(), tuple(sorted(tags)))
             entries = tuple(
-                hashed[name].result() if name in hashed else _hash_file(name, path)
+                hashed[name].result() if name in hashed else FileEntry.of(name, path)
                 for name, path in files.items()
             )
             contents = Contents(*metadata, entries)
@@ -178,11 +177,6 @@ def _files(versions: Versions, scratch: Path) -> dict[str, Path]:
     for kind in ("images", "saves"):
         files |= {f"{kind}/{path.name}": path for path in sorted((scratch / kind).iterdir())}
     return files
-
-
-def _hash_file(name: str, path: Path) -> FileEntry:
-    with path.open("rb") as file:
-        return FileEntry(name, path.stat().st_size, hashlib.file_digest(file, "sha256").hexdigest())
 
 
 def _write(

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from labtool.clients.kube import readiness, workloads
 from labtool.console import counted
+from labtool.diagnosis.workloads.link import is_true
 from labtool.errors import LabtoolError
 from labtool.model import Json
 from labtool.model.plan.components import ELECTED
@@ -199,7 +200,8 @@ class _Comparison:
             ids = {container.get("containerID", "").rpartition("/")[2] for container in containers}
             is_restarted = uid in self.restarts[saved.node]["pods"]
             is_outdated = is_restarted and any(id_ in stored.get(saved.name, "") for id_ in ids)
-            if is_outdated or not checkpoints.is_ready(status) or not ids <= (running or ids):
+            is_ready = is_true(pods.get(uid, {}), "Ready")
+            if is_outdated or not is_ready or not ids <= (running or ids):
                 starting.append(f"pod {saved.name}")
         return starting
 

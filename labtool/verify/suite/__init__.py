@@ -10,6 +10,8 @@ the check's name, a sentence that is true of a healthy lab, and what the check n
 - `uses` lists the test objects that exist before the check starts. The `probes` set runs two test
   server pods on each node, named `probe` and `peer`.
 
+If many checks of a module share arguments, it binds them once with `partial(check, ...)`.
+
 The function's parameters are supplied by name (docs/contributing/write-a-check.md): `host`, `node`,
 `lab`, `api`, `cluster` and `where`, which is the target.
 """
