@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+from functools import partial
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -11,6 +12,7 @@ from cryptography.x509.oid import NameOID
 
 from labtool.clients.nodes.probe_job import RETRY_UNTIL_OK, web
 from labtool.model import Json
+from labtool.model.pki import x509_info
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.fixtures import Cluster
@@ -23,11 +25,12 @@ from labtool.verify.resources.objects import APPS, CORE, CSRS, NAMESPACE, NONCE,
 from labtool.verify.suite.test_scheduler import expect_leader
 from labtool.verify.waits import poll, wait
 
+kcm_check = partial(check, component="kube-controller-manager")
 
-@check(
+
+@kcm_check(
     "KCM-HEALTHZ",
     "the controller manager's /healthz returns 200",
-    component="kube-controller-manager",
     on=masters,
     health=True,
     probe_jobs=lambda node: {"kcm_healthz": web(f"{node.url(10257)}/healthz", **RETRY_UNTIL_OK)},
@@ -37,10 +40,9 @@ def test_healthz(node: NodeView) -> None:
     expect_ok(node["kcm_healthz"], f"{node.url(10257)}/healthz", server)
 
 
-@check(
+@kcm_check(
     "KCM-METRICS",
     "/metrics is denied to anonymous clients",
-    component="kube-controller-manager",
     on=masters,
     probe_jobs=lambda node: {"kcm_metrics": web(f"{node.url(10257)}/metrics")},
 )
@@ -49,22 +51,12 @@ def test_metrics(node: NodeView) -> None:
     expect_status(node["kcm_metrics"], {401, 403}, url, "an anonymous client", server)
 
 
-@check(
-    "KCM-LEADER",
-    "one controller manager holds and renews the leader Lease",
-    component="kube-controller-manager",
-)
+@kcm_check("KCM-LEADER", "one controller manager holds and renews the leader Lease")
 def test_leader(lab: Lab, api: CheckApi) -> None:
     expect_leader(lab, api, "controller_manager", "kube-controller-manager")
 
 
-@check(
-    "KCM-REPLICAS",
-    "the replicas of a Deployment are created",
-    component="kube-controller-manager",
-    on=once,
-    uses=["replaced"],
-)
+@kcm_check("KCM-REPLICAS", "the replicas of a Deployment are created", uses=["replaced"])
 def test_replicas(cluster: Cluster) -> None:
     wait(
         "the Deployment gets a pod",
@@ -74,12 +66,8 @@ def test_replicas(cluster: Cluster) -> None:
     )
 
 
-@check(
-    "KCM-REPLACEMENT",
-    "a Deployment replaces a deleted pod",
-    component="kube-controller-manager",
-    on=with_pods(once),
-    uses=["replaced"],
+@kcm_check(
+    "KCM-REPLACEMENT", "a Deployment replaces a deleted pod", on=with_pods(once), uses=["replaced"]
 )
 def test_replacement(cluster: Cluster) -> None:
     pods = wait("the Deployment gets a pod", lambda: of_app(cluster.pods(), "replaced"), seconds=25)
@@ -97,11 +85,9 @@ def test_replacement(cluster: Cluster) -> None:
     expect(owner == "ReplicaSet", f"the new pod is owned by a {owner}, not a ReplicaSet", got=owner)
 
 
-@check(
+@kcm_check(
     "KCM-CSR",
     "an approved CertificateSigningRequest is signed by the cluster CA",
-    component="kube-controller-manager",
-    on=once,
     uses=["namespace"],
 )
 def test_csr(cluster: Cluster, lab: Lab) -> None:
@@ -133,8 +119,7 @@ def test_csr(cluster: Cluster, lab: Lab) -> None:
         lab.nodes[cluster.topology.masters[0].name].text("/etc/kubernetes/pki/ca.crt")
     )
     expect(
-        cert_checks.signed_by(certificate, ca)
-        and cert_checks.common_name(certificate) == NAMESPACE,
+        x509_info.signed_by(certificate, ca) and x509_info.common_name(certificate) == NAMESPACE,
         "the issued certificate is not signed by the cluster CA",
         tried="a CSR for signer kubernetes.io/kube-apiserver-client",
         got=certificate.issuer.rfc4514_string(),
@@ -148,24 +133,18 @@ def _csr(name: str) -> Json:
         x509.CertificateSigningRequestBuilder().subject_name(subject).sign(key, hashes.SHA256())
     )
     pem = request.public_bytes(serialization.Encoding.PEM)
-    return {
-        "apiVersion": "certificates.k8s.io/v1",
-        "kind": "CertificateSigningRequest",
-        "metadata": meta(name),
-        "spec": {
-            "request": base64.b64encode(pem).decode(),
-            "signerName": "kubernetes.io/kube-apiserver-client",
-            "expirationSeconds": 600,
-            "usages": ["client auth", "digital signature"],
-        },
+    spec = {
+        "request": base64.b64encode(pem).decode(),
+        "signerName": "kubernetes.io/kube-apiserver-client",
+        "expirationSeconds": 600,
+        "usages": ["client auth", "digital signature"],
     }
+    return manifest("CertificateSigningRequest", name, "certificates.k8s.io/v1", spec=spec)
 
 
-@check(
+@kcm_check(
     "KCM-NAMESPACE",
     "a new namespace gets its default service account and the cluster CA",
-    component="kube-controller-manager",
-    on=once,
     uses=["namespace"],
 )
 def test_namespace(cluster: Cluster) -> None:
@@ -182,11 +161,9 @@ def test_namespace(cluster: Cluster) -> None:
     cert_checks.load(config_map["data"]["ca.crt"])
 
 
-@check(
+@kcm_check(
     "KCM-TOKEN",
     "a service account token Secret is populated with a valid token",
-    component="kube-controller-manager",
-    on=once,
     uses=["namespace"],
 )
 def test_token(cluster: Cluster) -> None:
@@ -220,13 +197,7 @@ def test_token(cluster: Cluster) -> None:
     )
 
 
-@check(
-    "KCM-GC",
-    "the dependents of a deleted object are garbage collected",
-    component="kube-controller-manager",
-    on=once,
-    uses=["namespace"],
-)
+@kcm_check("KCM-GC", "the dependents of a deleted object are garbage collected", uses=["namespace"])
 def test_gc(cluster: Cluster) -> None:
     owner = cluster.api.create(f"{CORE}/configmaps", manifest("ConfigMap", "owner"))
     reference = {

@@ -1,12 +1,10 @@
-"""Checks the etcd cluster: health, membership, leader, alarms and data consistency.
-
-`cluster.off` lists the stopped nodes.
-"""
+"""Checks the etcd cluster: health, membership, leader, alarms and data consistency."""
 
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import Any
 
 from labtool.clients.etcd import responses
 from labtool.clients.nodes.probe_job import (
@@ -17,20 +15,19 @@ from labtool.clients.nodes.probe_job import (
     etcdctl,
     web,
 )
-from labtool.diagnosis.root_cause.model import NODE, Kind, Part
-from labtool.diagnosis.root_cause.upstream_errors import command_kind, response_kind
 from labtool.model.plan.components import ETCD_READY
+from labtool.model.plan.node import Node
 from labtool.model.plan.skew import is_patch
+from labtool.model.plan.topology import Topology
 from labtool.model.plan.urls import node_url
 from labtool.verify.check_registry import check
-from labtool.verify.model import ProbeTarget, etcd_members, expect, once
-from labtool.verify.node.http_assertions import is_ok, summarise_response
+from labtool.verify.cluster.fixtures import Cluster
+from labtool.verify.model import ProbeTarget, etcd_members, expect
+from labtool.verify.node.http_assertions import expect_response, is_ok
+from labtool.verify.node.node_jobs import expect_success
 from labtool.verify.node.node_view import Lab, NodeView
 
-if TYPE_CHECKING:
-    from labtool.model.plan.node import Node
-    from labtool.model.plan.topology import Topology
-    from labtool.verify.cluster.fixtures import Cluster
+etcd_check = partial(check, component="etcd")
 
 
 def _query(node: ProbeTarget, *argv: str) -> dict[str, Any]:
@@ -57,10 +54,9 @@ def status(node: NodeView) -> responses.Status:
     return responses.Status.read(node.json("etcd_status")[0]["Status"])
 
 
-@check(
+@etcd_check(
     "ETCD-HEALTH",
     "the etcd member serves linearizable reads",
-    component="etcd",
     on=etcd_members,
     health=True,
     probe_jobs=lambda node: {
@@ -74,19 +70,17 @@ def status(node: NodeView) -> responses.Status:
 )
 def test_health(node: NodeView) -> None:
     response = node["etcd_health"]
-    expect(
+    expect_response(
         is_ok(response),
         f"the etcd member on {node.name} is not healthy",
         tried=f"GET {node.url(2379)}{ETCD_READY}",
-        got=summarise_response(response),
-        kind=response_kind(response),
+        got=response,
     )
 
 
-@check(
+@etcd_check(
     "ETCD-MEMBERS",
     "the member list contains exactly the expected voting members and URLs",
-    component="etcd",
     on=etcd_members,
     probe_jobs=_members_job,
 )
@@ -127,10 +121,9 @@ def _urls(topology: Topology, member: Node) -> tuple[str, ...]:
     return tuple(node_url(topology, member, port) for port in (2380, 2379))
 
 
-@check(
+@etcd_check(
     "ETCD-ODD",
     "the number of etcd members is odd, or matches the lab's topology",
-    component="etcd",
     probe_jobs=_members_job,
     probe_on=etcd_members,
 )
@@ -145,10 +138,9 @@ def test_odd(lab: Lab) -> None:
     )
 
 
-@check(
+@etcd_check(
     "ETCD-LEADER",
     "all etcd members agree on the leader and the Raft term",
-    component="etcd",
     probe_jobs=_status_job,
     probe_on=etcd_members,
 )
@@ -170,10 +162,9 @@ def test_leader(lab: Lab) -> None:
     )
 
 
-@check(
+@etcd_check(
     "ETCD-VERSION",
     "the etcd member runs the expected version",
-    component="etcd",
     on=etcd_members,
     probe_jobs=_status_job,
 )
@@ -187,10 +178,9 @@ def test_version(node: NodeView) -> None:
     )
 
 
-@check(
+@etcd_check(
     "ETCD-ALARM",
     "etcd has no active alarms (NOSPACE, CORRUPT)",
-    component="etcd",
     probe_jobs=lambda node: {"etcd_alarms": _query(node, "alarm", "list")},
     probe_on=etcd_members,
 )
@@ -198,13 +188,7 @@ def test_alarm(lab: Lab) -> None:
     # Alarms are cluster-wide, so any member that responds lists all of them.
     results = [node["etcd_alarms"] for node in lab.etcd_members]
     result = next((a for a in results if a["code"] == 0), results[0])
-    expect(
-        result["code"] == 0,
-        "failed to list alarms on any etcd member",
-        tried="etcdctl alarm list",
-        got=result["err"],
-        kind=command_kind(result),
-    )
+    expect_success(result, "failed to list alarms on any etcd member", "etcdctl alarm list")
     alarms = json.loads(result["out"]).get("alarms")
     expect(
         not alarms,
@@ -215,22 +199,12 @@ def test_alarm(lab: Lab) -> None:
     )
 
 
-@check(
-    "ETCD-HASH",
-    "all etcd members have the same HashKV at the same revision",
-    component="etcd",
-    on=once,
-    uses=["secret"],
+@etcd_check(
+    "ETCD-HASH", "all etcd members have the same HashKV at the same revision", uses=["secret"]
 )
 def test_hash(cluster: Cluster, lab: Lab) -> None:
-    for name in (member.name for member in lab.topology.etcd_members):
-        expect(
-            name not in cluster.off,
-            f"the etcd member on {name} is off",
-            node=name,
-            kind=Kind.ABSENT,
-            subject=Part(NODE, name),
-        )
+    for member in lab.topology.etcd_members:
+        cluster.expect_running(member.name, f"the etcd member on {member.name} is off")
     # Compare all members at one revision, so that concurrent writes have no effect.
     print_revision = "etcdctl endpoint status -w fields | sed -n 's/^\"Revision\" : //p'"
     line = f'etcdctl endpoint hashkv --cluster --rev "$({print_revision})" -w json'
@@ -238,13 +212,7 @@ def test_hash(cluster: Cluster, lab: Lab) -> None:
     job = etcdctl(first.running, first.node, "sh", "-c", line, seconds=4)
     result = cluster.probe_from(first.node, "hash", job)
     tried = "etcdctl endpoint hashkv --cluster --rev REVISION"
-    expect(
-        result["code"] == 0,
-        "failed to query all etcd members",
-        tried=tried,
-        got=result["err"],
-        kind=command_kind(result),
-    )
+    expect_success(result, "failed to query all etcd members", tried)
     hashes = parse_hashes(result["out"])
     count = len(cluster.topology.etcd_members)
     expect(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 from labtool.clients.nodes.probe_job import (
@@ -13,7 +14,6 @@ from labtool.clients.nodes.probe_job import (
     Jobs,
     web,
 )
-from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.model.plan import urls
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
@@ -24,7 +24,7 @@ from labtool.verify.node import cert_checks
 from labtool.verify.node.http_assertions import (
     expect_ok,
     expect_rejected,
-    summarise_response,
+    expect_response,
 )
 from labtool.verify.node.inspection import (
     expect_private,
@@ -49,6 +49,8 @@ FOREIGN_CLIENTS = {
     ),
     "kubernetes": ("a client certificate from the Kubernetes CA", ADMIN),
 }
+
+member_check = partial(check, component="etcd", on=etcd_members)
 
 
 def _port_jobs(node: ProbeTarget, port: int) -> Jobs:
@@ -83,11 +85,9 @@ def _mutual_tls_jobs(node: ProbeTarget, port: int) -> Jobs:
     }
 
 
-@check(
+@member_check(
     "ETCD-CLIENT-TLS",
     "the client port requires a certificate signed by the etcd CA",
-    component="etcd",
-    on=etcd_members,
     probe_jobs=lambda node: _mutual_tls_jobs(node, 2379),
     probe_on=all_nodes,
 )
@@ -95,11 +95,9 @@ def test_client_tls(node: NodeView, lab: Lab) -> None:
     _expect_mutual_tls(node, lab, 2379)
 
 
-@check(
+@member_check(
     "ETCD-PEER-TLS",
     "the peer port requires a certificate signed by the etcd CA",
-    component="etcd",
-    on=etcd_members,
     probe_jobs=lambda node: _mutual_tls_jobs(node, 2380),
     probe_on=all_nodes,
 )
@@ -119,11 +117,9 @@ def _expect_mutual_tls(node: NodeView, lab: Lab, port: int) -> None:
     expect_rejected(node[f"etcd_{port}_plain"], plain, "plain HTTP", server)
 
 
-@check(
+@member_check(
     "ETCD-SERVER-CERT",
     "the server certificate is signed by the etcd CA and covers the node name, IP and loopback",
-    component="etcd",
-    on=etcd_members,
     probe_jobs=lambda node: _port_jobs(node, 2379),
 )
 def test_server_cert(node: NodeView) -> None:
@@ -131,11 +127,9 @@ def test_server_cert(node: NodeView) -> None:
     _expect_certificate(node, "etcd_client", 2379, names)
 
 
-@check(
+@member_check(
     "ETCD-PEER-CERT",
     "the peer certificate is signed by the etcd CA and covers the node name and IP",
-    component="etcd",
-    on=etcd_members,
     probe_jobs=lambda node: _port_jobs(node, 2380),
 )
 def test_peer_cert(node: NodeView) -> None:
@@ -146,35 +140,23 @@ def _expect_certificate(node: NodeView, key: str, default: int, names: tuple[str
     response = node[key]
     port = urls.port_number(node.running, node.node, default)
     tried = f"a TLS handshake with {node.url_host}:{port}"
-    expect(
+    expect_response(
         response.get("certificate"),
         f"etcd on {node.name} presented no certificate on port {port}",
         tried=tried,
-        got=summarise_response(response),
-        kind=response_kind(response),
+        got=response,
     )
     certificate = cert_checks.load(response["certificate"])
     ca = cert_checks.load(node.text(f"{ETCD_PKI}/ca.crt"))
-    expect(
-        cert_checks.signed_by(certificate, ca),
-        f"the certificate on port {port} of {node.name} is not signed by {ETCD_PKI}/ca.crt",
-        tried=tried,
-        got=certificate.issuer.rfc4514_string(),
-    )
-    missing = cert_checks.missing_names(certificate, names)
-    expect(
-        not missing,
-        f"the certificate on port {port} of {node.name} has no SAN for {', '.join(missing)}",
-        tried=tried,
-        got=", ".join(sorted(cert_checks.names(certificate))),
-    )
+    subject = f"the certificate on port {port} of {node.name}"
+    what = f"{subject} is not signed by {ETCD_PKI}/ca.crt"
+    cert_checks.expect_signed(certificate, ca, what, tried)
+    cert_checks.expect_names(certificate, names, subject, tried)
 
 
-@check(
+@member_check(
     "ETCD-METRICS",
     "etcd serves metrics, which show that it has a leader",
-    component="etcd",
-    on=etcd_members,
     probe_jobs=lambda node: {
         "etcd_metrics": web(f"{node.url(2381)}/metrics", **ETCD_CLIENT, limit=400_000)
     },
@@ -186,12 +168,7 @@ def test_metrics(node: NodeView) -> None:
     expect("etcd_server_has_leader 1" in body, f"etcd on {node.name} has no leader", tried=url)
 
 
-@check(
-    "ETCD-DATA",
-    "only its owner can access the etcd data directory",
-    component="etcd",
-    on=etcd_members,
-)
+@member_check("ETCD-DATA", "only its owner can access the etcd data directory")
 def test_data(node: NodeView) -> None:
     path = locate(node, "etcd", configuration.flag(node.running, "etcd", "data-dir", DATA))
     # The CIS benchmark asks for the owner `etcd`.

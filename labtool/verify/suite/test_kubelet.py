@@ -10,8 +10,9 @@ from testinfra.host import Host
 
 from labtool.clients.nodes.probe_job import KUBELET_CA, RETRY_UNTIL_OK, command, web
 from labtool.diagnosis.root_cause.model import Kind, Part
-from labtool.diagnosis.root_cause.upstream_errors import NO_NETWORK, response_kind
+from labtool.diagnosis.root_cause.upstream_errors import NO_NETWORK
 from labtool.model import Json
+from labtool.model.pki import x509_info
 from labtool.model.plan.components import KUBELET_PORT, RunsAs
 from labtool.model.plan.skew import is_patch
 from labtool.verify import configuration
@@ -20,7 +21,12 @@ from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import POD_NETWORK, cluster, expect, has_pod_network, is_master, masters
 from labtool.verify.node import cert_checks
-from labtool.verify.node.http_assertions import expect_ok, expect_status, is_ok, summarise_response
+from labtool.verify.node.http_assertions import (
+    expect_ok,
+    expect_response,
+    expect_status,
+    is_ok,
+)
 from labtool.verify.node.inspection import (
     expect_service,
     flags,
@@ -34,13 +40,11 @@ DNS_PORT = 53
 LEASE_CREATION_SECONDS = 10.0  # a re-registering kubelet retries at least every 7 s
 LEASE_SECONDS = 40.0  # the smallest upstream default of node-monitor-grace-period
 
+kubelet_check = partial(check, component="kubelet", on=cluster)
 
-@check(
-    "KUBELET-UNIT",
-    "kubelet.service is running and enabled, with kubeadm's drop-in",
-    component="kubelet",
-    on=cluster,
-    presence=True,
+
+@kubelet_check(
+    "KUBELET-UNIT", "kubelet.service is running and enabled, with kubeadm's drop-in", presence=True
 )
 def test_unit(host: Host, node: NodeView) -> None:
     expect_service(node, "kubelet")
@@ -53,11 +57,9 @@ def test_unit(host: Host, node: NodeView) -> None:
     )
 
 
-@check(
+@kubelet_check(
     "KUBELET-FLAGS",
     "the kubelet runs with --config and --kubeconfig, and kubeadm's flags file exists",
-    component="kubelet",
-    on=cluster,
 )
 def test_flags(node: NodeView) -> None:
     actual = flags(node, "kubelet")
@@ -71,11 +73,9 @@ def test_flags(node: NodeView) -> None:
     node.file("/var/lib/kubelet/kubeadm-flags.env")
 
 
-@check(
+@kubelet_check(
     "KUBELET-HEALTHZ",
     "the kubelet's /healthz returns 200",
-    component="kubelet",
-    on=cluster,
     health=True,
     probe_jobs=lambda node: {
         "kubelet_healthz": web(f"{node.url(10248)}/healthz", **RETRY_UNTIL_OK)
@@ -85,11 +85,9 @@ def test_healthz(node: NodeView) -> None:
     expect_ok(node["kubelet_healthz"], f"{node.url(10248)}/healthz", f"kubelet on {node.name}")
 
 
-@check(
+@kubelet_check(
     "KUBELET-ANONYMOUS",
     "the kubelet API returns 401 to anonymous clients",
-    component="kubelet",
-    on=cluster,
     probe_jobs=lambda node: {"kubelet_anonymous": web(f"{node.url(KUBELET_PORT)}/pods")},
 )
 def test_anonymous(node: NodeView) -> None:
@@ -99,11 +97,9 @@ def test_anonymous(node: NodeView) -> None:
     )  # fmt: skip
 
 
-@check(
+@kubelet_check(
     "KUBELET-SERVING-CERT",
     "the kubelet serving certificate is signed by the cluster CA and covers the node name and IP",
-    component="kubelet",
-    on=cluster,
     probe_jobs=lambda node: {
         "kubelet_by_address": web(f"{node.url(KUBELET_PORT)}/healthz", ca=KUBELET_CA),
         "kubelet_by_name": web(f"{node.url(KUBELET_PORT)}/healthz", ca=KUBELET_CA, name=node.name),
@@ -112,20 +108,17 @@ def test_anonymous(node: NodeView) -> None:
 def test_serving_cert(node: NodeView) -> None:
     for key, name in (("kubelet_by_address", node.address), ("kubelet_by_name", node.name)):
         response = node[key]
-        expect(
+        expect_response(
             response.get("tls") and response.get("certificate"),
             f"the kubelet's certificate on {node.name} is not valid for {name}",
             tried=f"a TLS handshake with {node.url(KUBELET_PORT)} as {name}, trusting {KUBELET_CA}",
-            got=summarise_response(response),
-            kind=response_kind(response),
+            got=response,
         )
 
 
-@check(
+@kubelet_check(
     "KUBELET-ROTATION",
     "kubelet client certificate rotation is enabled",
-    component="kubelet",
-    on=cluster,
     probe_jobs=lambda node: CLIENT_CERT_JOB | own_node_job(node),
 )
 def test_rotation(node: NodeView) -> None:
@@ -142,26 +135,23 @@ def test_rotation(node: NodeView) -> None:
     )
     certificate = cert_checks.load(node.output("client_cert"))
     expect(
-        cert_checks.common_name(certificate) == f"system:node:{node.name}"
-        and cert_checks.organisation(certificate) == "system:nodes",
+        x509_info.common_name(certificate) == f"system:node:{node.name}"
+        and x509_info.organisation(certificate) == "system:nodes",
         f"the kubelet's client certificate is not for system:node:{node.name}",
         tried=f"openssl x509 -subject -in {KUBELET_CERT}",
         got=certificate.subject.rfc4514_string(),
     )
-    expect(
+    expect_response(
         is_ok(node["own_node"]),
         f"{node.name} cannot read its Node object with the kubelet client certificate",
         tried=f"GET /api/v1/nodes/{node.name} with {KUBELET_CERT}",
-        got=summarise_response(node["own_node"]),
-        kind=response_kind(node["own_node"]),
+        got=node["own_node"],
     )
 
 
-@check(
+@kubelet_check(
     "KUBELET-CONFIG",
     "the running kubelet has working DNS and static pod settings, and restricts access to its API",
-    component="kubelet",
-    on=cluster,
 )
 def test_config(node: NodeView, api: CheckApi) -> None:
     config = api.get(f"/api/v1/nodes/{node.name}/proxy/configz")["kubeletconfig"]
@@ -204,12 +194,7 @@ def _is_dns_server(api: CheckApi, address: str) -> bool:
     )
 
 
-@check(
-    "KUBELET-NODE",
-    "the Node is Ready and has the expected IP and version",
-    component="kubelet",
-    on=cluster,
-)
+@kubelet_check("KUBELET-NODE", "the Node is Ready and has the expected IP and version")
 def test_node(node: NodeView, api: CheckApi) -> None:
     node_object = api.get(f"/api/v1/nodes/{node.name}")
     status = node_object["status"]
@@ -239,12 +224,7 @@ def test_node(node: NodeView, api: CheckApi) -> None:
     )
 
 
-@check(
-    "KUBELET-LEASE",
-    "the kubelet renews its node Lease",
-    component="kubelet",
-    on=cluster,
-)
+@kubelet_check("KUBELET-LEASE", "the kubelet renews its node Lease")
 def test_lease(node: NodeView, api: CheckApi) -> None:
     path = f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node.name}"
     lease = wait(

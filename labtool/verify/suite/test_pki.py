@@ -8,11 +8,13 @@ from __future__ import annotations
 import base64
 import shlex
 from collections.abc import Iterable
+from functools import partial
 
 from testinfra.modules.file import File
 
 from labtool.clients.nodes.probe_job import PKI
 from labtool.diagnosis.root_cause.model import CERTIFICATES, Kind
+from labtool.model.pki import x509_info
 from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.model import (
@@ -51,6 +53,8 @@ KUBECONFIGS = {
     "scheduler": ("system:kube-scheduler", ""),
 }
 
+pki_check = partial(check, subject=CERTIFICATES)
+
 
 def leaves(node: NodeView) -> dict[str, str]:
     """Return the leaf certificates that a node should have in /etc/kubernetes/pki."""
@@ -85,12 +89,8 @@ def _fix_command(node: NodeView, *argv: str) -> str:
     return f"labtool shell {node.topology.name} {node.name} -- {shlex.join(argv)}"
 
 
-@check(
-    "PKI-KEY-MODES",
-    "only root can access the private keys",
-    component="kubelet",
-    on=key_holders,
-    subject=CERTIFICATES,
+@pki_check(
+    "PKI-KEY-MODES", "only root can access the private keys", component="kubelet", on=key_holders
 )
 def test_key_modes(node: NodeView) -> None:
     paths = (*node.find(PKI), *node.find(KUBELET_PKI))
@@ -98,38 +98,33 @@ def test_key_modes(node: NodeView) -> None:
     _expect_private(node, "private keys", keys)
 
 
-@check(
+@pki_check(
     "PKI-KUBECONFIG-MODES",
     "only root can access kubeadm's kubeconfig files",
     component="kubelet",
     on=cluster,
-    subject=CERTIFICATES,
 )
 def test_kubeconfig_modes(node: NodeView) -> None:
     _expect_private(node, "kubeconfigs", KUBECONFIG_FILES)
 
 
-@check(
+@pki_check(
     "PKI-CHAIN",
     "every certificate in /etc/kubernetes/pki has the expected issuer and an accepted name",
     component="kube-apiserver",
     on=lambda topology: (*masters(topology), *etcd_nodes(topology)),
-    subject=CERTIFICATES,
 )
 def test_chain(node: NodeView) -> None:
     for leaf, ca in leaves(node).items():
         path = f"{PKI}/{leaf}.crt"
         certificate = cert_checks.load(node.text(path))
         issuer = cert_checks.load(node.text(f"{PKI}/{ca}.crt"))
-        expect(
-            cert_checks.signed_by(certificate, issuer),
-            f"{path} is not signed by {PKI}/{ca}.crt",
-            tried=f"openssl verify -CAfile {PKI}/{ca}.crt {path}",
-            got=certificate.issuer.rfc4514_string(),
-        )
+        what = f"{path} is not signed by {PKI}/{ca}.crt"
+        tried = f"openssl verify -CAfile {PKI}/{ca}.crt {path}"
+        cert_checks.expect_signed(certificate, issuer, what, tried)
         if leaf != "front-proxy-client":
             continue
-        name = cert_checks.common_name(certificate)
+        name = x509_info.common_name(certificate)
         allowed = configuration.flag(node.running, "apiserver", "requestheader-allowed-names")
         expect(
             not allowed or name in allowed.split(","),
@@ -139,12 +134,11 @@ def test_chain(node: NodeView) -> None:
         )
 
 
-@check(
+@pki_check(
     "PKI-PAIRS",
     "every certificate matches its private key",
     component="kube-apiserver",
     on=key_holders,
-    subject=CERTIFICATES,
     probe_jobs={
         "key_pairs": {"kind": "key_pairs", "paths": [f"{PKI}/**/*.crt", f"{KUBELET_PKI}/*.crt"]}
     },
@@ -166,12 +160,11 @@ def test_pairs(node: NodeView) -> None:
     )
 
 
-@check(
+@pki_check(
     "PKI-EXPIRY",
     f"no certificate is about to expire (within {MAX_VALID_DAYS} days, if issued for a year)",
     component="kube-apiserver",
     on=key_holders,
-    subject=CERTIFICATES,
     probe_jobs=lambda node: (
         KUBECONFIGS_JOB | (CLIENT_CERT_JOB if node.node in node.topology.cluster_nodes else {})
     ),
@@ -189,7 +182,7 @@ def test_expiry(node: NodeView) -> None:
             pems[path] = base64.b64decode(config["client-certificate-data"]).decode()
     for path, pem in pems.items():
         certificate = cert_checks.load(pem)
-        days = cert_checks.days_left(certificate)
+        days = x509_info.days_left(certificate)
         lifetime = certificate.not_valid_after_utc - certificate.not_valid_before_utc
         # The kubelet renews its own certificate, at 90% of any lifetime at the latest.
         minimum = 0 if path == KUBELET_CLIENT else MIN_VALID_DAYS
@@ -203,12 +196,11 @@ def test_expiry(node: NodeView) -> None:
         )
 
 
-@check(
+@pki_check(
     "PKI-KUBECONFIGS",
     "each control-plane kubeconfig has its user's certificate, signed by the cluster CA",
     component="kube-controller-manager",
     on=masters,
-    subject=CERTIFICATES,
     probe_jobs=KUBECONFIGS_JOB,
 )
 def test_kubeconfigs(node: NodeView) -> None:
@@ -224,12 +216,9 @@ def test_kubeconfigs(node: NodeView) -> None:
             )
         pem = base64.b64decode(config["client-certificate-data"]).decode()
         certificate = cert_checks.load(pem)
-        expect(
-            cert_checks.signed_by(certificate, ca),
-            f"the certificate in {path} is not signed by the cluster CA",
-            got=certificate.issuer.rfc4514_string(),
-        )
-        actual = (cert_checks.common_name(certificate), cert_checks.organisation(certificate))
+        what = f"the certificate in {path} is not signed by the cluster CA"
+        cert_checks.expect_signed(certificate, ca, what)
+        actual = (x509_info.common_name(certificate), x509_info.organisation(certificate))
         expect(
             actual == (user, group),
             f"{path} is for user {actual[0]!r} in group {actual[1]!r}",
@@ -238,9 +227,7 @@ def test_kubeconfigs(node: NodeView) -> None:
         )
 
 
-@check(
-    "PKI-ONE-CA", "all nodes trust the same CAs", component="kube-apiserver", subject=CERTIFICATES
-)
+@pki_check("PKI-ONE-CA", "all nodes trust the same CAs", component="kube-apiserver")
 def test_one_ca(lab: Lab) -> None:
     external_members = lab.etcd_members if lab.topology.etcd_external else []
     for name, holders in (
@@ -251,11 +238,10 @@ def test_one_ca(lab: Lab) -> None:
         _expect_identical(holders, f"{PKI}/{name}")
 
 
-@check(
+@pki_check(
     "PKI-SERVICE-ACCOUNT",
     "all control-plane nodes have the same service account key pair",
     component="kube-apiserver",
-    subject=CERTIFICATES,
 )
 def test_service_account(lab: Lab) -> None:
     for name in ("sa.key", "sa.pub"):
@@ -275,12 +261,11 @@ def _expect_identical(nodes: Iterable[NodeView], path: str) -> None:
     )
 
 
-@check(
+@pki_check(
     "PKI-CA-KEYS",
     "workers and external etcd nodes have no CA or control-plane keys",
     component="kubelet",
     on=lambda topology: (*workers(topology), *etcd_nodes(topology)),
-    subject=CERTIFICATES,
 )
 def test_ca_keys(node: NodeView) -> None:
     forbidden = {"ca", "front-proxy-ca", "etcd/ca", "sa", *LEAVES, *MEMBER_LEAVES} - {*leaves(node)}
