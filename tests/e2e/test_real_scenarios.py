@@ -72,14 +72,18 @@ def test_addon_scenario_passes_its_self_test(addons_lab: Lab, name: str) -> None
     self_test(addons_lab, name)
 
 
+@pytest.fixture(scope="module")
+def vm_worker_lab(labs):
+    options = ("--vm", "worker", "--addon", "gvisor")
+    lab = labs.create("1-master-1-worker", "sandbox", *options, timeout=2400)
+    yield lab
+    lab.delete()
+
+
 @pytest.mark.vm
 @each_of(s for s in library.all_scenarios() if "vm" in s.only)
-def test_vm_scenario_passes_its_self_test(labs: Labs, name: str) -> None:
-    lab = labs.create("1-master-1-worker", "vm-task", "--vm", "worker", timeout=2400)
-    try:
-        self_test(lab, name)
-    finally:
-        lab.delete()
+def test_vm_scenario_passes_its_self_test(vm_worker_lab: Lab, name: str) -> None:
+    self_test(vm_worker_lab, name)
 
 
 @each_of(s for s in library.all_scenarios() if s.blank)

@@ -22,9 +22,10 @@ class AddOnName(StrEnum):
     REGISTRY = "registry"
     BUILDER = "builder"
     SECURITY_TOOLS = "security-tools"
+    GVISOR = "gvisor"
 
 
-# Each preset contains the add-ons that the scenarios of one certification exam need.
+# Each preset contains the add-ons that one certification exam needs on container nodes.
 PRESETS = {
     "cka": ("metrics", "storage", "gateway", "load-balancer", "tools"),
     "ckad": ("metrics", "storage", "gateway", "load-balancer", "tools", "registry", "builder"),

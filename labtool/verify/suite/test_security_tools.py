@@ -1,4 +1,4 @@
-"""Checks the security-tools add-on: its programs start on each node."""
+"""Checks the security-tools and gvisor add-ons: their programs start on each node."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from labtool.clients.nodes.probe_job import command
 from labtool.diagnosis.root_cause.upstream_errors import command_kind
+from labtool.model.plan.addons.gvisor import GVISOR
 from labtool.model.plan.addons.security_tools import SECURITY_TOOLS
 from labtool.verify.check_registry import check
 from labtool.verify.model import cluster, expect, with_add_on
@@ -14,6 +15,7 @@ if TYPE_CHECKING:
     from labtool.verify.node.node_view import NodeView
 
 _PROGRAMS = (*SECURITY_TOOLS.binaries, *SECURITY_TOOLS.packaged)
+_SANDBOX = "runsc --network=none --ignore-cgroups do dmesg"
 
 
 @check(
@@ -33,3 +35,21 @@ def test_start(node: NodeView) -> None:
             got=result["err"] or result["out"],
             kind=command_kind(result),
         )
+
+
+@check(
+    "GVISOR-SANDBOX",
+    "runsc runs a command in a sandbox on the node",
+    component="kubelet",
+    on=with_add_on(GVISOR, cluster),
+    probe_jobs={"gvisor:dmesg": command(*_SANDBOX.split())},
+)
+def test_sandbox(node: NodeView) -> None:
+    result = node["gvisor:dmesg"]
+    expect(
+        "Starting gVisor" in result["out"],
+        f"runsc on {node.name} failed to start a sandbox",
+        tried=_SANDBOX,
+        got=result["err"] or result["out"],
+        kind=command_kind(result),
+    )

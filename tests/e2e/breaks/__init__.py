@@ -75,6 +75,7 @@ ADD_ONS = (
     tools.BATCH,
     tools.BUILDER,
     tools.SECURITY_TOOLS,
+    tools.GVISOR,
     monitoring.BATCH,
     registry.BATCH,
 )

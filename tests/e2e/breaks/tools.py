@@ -62,3 +62,15 @@ SECURITY_TOOLS = Batch(
     ),
     only=("SECURITY-TOOLS",),
 )
+
+GVISOR = Batch(
+    "gvisor",
+    (
+        Fault(
+            "runsc is missing on w1",
+            (Step("w1", f"keep {_HOME}/runsc; rm {_HOME}/runsc", f"back {_HOME}/runsc"),),
+            {"GVISOR-SANDBOX[w1]": "runsc on w1 failed to start a sandbox"},
+        ),
+    ),
+    only=("GVISOR",),
+)

@@ -15,7 +15,7 @@ CONFTEST_VERSION: Final = "v0.69.0"
 
 SECURITY_TOOLS = AddOn(
     name=AddOnName.SECURITY_TOOLS.value,
-    description=f"syft, cosign {COSIGN_VERSION}, conftest {CONFTEST_VERSION} and more on every node",
+    description=f"syft, cosign {COSIGN_VERSION}, conftest {CONFTEST_VERSION}, strace and WireGuard",
     version="v1.54.0",
     components=(),
     images={},

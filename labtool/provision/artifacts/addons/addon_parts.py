@@ -13,6 +13,7 @@ from __future__ import annotations
 from labtool.model.plan.addons import ADD_ONS
 from labtool.model.plan.addons.cloud_controller import CLOUD_CONTROLLER, MANAGER
 from labtool.model.plan.addons.gateway import GATEWAY
+from labtool.model.plan.addons.gvisor import GVISOR
 from labtool.model.plan.addons.load_balancer import LOAD_BALANCER
 from labtool.model.plan.addons.metrics import METRICS
 from labtool.model.plan.addons.monitoring import MONITORING
@@ -168,7 +169,22 @@ PARTS: dict[str, tuple[ArtifactPart, ...]] = {
             module=_CONFTEST,
             binaries=(Binary("conftest", _CONFTEST),),
             seconds=160,
-            ldflags=f"{STRIP_LDFLAGS} -X {_CONFTEST}/internal/version.Version={CONFTEST_VERSION[1:]}",
+            ldflags=f"{STRIP_LDFLAGS} -X {_CONFTEST}/internal/version.Version="
+            f"{CONFTEST_VERSION[1:]}",
+        ),
+    ),
+    GVISOR.name: (
+        ArtifactPart(
+            name="gvisor",
+            version=GVISOR.version,
+            directory="gvisor",
+            module="gvisor.dev/gvisor",
+            binaries=(
+                Binary("runsc", "gvisor.dev/gvisor/runsc"),
+                Binary("containerd-shim-runsc-v1", "gvisor.dev/gvisor/shim"),
+            ),
+            seconds=70,
+            ldflags=f"{STRIP_LDFLAGS} -X gvisor.dev/gvisor/runsc/version.version={GVISOR.version}",
         ),
     ),
 }
