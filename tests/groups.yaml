@@ -38,10 +38,12 @@ images:
   roles: [node_image, node_images]
   paths: [artifacts]
 settings:
-  tests: changing the settings of a lab, kind configurations and dry runs
-  labtool: [collections, model/plan, model/render, model/spec, operations/lifecycle, operations/restart]
+  tests: changing the settings of a lab, kind and kubeadm configurations, dry runs and the GitHub Action
+  labtool:
+    [cli/commands/kubeconfig, collections, model/plan, model/render, model/spec, operations/lifecycle,
+     operations/restart]
   roles: [control_plane, etcd, kubelet]
-  paths: [playbooks]
+  paths: [action.yml, playbooks]
 drift:
   tests: finding, keeping and repairing changes that users make by hand
   labtool:

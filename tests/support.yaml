@@ -139,8 +139,8 @@ Add-ons:
     tests: [test_headlamp, 'dashboard_faults\[dashboard']
     limits: The login test needs Headlamp's image. The official one has never been tested
 Configuration:
-  kind configurations:
-    tests: [test_real_kind]
+  kind and kubeadm configurations; `kubeconfig --internal`; the GitHub Action's commands:
+    tests: [test_real_kind, test_real_own_cluster]
     limits: "Not covered: pulls through a translated mirror"
   Changed settings, `ports` and `mounts`; dry runs; user namespaces:
     tests: [test_real_changed_settings, test_real_host_access, test_real_dry_run]

@@ -71,8 +71,15 @@ jobs:
       - name: Make any source build fail
         if: matrix.lab.source == 'auto'
         run: echo GOPROXY=off >>"$GITHUB_ENV"
-      - run: ./lab create 3-master ${{ matrix.lab.options }}
-      - run: ./lab verify
+      - uses: ./
+        with:
+          name: 3-master
+          options: ${{ matrix.lab.options }}
+          run: labtool verify
+          set-up-host: false
+          # A cache would hide a broken download.
+          cache: ${{ matrix.lab.name == 'calico' && github.event_name != 'schedule' }}
+          logs-artifact: logs-${{ matrix.runner }}-${{ matrix.lab.name }}
       - name: Check that NetworkPolicies use nftables queues
         if: matrix.lab.name == 'default-source'
         run: ./lab shell 3-master m1 -- nft list table inet network-policies
@@ -101,9 +108,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - name: Set up the host
-        run: sudo sh labtool/preflight/setup-host.sh
-      - run: ./lab create 3-master --vm all
+      - uses: ./
+        with: {name: 3-master, options: --vm all, cache: false}
       - name: Check that the guests use KVM
         run: test "$(./lab shell 3-master m1 -- systemd-detect-virt)" = kvm
       - run: ./lab verify

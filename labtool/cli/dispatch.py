@@ -121,7 +121,8 @@ def requested_lab(argv: Sequence[str]) -> LabSpec | None:
         options = create.command.make_context("create", arguments).params
         if options["file"] and not options["file"].is_file():
             options["file"] = None  # a pipe can be read only once, by the command
-        return create.spec_from_options(options)
+        # The command asks for confirmation later, and may then need the files of these settings.
+        return create.spec_from_options(options | {"allow_external": True})
     return None
 
 

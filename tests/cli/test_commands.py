@@ -599,3 +599,14 @@ def test_logs_command_runs_on_the_node_without_the_api_server(
     assert [argv[5] for argv in exec_calls] == ["3-master-m1", "3-master-m2"]
     assert exec_calls[0][-1] == "3"
     assert run(monkeypatch, "logs", "m1") == 2
+
+
+def test_internal_kubeconfig_points_to_the_endpoint_on_the_labs_network(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    topology = plan()
+    store = pki.Store(lab.save(topology) / "pki")
+    admin_conf = pki.write_admin_kubeconfig(store, topology.name, topology.api_server)
+    assert run(monkeypatch, "kubeconfig", "--internal", "--print") == 0
+    assert f"server: https://{topology.endpoint}\n" in capsys.readouterr().out
+    assert "server: https://127.0.0.1:" in admin_conf.read_text()

@@ -6,6 +6,7 @@ import shlex
 import time
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +22,7 @@ from labtool.errors import UsageError
 from labtool.model.kubeconfig import user_config
 from labtool.model.plan.host import in_controller
 from labtool.model.plan.topology import Topology
-from labtool.model.spec import downloads, host_access, lab_yaml
+from labtool.model.spec import downloads, host_access, lab_yaml, removed, versions
 from labtool.model.spec.lab_spec import LabSpec
 from labtool.model.state import lab
 from labtool.operations import lifecycle, lookup
@@ -49,7 +50,7 @@ Examples:
   labtool create 3-master-3-etcd          with three external etcd nodes
   labtool create 1-node --name quick      the smallest lab
   labtool create -f lab.yaml              from a file (docs/reference/lab-yaml.md)
-  labtool create --config kind.yaml       from a kind configuration
+  labtool create --config FILE            from a kind or kubeadm configuration
   labtool create --set ports=8080:30080   with a NodePort at 127.0.0.1:8080
   labtool create --blank                  nodes for kubeadm init (docs/learn/kubeadm.md)
   labtool create --stock                  the cluster that kubeadm creates by default
@@ -65,8 +66,9 @@ Examples:
 @click.argument("topology", required=False)
 @click.option(
     "-f", "--file", "--config", "file", type=click.Path(path_type=Path),
-    help="Path to a lab.yaml file or a kind configuration.",
+    help="Path to a lab.yaml file, or a kind or kubeadm configuration.",
 )  # fmt: skip
+@click.option("--allow-external", is_flag=True, help="Apply settings that point outside the lab.")
 @click.option("--name", help="Lab name (default: the topology).")
 @click.option(
     "--node-names", metavar="NAMES",
@@ -205,10 +207,38 @@ def spec_from_options(options: Mapping[str, Any], console: Console | None = None
         _set_nested(values, ["downloads", "source"], options["source"])
     file = options["file"]
     if options.get("course"):
-        return _spec_for_course(values, options, console)
+        return _without_removed_settings(_spec_for_course(values, options, console), console)
     if options.get("no_pull"):
         raise UsageError("--no-pull requires --for", next_step="labtool create --for DIR --no-pull")
-    return lab_yaml.load(file, values, console) if file else lab_yaml.build(values)
+    confirm = partial(_confirm_external, options, console)
+    spec = lab_yaml.load(file, values, console, confirm=confirm) if file else lab_yaml.build(values)
+    return _without_removed_settings(spec, console)
+
+
+def _confirm_external(
+    options: Mapping[str, Any], console: Console | None, settings: list[str]
+) -> bool:
+    """Ask whether to apply settings that point outside the lab. The default is not to."""
+    if options.get("allow_external") or options["dry_run"] or not (console and console.interactive):
+        return bool(options.get("allow_external"))
+    console.warn("\n  ".join(["with these settings, the lab may contact other hosts:", *settings]))
+    return click.confirm("Apply them?", err=True)
+
+
+def _without_removed_settings(spec: LabSpec, console: Console | None) -> LabSpec:
+    """Omit what the lab's version has removed. An existing lab keeps its version by default."""
+    version = spec.release
+    for existing in lab.known():
+        same_hosts = existing.over_ssh and existing.spec["ssh"]["inventory"] == spec.ssh.inventory
+        if existing.name == spec.lab_name or (same_hosts and not spec.name):
+            running = existing.versions.kubernetes
+            if "kubernetes" not in spec.model_fields_set or versions.is_later(running, version):
+                version = running
+    spec, warnings = removed.omit(spec, version)
+    if console:
+        for warning in warnings:
+            console.warn(warning)
+    return spec
 
 
 def _spec_for_course(

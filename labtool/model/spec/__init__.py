@@ -14,6 +14,10 @@ kind_patches.py         the parser for kubeadm patches
 kind_kubeadm.py         the translation of kubeadm patches
 kind_containerd.py      the translation of containerd patches
 kind_gates.py           the translation of feature gates
+kubeadm_config.py     translates a real cluster's kubeadm configuration, like kind's patches
+kubeadm_rules.py        the settings that a lab replaces or ignores
+k3d_config.py         prints the command that is equivalent to a k3d configuration
+removed.py            omits the flags and feature gates that Kubernetes has removed
 host_access.py        published ports and host mounts
 settings.py           the settings that can change on an existing lab
 node_settings.py      labels, taints and kubelet flags of individual nodes

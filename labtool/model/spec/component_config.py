@@ -97,14 +97,14 @@ _CONVERTERS: dict[str, Callable[[Any], Any]] = {
 }
 
 
-def _leaves(
+def leaves(
     config: Mapping[Any, Any], fields: Mapping[str, str], prefix: str = ""
 ) -> Iterator[tuple[str, Any]]:
     """Yield the dotted name and the value of each setting."""
     for key, value in config.items():
         name = f"{prefix}{key}"
         if isinstance(value, dict) and name not in fields and name not in _RESERVED:
-            yield from _leaves(value, fields, f"{name}.")
+            yield from leaves(value, fields, f"{name}.")
         elif value is not None:
             yield name, value
 
@@ -127,7 +127,7 @@ def _validate(fields: Mapping[str, str], config: dict[str, Any]) -> dict[str, An
     """Return a configuration with the types that its component expects."""
     result: dict[str, Any] = {}
     errors = []
-    for name, value in _leaves(config, fields):
+    for name, value in leaves(config, fields):
         try:
             converted = _convert(fields, name, value)
         except ValueError as error:
@@ -163,7 +163,7 @@ def effective_flags(spec: Mapping[str, Any]) -> dict[str, dict[str, str]]:
     flags = dict(spec.get("extra_args", {}))
     kubelet = {
         KUBELET_FLAGS[name]: ",".join(value) if isinstance(value, list) else stringify(value)
-        for name, value in _leaves(spec.get("kubelet_config", {}), component_fields.KUBELET)
+        for name, value in leaves(spec.get("kubelet_config", {}), component_fields.KUBELET)
         if name in KUBELET_FLAGS
     }
     flags["kubelet"] = kubelet | flags.get("kubelet", {})

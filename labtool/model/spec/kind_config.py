@@ -59,7 +59,7 @@ def translate(values: dict[str, Any], positions: Positions, given: Collection[st
     }
     kind_kubeadm.translate(result, list(_patches(result, (), config)), patches_by_node)
     kind_containerd.translate(result, config.containerdConfigPatches)
-    _version(result, overridden="kubernetes" in given)
+    select_version(result, overridden="kubernetes" in given)
     if (mode := result.values["proxy_mode"]) not in _PROXY_MODES and "proxy_mode" not in given:
         result.errors.append(
             f"{result.origins['proxy_mode',]}: proxy_mode: {mode} is not supported; "
@@ -108,18 +108,21 @@ def _name(result: Translation, name: str) -> None:
     result.set(("name",), ("name",), name)
 
 
-def _topology(result: Translation, prefixes: list[str], *, report: bool) -> None:
-    """Set the topology from the first letter of each node's name: `m` or `w`."""
-    masters, workers = prefixes.count("m"), prefixes.count("w")
+def topology_name(masters: int, workers: int) -> str:
+    """Return the topology with these nodes. An even control plane gets external etcd."""
     name = f"{masters}-master" + (f"-{workers}-worker" if workers else "")
     if masters and masters % 2 == 0:
         name += f"-{masters - 1}-etcd"
-        if report:
-            result.warn(
-                ("nodes",),
-                f"etcd needs an odd number of members, so it runs on separate nodes ({name})",
-            )
-    result.set(("nodes",), ("topology",), "1-node" if name == "1-master" else name)
+    return "1-node" if name == "1-master" else name
+
+
+def _topology(result: Translation, prefixes: list[str], *, report: bool) -> None:
+    """Set the topology from the first letter of each node's name: `m` or `w`."""
+    name = topology_name(prefixes.count("m"), prefixes.count("w"))
+    if report and name.endswith("etcd"):
+        message = f"etcd needs an odd number of members, so it runs on separate nodes ({name})"
+        result.warn(("nodes",), message)
+    result.set(("nodes",), ("topology",), name)
 
 
 def _networking(result: Translation, networking: Networking) -> None:
@@ -170,7 +173,7 @@ def _patches(result: Translation, parent: Field, section: Patched) -> Iterator[k
         yield from kind_patches.json_patches(result, source, item.kind, item.patch)
 
 
-def _version(result: Translation, *, overridden: bool) -> None:
+def select_version(result: Translation, *, overridden: bool) -> None:
     """Use the file's Kubernetes version, or explain why --kubernetes is needed."""
     for name, source in result.versions.items():
         custom = not re.fullmatch(r"v?[\d.]+", name)
@@ -187,11 +190,11 @@ def _version(result: Translation, *, overridden: bool) -> None:
         else:
             result.set(source, ("kubernetes",), name)
             continue
-        result.suggested_version = result.suggested_version or _nearest(name)
+        result.suggested_version = result.suggested_version or nearest_version(name)
         result.reject(source, f"{problem}; add --kubernetes {result.suggested_version}")
 
 
-def _nearest(name: str) -> str:
+def nearest_version(name: str) -> str:
     """Return the supported minor version that is closest to the one in a version or image name."""
     match = re.search(r"(?:^|:)v?1\.(\d{1,3})", name)
     wanted = int(match[1]) if match else versions.minor(versions.DEFAULT)

@@ -18,12 +18,12 @@ from labtool.model.spec.node_settings import CONTROL_PLANE_TAINT, pairs, split
 from labtool.model.spec.settings import stringify
 
 FIRST_NODE = "m1"
-_JOIN = "JoinConfiguration"
-_COMPONENT_CONFIGS = {
+JOIN = "JoinConfiguration"
+COMPONENT_CONFIGS = {
     "KubeletConfiguration": "kubelet_config",
     "KubeProxyConfiguration": "kube_proxy_config",
 }
-_KINDS = ("ClusterConfiguration", "InitConfiguration", _JOIN, *_COMPONENT_CONFIGS)
+KINDS = ("ClusterConfiguration", "InitConfiguration", JOIN, *COMPONENT_CONFIGS)
 _COMPONENTS = {
     "apiServer": "apiserver",
     "controllerManager": "controller_manager",
@@ -54,6 +54,9 @@ _DEFAULTS = {
     ),
     "localAPIEndpoint.bindPort": ("6443",),
     "etcd.local.dataDir": ("/var/lib/etcd",),
+    "certificatesDir": ("/etc/kubernetes/pki",),
+    "clusterName": ("kubernetes",),
+    "imageRepository": ("registry.k8s.io",),
 }
 # Fields and kubelet flags whose purpose does not arise in a lab, and the reason.
 _UNNECESSARY = {
@@ -96,20 +99,25 @@ def translate(
     for node in sorted(own):
         for patch in (*shared, *own[node]):
             # The first node reads every kind but JoinConfiguration, and the rest only that.
-            if patch.kind in _KINDS and (patch.kind == _JOIN) != (node == FIRST_NODE):
-                _Applier(result, patch, node).apply()
+            if patch.kind in KINDS and (patch.kind == JOIN) != (node == FIRST_NODE):
+                Applier(result, patch, node).apply()
                 applied.append(patch)
     for patch in (*shared, *(patch for patches in own.values() for patch in patches)):
-        if patch.kind not in _KINDS:
-            reason = f"its kind is not one of {', '.join(_KINDS)}"
-        elif patch.kind == _JOIN:
+        if patch.kind not in KINDS:
+            reason = f"its kind is not one of {', '.join(KINDS)}"
+        elif patch.kind == JOIN:
             reason = "the first control-plane node does not read a JoinConfiguration"
         else:
             reason = f"only the first control-plane node reads the {patch.kind}"
         # Files often repeat the first node's patch on the other control-plane nodes.
         if not any((other.kind, other.fields) == (patch.kind, patch.fields) for other in applied):
             result.warn(patch.source, f"ignored, as in kind: {reason}")
-    _share_common_flags(result, list(own))
+    finish(result, list(own))
+
+
+def finish(result: Translation, nodes: Sequence[str]) -> None:
+    """Complete a translation after all documents have been applied to these nodes."""
+    _share_common_flags(result, nodes)
     _keep_etcd_probe_port(result)
     if result.get("extra_args", "apiserver", "audit-policy-file"):
         for mount in (m for m in result.get("mounts") or () if m["node_path"] in _AUDIT_PATHS):
@@ -144,17 +152,18 @@ def _share_common_flags(result: Translation, nodes: Sequence[str]) -> None:
             del result.values["nodes"][node]
 
 
-def _fields(section: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
+def flatten(section: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
+    """Yield the dotted name and the value of each field of a document."""
     for key, value in section.items():
         name = f"{prefix}{key}"
         if name in _SECTIONS and isinstance(value, dict):
-            yield from _fields(value, f"{name}.")
+            yield from flatten(value, f"{name}.")
         elif value is not None:
             yield name, value
 
 
-@dataclass(frozen=True, slots=True)
-class _Applier:
+@dataclass(frozen=True)
+class Applier:
     """Applies one patch for one node."""
 
     result: Translation
@@ -162,7 +171,7 @@ class _Applier:
     node: str
 
     def apply(self) -> None:
-        for name, value in _fields(self.patch.fields):
+        for name, value in flatten(self.patch.fields):
             try:
                 self._field(name, value)
             except ValueError as error:
@@ -170,10 +179,10 @@ class _Applier:
 
     def _field(self, name: str, value: Any) -> None:
         if name in _UNNECESSARY:
-            self._ignore(name)
-        elif config := _COMPONENT_CONFIGS.get(self.patch.kind):
+            self._ignore(name, _UNNECESSARY[name])
+        elif config := COMPONENT_CONFIGS.get(self.patch.kind):
             self._component_config(config, name, value)
-        elif value in ("", {}, *_DEFAULTS.get(name, ())):
+        elif self._is_default(name, value):
             return
         elif self.patch.kind == "ClusterConfiguration":
             self._cluster(name, value)
@@ -188,15 +197,18 @@ class _Applier:
         elif name == "kubernetesVersion":
             self.result.versions.setdefault(str(value), self.patch.source)
         elif name == "apiServer.certSANs":
-            for san in _list(value):
+            for san in as_list(value):
                 self.result.append(self.patch.source, ("pki", "extra_sans"), san)
         elif component and key == "extraArgs":
-            for flag, text in self._flags(value):
+            for flag, text in self._flags(value, component):
                 self._set(("extra_args", component, flag), text)
         elif component and component != "etcd" and key == "extraVolumes":
             volumes = [
-                {_VOLUME_FIELDS.get(field, field): item for field, item in _mapping(volume).items()}
-                for volume in _list(value)
+                {
+                    _VOLUME_FIELDS.get(field, field): item
+                    for field, item in as_mapping(volume).items()
+                }
+                for volume in as_list(value)
             ]
             self._set_list(("extra_volumes", component), volumes)
         else:
@@ -204,9 +216,9 @@ class _Applier:
 
     def _registration(self, name: str, value: Any) -> None:
         if name == "nodeRegistration.taints":
-            self._set_list(("nodes", self.node, "taints"), _list(value))
+            self._set_list(("nodes", self.node, "taints"), as_list(value))
         elif name == "nodeRegistration.kubeletExtraArgs":
-            for flag, text in self._flags(value):
+            for flag, text in self._flags(value, "kubelet"):
                 self._kubelet_flag(flag, text)
         elif name == "skipPhases" and value == ["addon/kube-proxy"]:
             self._set(("proxy_mode",), "none")
@@ -227,16 +239,16 @@ class _Applier:
     def _kubelet_flag(self, flag: str, value: Any) -> None:
         node = ("nodes", self.node)
         if flag == "node-labels":
-            for key, label in _mapping(pairs(value)).items():
+            for key, label in as_mapping(pairs(value)).items():
                 self._set((*node, "labels", key), label)
         elif flag == "register-with-taints":
             taints = self.result.get(*node, "taints")
             if taints is None:
                 tainted = self.node.startswith("m") and "worker" in self.result.values["topology"]
                 taints = [CONTROL_PLANE_TAINT] if tainted else []
-            self._set((*node, "taints"), [*taints, *_list(split(value))])
+            self._set((*node, "taints"), [*taints, *as_list(split(value))])
         elif f"--{flag}" in _UNNECESSARY:
-            self._ignore(f"--{flag}")
+            self._ignore(f"--{flag}", _UNNECESSARY[f"--{flag}"])
         elif advice := _UNSUPPORTED_KUBELET_FLAGS.get(flag):
             self.result.reject(self.patch.source, f"--{flag} is not supported; {advice}")
         else:
@@ -244,7 +256,7 @@ class _Applier:
 
     def _component_config(self, config: str, name: str, value: Any) -> None:
         if name == "featureGates":
-            kind_gates.add(self.result, self.patch.source, _mapping(value))
+            kind_gates.add(self.result, self.patch.source, as_mapping(value))
         elif name == "mode" and config == "kube_proxy_config":
             self._set(_RENAMED[name], value or "iptables")
         elif self.patch.appends and isinstance(value, list):
@@ -252,17 +264,19 @@ class _Applier:
         else:
             self._set((config,), merged(self.result.get(config) or {}, {name: value}))
 
-    def _flags(self, value: Any) -> Iterator[tuple[str, Any]]:
+    def _flags(self, value: Any, component: str) -> Iterator[tuple[str, Any]]:
         """Yield the flags of a map (v1beta3) or list (v1beta4). Feature gates are set instead."""
         if isinstance(value, list):
-            items = [(_mapping(item).get("name"), item.get("value")) for item in value]
+            items = [(as_mapping(item).get("name"), item.get("value")) for item in value]
         else:
-            items = list(_mapping(value).items())
+            items = list(as_mapping(value).items())
         seen: dict[str, Any] = {}
         for key, item in items:
             name, text = str(key), stringify(item)
-            if name == "feature-gates":
-                kind_gates.add(self.result, self.patch.source, _mapping(pairs(text or "")))
+            if name == "feature-gates" and component == "etcd":
+                self._ignore("etcd --feature-gates", "labtool sets etcd's feature gates")
+            elif name == "feature-gates":
+                kind_gates.add(self.result, self.patch.source, as_mapping(pairs(text or "")))
             elif seen.setdefault(name, text) != text and name != "node-labels":
                 self.result.reject(self.patch.source, f"--{name} can have only one value")
             elif text is not None:
@@ -273,20 +287,24 @@ class _Applier:
 
     def _set_list(self, target: Field, items: list[Any]) -> None:
         earlier = self.result.get(*target) if self.patch.appends else None
-        self._set(target, [*_list(earlier or []), *items])
+        self._set(target, [*as_list(earlier or []), *items])
 
-    def _ignore(self, name: str) -> None:
-        self.result.warn(self.patch.source, f"{name} is ignored: {_UNNECESSARY[name]}")
+    def _ignore(self, name: str, reason: str) -> None:
+        self.result.warn(self.patch.source, f"{name} is ignored: {reason}")
+
+    @staticmethod
+    def _is_default(name: str, value: Any) -> bool:
+        return value in ("", {}, *_DEFAULTS.get(name, ()))
 
 
 # A wrong type is an error in the user's file, like any other wrong value.
-def _list(value: Any) -> list[Any]:
+def as_list(value: Any) -> list[Any]:
     if isinstance(value, list):
         return value
     raise ValueError("expected a list")
 
 
-def _mapping(value: Any) -> dict[str, Any]:
+def as_mapping(value: Any) -> dict[str, Any]:
     if isinstance(value, dict):
         return {str(key): item for key, item in value.items()}
     raise ValueError("expected a mapping")

@@ -5,6 +5,7 @@ All errors are reported together, each with its line and column.
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -34,21 +35,32 @@ def build(values: dict[str, Any], source: str = "command line") -> LabSpec:
 
 
 def load(
-    path: Path, overrides: dict[str, Any] | None = None, console: Console | None = None
+    path: Path,
+    overrides: dict[str, Any] | None = None,
+    console: Console | None = None,
+    *,
+    confirm: Callable[[list[str]], bool] = lambda _: False,
 ) -> LabSpec:
-    """Load a lab.yaml or a kind configuration. `overrides` take precedence over the file.
+    """Load a lab.yaml, or a kind or kubeadm configuration. `overrides` take precedence over it.
 
-    `console` receives the warnings about a kind configuration, and supplies the command line that
-    an error suggests.
+    `console` receives the warnings about a translation, and supplies the command line that an error
+    suggests. `confirm` decides whether to apply the kubeadm settings that point outside the lab.
 
     Raises:
-        SpecError: lists every error as `line:column: field: message`.
+        UsageError: lists every error as `line:column: field: message`.
     """
     source = str(path)
     try:
-        root, values = yaml_file.read(path)
+        documents = yaml_file.parse_all(yaml_file.read_text(path))
+        is_kubeadm = any(_is_kubeadm(values) for _, values in documents)
+        root, values = yaml_file.only([] if is_kubeadm else documents)
     except ValueError as error:
         raise SpecError(source, [str(error)]) from error
+    if is_kubeadm:
+        from labtool.model.spec import kubeadm_config  # noqa: PLC0415 - models are slow to define
+
+        translation = kubeadm_config.Cluster(path, overrides or {}).translate(documents, confirm)
+        return _from_translation(translation, overrides or {}, source, console)
     positions: Positions = {}
     duplicates: list[str] = []
     if isinstance(root, yaml.MappingNode):
@@ -56,11 +68,15 @@ def load(
     elif values is not None:  # a file with only comments uses the defaults
         raise SpecError(source, ["1:1: the file must be a mapping, such as `topology: 3-master`"])
     if values and {"kind", "apiVersion"} & values.keys():
-        from labtool.model.spec import kind_config  # noqa: PLC0415 - models are slow to define
+        from labtool.model.spec import k3d_config, kind_config  # noqa: PLC0415 - as above
 
+        if str(values.get("apiVersion")).startswith("k3d.io/"):
+            raise k3d_config.error(source, values)
+        if str(values.get("apiVersion")).startswith("kubeadm."):
+            raise SpecError(source, ["expected a kubeadm ClusterConfiguration, v1beta3 or v1beta4"])
         translation = kind_config.translate(values, positions, overrides or {})
         translation.errors += duplicates
-        return _from_kind(translation, overrides or {}, source, console)
+        return _from_translation(translation, overrides or {}, source, console)
     values = merged(values or {}, overrides or {})
     spec = _validated(values, source, {"base_dir": path.parent}, _formatter(positions), duplicates)
     inventory = spec.ssh.inventory
@@ -70,7 +86,14 @@ def load(
     return spec.model_copy(update={"ssh": spec.ssh.model_copy(update={"inventory": absolute_path})})
 
 
-def _from_kind(
+def _is_kubeadm(document: Any) -> bool:
+    """Return whether a document is for kubeadm, or is a ConfigMap or a list that contains one."""
+    kind = document.get("kind") if isinstance(document, dict) else ""
+    text = document if kind in ("ConfigMap", "List") else kind
+    return bool(re.search(r"(Cluster|Init|Join|Kubelet|KubeProxy)Configuration", str(text)))
+
+
+def _from_translation(
     translation: Translation, overrides: dict[str, Any], source: str, console: Console | None
 ) -> LabSpec:
     values = merged(translation.values, overrides)

@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, TypeAlias
 
 import yaml
 
@@ -14,6 +14,8 @@ from labtool.model.spec.text_file import TextFile
 
 _MAX_KIB = 256
 _MAX_VALUES = 50_000
+# A document's node tree, which has positions, and its values.
+Document: TypeAlias = tuple[Any, Any]
 
 
 class _Loader(yaml.SafeLoader):
@@ -59,11 +61,26 @@ def read_text(path: Path) -> str:
 
 def parse(text: str) -> tuple[yaml.Node | None, Any]:
     """Parse text like `read` parses a file."""
+    return only(parse_all(text))
+
+
+def parse_all(text: str) -> list[Document]:
+    """Return the documents that are not empty. Raises ValueError, like `read`."""
     with _translate_errors(text):
-        root = yaml.compose(text, Loader=_Loader)
-        _count(root)
+        roots, total = list(yaml.compose_all(text, _Loader)), 0
+        for root in roots:
+            total = _count(root, total)
         # Parse the text a second time, because constructing values modifies the nodes.
-        return root, yaml.load(text, Loader=_Loader)  # noqa: S506
+        documents = zip(roots, yaml.load_all(text, _Loader), strict=True)
+        return [(root, values) for root, values in documents if values is not None]
+
+
+def only(documents: list[Document]) -> Document:
+    """Return the single document of a file. Raises ValueError if there are several."""
+    if len(documents) > 1:
+        line = documents[1][0].start_mark.line + 1
+        raise ValueError(f"{line}:1: expected one YAML document, but found another document")
+    return documents[0] if documents else (None, None)
 
 
 def read_manifests(file: IO[bytes]) -> list[Any]:

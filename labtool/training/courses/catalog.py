@@ -126,6 +126,9 @@ class _Search:
             yield from self._structured(directory)
         elif loader.is_scenario(directory):
             yield self._scenario(directory)
+            # An index.json among the scenario's assets is not a broken scenario.
+            below = self._subdirectories(directory)
+            yield from (e for e in below if e.scenario or "assets" not in e.path.split("/"))
         elif children := list(self._subdirectories(directory)):
             yield from children
         elif listed:

@@ -217,7 +217,6 @@ def test_kind_registry_passwords_are_rejected_without_being_shown(tmp_path):
         ({"nodes": [{}, {}]}, "2-master-1-etcd"),
         ({"networking": {"apiServerAddress": "::"}}, "only on 127.0.0.1"),
         ({"nodes": [{"extraPortMappings": [{"containerPort": 80}]}]}, "only on 127.0.0.1"),
-        ({"featureGates": {"EphemeralContainers": True}}, "always enabled"),
         (patched({"kind": "KubeletConfiguration", "serverTLSBootstrap": True}), "already have"),
         (patched({"kind": "InitConfiguration", "extraMounts": [1]}), "no such field"),
         (patched({"kind": "Pod"}), "its kind is not one of"),

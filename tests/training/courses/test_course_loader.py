@@ -340,3 +340,10 @@ def test_unavailable_images_are_warnings_and_a_dead_registry_is_tried_once(
     assert "dead.test/b:latest" not in tried
     warnings = capsys.readouterr().err
     assert all(name in warnings for name in names[2:])
+
+
+def test_scenarios_below_another_scenario_are_listed(tmp_path):
+    write(tmp_path, contents={"assets/index.json": "[]", "broken/index.json": "[]"})
+    write(write(tmp_path / "pods") / "more")
+    entries = [(entry.path, bool(entry.scenario)) for entry in catalog.load(tmp_path).entries]
+    assert entries == [(".", True), ("broken", False), ("pods", True), ("pods/more", True)]

@@ -45,7 +45,7 @@ class Host:
         destination: the name or address to pass to ssh.
         options: the ssh_config options that Ansible would set.
         arguments: the additional command-line arguments that Ansible would pass to ssh.
-        other_variables: the names of the remaining variables.
+        other_variables: the names of the variables that labtool may not use.
     """
 
     name: str

@@ -177,7 +177,7 @@ def _with_ambiguous_groups(members: Members, groups: Mapping[str, Sequence[str]]
     has_workers = bool(workers)
     for name, hosts in node_groups.items():
         # In Kubespray, a control-plane host is in kube_node if it runs workloads.
-        if _normalize(name) == "kubenode" or has_other_role.isdisjoint(hosts):
+        if _normalize(name) == "kubenode" or set(masters).isdisjoint(hosts):
             workers = _union([workers, hosts])
         elif not has_workers:
             # It collects other groups, so a host in a narrower one has some other purpose.
@@ -185,6 +185,8 @@ def _with_ambiguous_groups(members: Members, groups: Mapping[str, Sequence[str]]
                 g for n, g in groups.items() if n not in node_groups and set(g) < set(hosts)
             )
             taken = has_other_role.union(*narrower)
+            if not set(masters).isdisjoint(members[Role.ETCD]):  # no host is dedicated to etcd
+                taken -= {*members[Role.ETCD]} - {*masters}
             workers = _union([workers, [host for host in hosts if host not in taken]])
     return {**members, Role.MASTER: masters, Role.WORKER: workers}
 
@@ -217,4 +219,9 @@ def describe_unused(reasons: Mapping[str, str]) -> list[str]:
     hosts: dict[str, list[str]] = {}
     for host, reason in reasons.items():
         hosts.setdefault(reason, []).append(host)
-    return [f"not using {', '.join(names)}: {reason}" for reason, names in hosts.items()]
+    return [f"not using {summarize(names)}: {reason}" for reason, names in hosts.items()]
+
+
+def summarize(names: Sequence[str], limit: int = 12) -> str:
+    """Join names with commas. A long list ends with the number of the remaining names."""
+    return ", ".join(names[:limit]) + (f" and {len(names) - limit} more" if names[limit:] else "")

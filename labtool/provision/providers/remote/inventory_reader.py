@@ -30,7 +30,7 @@ from labtool.errors import UsageError
 from labtool.model.plan.component_types import Role
 from labtool.model.spec.text_file import TextFile
 from labtool.model.spec.topology_name import NODES_MAX
-from labtool.provision.providers.remote import host_ranges
+from labtool.provision.providers.remote import cluster_variables, host_ranges
 from labtool.provision.providers.remote.groups import STANDARD, Groups
 
 # The settings of Ansible's ssh connection, in command-line order. ssh uses the first value it sees.
@@ -140,10 +140,13 @@ def _host(
     arguments = [
         argument for name in _ARGUMENTS for argument in shlex.split(ssh.get_option(name) or "")
     ]
+    # A variable also takes effect through the templates of the ones that labtool reads.
+    templates = " ".join(text for key in keys if "{{" in (text := str(host_vars[key])))
+    unread = host_vars.keys() - {*known, *re.findall(r"\w+", templates)}
     return {
         "name": str(host.name),
         "variables": {key: str(rendered[key]) for key in keys if rendered[key] is not None},
-        "other_variables": [str(key) for key in host_vars if key not in keys],
+        "other_variables": [cluster_variables.label(str(key), host_vars[key]) for key in unread],
         "destination": str(ssh.get_option("host") or host.name),
         "options": options,
         "arguments": arguments,

@@ -337,7 +337,7 @@ def test_cluster_variables_of_other_installers_get_one_warning_without_values(
             "  SERVICE_CIDR: use network.services in lab.yaml\n"
             "  loadbalancer_apiserver: put a host in the group load_balancers, or let each node "
             "run a proxy\n"
-            "  kubeadm_token: see docs/reference/lab-yaml.md for the available settings"
+            "  kubeadm_token, timezone: see docs/reference/lab-yaml.md for the available settings"
         ),
     )
     assert not (tmp_path / "made").exists()
@@ -379,3 +379,17 @@ _BOUNDS = st.tuples(st.integers(0, 9), st.integers(9, 15)) | st.tuples(
 def test_host_ranges_are_counted_as_ansible_expands_them(ranges: list[Any]) -> None:
     pattern = "".join(f"h[{first}:{last}{step}]" for (first, last), step in ranges)
     assert host_ranges.size(pattern) == len(expand_hostname_range(pattern))
+
+
+def test_every_unused_variable_is_reported_with_advice_that_fits_its_value(tmp_path: Path) -> None:
+    text = (
+        "[masters]\na ansible_user='{{ admin }}' ansible_python_interpreter=/bin/p\n[all:vars]\n"
+        "admin=root\nvip=192.0.2.9\ncluster_name=cluster.local\nmetallb_enabled=false\n"
+    )
+    (warning,) = hosts.read(write_inventory(tmp_path, text)).warnings
+    assert [
+        line.partition("lab-yaml")[0].removesuffix(" lab.yaml") for line in warning.splitlines()[1:]
+    ] == [
+        "  cluster_name: use network.domain in",
+        "  ansible_python_interpreter, metallb_enabled=false, vip: see docs/reference/",
+    ]

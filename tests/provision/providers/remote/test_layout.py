@@ -146,3 +146,24 @@ def test_the_notice_about_a_promoted_etcd_host_states_the_cause() -> None:
     (notice,) = layout.of_cluster(groups("masters=a,b etcd=a,b,c workers=c,d")).notices
     assert notice.startswith("also running the control plane on c, an etcd host:")
     assert "an even number of members (2) tolerates no more failures than 1" in notice
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "master=a node=b,c etcd=a,b,c",
+        "master=a node=b,c lb=b,c",
+        "master=a node=a,b,c etcd=a,b,c",
+        "master=a workers=b node=c lb=c",
+    ],
+)
+def test_workers_that_also_have_another_role_stay_workers(text: str) -> None:
+    arranged = layout.of_cluster(groups(text))
+    assert (roles(arranged), arranged.unused) == ("a:m b:w c:w", {})
+    assert "c" in arranged.warnings[0].partition(":")[0].replace(",", "").split()
+
+
+def test_long_list_of_unused_hosts_is_summarized() -> None:
+    others = ",".join(f"h{number}" for number in range(40))
+    (warning,) = layout.of_cluster(groups(f"master=a web={others}")).warnings
+    assert "h11 and 28 more: group web" in warning

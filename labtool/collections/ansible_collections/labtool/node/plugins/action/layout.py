@@ -26,7 +26,7 @@ class ActionModule(ActionBase):
         try:
             from labtool.errors import LabtoolError  # noqa: PLC0415 - to explain a failure
             from labtool.operations.lifecycle import standalone  # noqa: PLC0415
-            from labtool.provision.providers.remote.cluster_variables import describe_ignored  # noqa: PLC0415
+            from labtool.provision.providers.remote import cluster_variables as unused  # noqa: PLC0415
             from labtool.provision.providers.remote.layout import VARIABLES  # noqa: PLC0415
         except ImportError as error:
             raise AnsibleActionFail(
@@ -53,9 +53,10 @@ class ActionModule(ActionBase):
             layout = standalone.arrange(*plain, kubernetes=kind != "etcd")
         except LabtoolError as error:
             raise AnsibleActionFail(str(error)) from None
-        names = {str(key) for host in layout.roles for key in hostvars[host]} - {*VARIABLES}
+        raw = [item for h in layout.roles for item in task_vars["hostvars"].raw_get(h).items()]
+        names = {unused.label(str(key), value) for key, value in raw if key not in VARIABLES}
         # The variables of a standalone etcd's hosts may describe a cluster that another tool runs.
-        ignored = describe_ignored(names, collection=True) if kind != "etcd" else []
+        ignored = unused.describe_ignored(names, collection=True) if kind != "etcd" else []
         for warning in (*layout.warnings, *ignored):
             Display().warning(warning)
         hosts = {

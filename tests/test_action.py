@@ -1,0 +1,54 @@
+"""The composite action, with a labtool that prints its arguments."""
+
+import os
+import sys
+
+import composite_action
+import pytest
+import yaml
+from composite_action import ACTION, ROOT
+
+
+@pytest.fixture
+def run(tmp_path):
+    action = tmp_path / "the action"
+    (action / ".venv/bin").mkdir(parents=True)
+    (action / "labtool").symlink_to(ROOT / "labtool")
+    scripts = {"lab": 'printf "[%s]" "$@"', ".venv/bin/python": f'exec {sys.executable} "$@"'}
+    for name, script in scripts.items():
+        (action / name).write_text(f"#!/bin/sh\n{script}\n")
+        (action / name).chmod(0o755)
+    env = {**os.environ, "LABTOOL_CACHE": "/the cache"}
+    return lambda **inputs: composite_action.run(inputs, tmp_path, env, action)
+
+
+def test_action_passes_inputs_as_arguments_without_evaluating_them(run, tmp_path):
+    (tmp_path / "a b.yaml").touch()
+    steps = run(topology="1-node", config="a b.yaml", name="$(x); y", options="--cni=*\n --blank")
+    assert steps["Create the lab"].stdout == (
+        "[create][1-node][--name=$(x); y][--config=a b.yaml][--cni=*][--blank]"
+    )
+    assert list(steps) == ["Install labtool", "Create the lab"]
+    assert not [step for step in ACTION["runs"]["steps"] if "${{" in step.get("run", "")]
+
+
+def test_action_exports_the_logs_if_a_command_fails(run, tmp_path):
+    steps = run(run="false | cat\necho later")
+    assert (steps["Run the commands"].returncode, steps["Run the commands"].stdout) == (1, "")
+    assert (
+        steps["Export the logs"].stdout == f"[logs][ci][--export][{tmp_path}/labtool/logs.tar.gz]"
+    )
+
+
+def test_action_cache_key_depends_on_the_version_and_not_on_the_name(run, tmp_path):
+    for inputs in ({}, {"name": "other"}, {"kubernetes": "v1.36"}):
+        run(**inputs)
+    lines = (tmp_path / "GITHUB_OUTPUT").read_text().splitlines()
+    assert set(lines[::2]) == {"cache=/the cache"}
+    assert lines[1] == lines[3] != lines[5]
+
+
+def test_online_workflow_uses_the_action():
+    jobs = yaml.safe_load((ROOT / ".github/workflows/online.yml").read_text())["jobs"]
+    (step,) = (step for step in jobs["lab"]["steps"] if step.get("uses") == "./")
+    assert step["with"].keys() <= ACTION["inputs"].keys()
