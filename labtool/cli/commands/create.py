@@ -28,6 +28,7 @@ from labtool.model.state import lab
 from labtool.operations import lifecycle, lookup
 from labtool.operations.lifecycle import dry_run
 from labtool.paths import asset
+from labtool.provision.host import host_facts
 
 # Options that set the lab.yaml field of the same name.
 _FIELDS = (
@@ -205,13 +206,15 @@ def spec_from_options(options: Mapping[str, Any], console: Console | None = None
         _set_nested(values, ["vm", "roles"], ",".join(options["vm_roles"]))
     if options["source"]:
         _set_nested(values, ["downloads", "source"], options["source"])
-    file = options["file"]
     if options.get("course"):
         return _without_removed_settings(_spec_for_course(values, options, console), console)
     if options.get("no_pull"):
         raise UsageError("--no-pull requires --for", next_step="labtool create --for DIR --no-pull")
+    if not (file := options["file"]):
+        return _without_removed_settings(lab_yaml.build(values), console)
+    routes = () if values.get("provider") == "ssh" else host_facts.routes()
     confirm = partial(_confirm_external, options, console)
-    spec = lab_yaml.load(file, values, console, confirm=confirm) if file else lab_yaml.build(values)
+    spec = lab_yaml.load(file, values, console, confirm=confirm, routes=routes)
     return _without_removed_settings(spec, console)
 
 

@@ -90,7 +90,7 @@ def _reject_shadowed_routes(spec: LabSpec, host: HostFacts) -> None:
         if clash := _first_overlap(cidr, routes):
             raise PreflightError(
                 f"network.{name} {cidr} overlaps {clash}",
-                next_step=f"set network.{name} to another CIDR, as in --set network.{name}=CIDR",
+                next_step=f"set network.{name} to another CIDR in lab.yaml",
             )
 
 

@@ -1,8 +1,4 @@
-"""Translates the feature gates of a kind configuration.
-
-`result` collects the lab.yaml values, warnings and errors, and `source` is the field of the kind
-file that messages refer to.
-"""
+"""Translates the feature gates of a kind or kubeadm configuration."""
 
 from __future__ import annotations
 
@@ -12,7 +8,7 @@ from labtool.model.spec.kind_translation import Field, Translation
 
 
 def add(result: Translation, source: Field, gates: dict[str, Any]) -> None:
-    """Add feature gates, which labtool sets on all components."""
+    """Add feature gates, which labtool sets on all components. Errors refer to `source`."""
     for name, value in gates.items():
         enabled = {"true": True, "false": False}.get(str(value).strip().lower(), value)
         if result.get("feature_gates", name) not in (None, enabled):

@@ -112,13 +112,8 @@ def translate(
         # Files often repeat the first node's patch on the other control-plane nodes.
         if not any((other.kind, other.fields) == (patch.kind, patch.fields) for other in applied):
             result.warn(patch.source, f"ignored, as in kind: {reason}")
-    finish(result, list(own))
-
-
-def finish(result: Translation, nodes: Sequence[str]) -> None:
-    """Complete a translation after all documents have been applied to these nodes."""
-    _share_common_flags(result, nodes)
-    _keep_etcd_probe_port(result)
+    share_common_flags(result, list(own))
+    keep_etcd_probe_port(result)
     if result.get("extra_args", "apiserver", "audit-policy-file"):
         for mount in (m for m in result.get("mounts") or () if m["node_path"] in _AUDIT_PATHS):
             result.reject(
@@ -128,7 +123,7 @@ def finish(result: Translation, nodes: Sequence[str]) -> None:
             )
 
 
-def _keep_etcd_probe_port(result: Translation) -> None:
+def keep_etcd_probe_port(result: Translation) -> None:
     """kubeadm moves etcd's probes to a custom metrics port. labtool listens on both instead."""
     flags = result.get("extra_args", "etcd") or {}
     urls = flags.get("listen-metrics-urls")
@@ -137,7 +132,7 @@ def _keep_etcd_probe_port(result: Translation) -> None:
         flags["listen-metrics-urls"] = f"http://{loopback}:2381,{urls}"
 
 
-def _share_common_flags(result: Translation, nodes: Sequence[str]) -> None:
+def share_common_flags(result: Translation, nodes: Sequence[str]) -> None:
     """Move the kubelet flags that all nodes have to `extra_args`, so that new nodes get them."""
     flags = [result.get("nodes", node, "kubelet_args") or {} for node in nodes]
     for name, value in list(flags[0].items()):

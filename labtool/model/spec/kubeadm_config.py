@@ -7,7 +7,7 @@ Every setting that is not applied is listed by name only, because its value may 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from ipaddress import ip_network
@@ -39,8 +39,8 @@ _COMMON = re.compile(r"https?|\d+|kubernetes(\.default.*)?|localhost|(127|0)\..+
 class Cluster:
     """Translates one file. `given` has the lab.yaml values that the command line sets."""
 
-    def __init__(self, file: Path, given: Mapping[str, Any]) -> None:
-        self.directory, self.given = file.absolute().parent, given
+    def __init__(self, file: Path, given: Mapping[str, Any], routes: Sequence[str]) -> None:
+        self.directory, self.given, self.routes = file.absolute().parent, given, routes
         topology = str(given.get("topology", LabSpec().topology)).lower()
         self.result = Translation({}, {"proxy_mode": "iptables", "topology": topology})
         self.counts = Counts(1, etcd=1)
@@ -66,14 +66,14 @@ class Cluster:
         self._select_network()
         self._apply_external(confirm)
         self._drop_dependents()
-        kind_kubeadm.finish(result, self.nodes)
+        kind_kubeadm.share_common_flags(result, self.nodes)
+        kind_kubeadm.keep_etcd_probe_port(result)
         del result.values["topology"]
-        requested = self.given.get("kubernetes") or result.get("kubernetes")
-        release = versions.resolve(str(requested)) or versions.DEFAULT
+        release = versions.resolve(str((result.values | {**self.given}).get("kubernetes")))
         by_reason: dict[str, list[str]] = {}
         for name, reason in self.skipped.items():
             section, _, flag = name.partition(" --")
-            version = removed.since(section, flag, release)
+            version = removed.since(section, flag, release or versions.DEFAULT)
             by_reason.setdefault(f"removed in {version}" if version else reason, []).append(name)
         result.warnings += [f" {reason}: {', '.join(names)}" for reason, names in by_reason.items()]
         return result
@@ -96,11 +96,11 @@ class Cluster:
                 if not nodes:
                     self.skipped[kind] = "ignored, because the topology has no such node"
                 for node in nodes:
-                    patch = Patch((kind,), kind, fields | {"apiVersion": None})
+                    patch = Patch((kind,), kind, as_mapping(fields) | {"apiVersion": None})
                     _Applier(self.result, patch, node, self, positions).apply()
             case _:
-                kind = values.get("kind") if isinstance(values, dict) else None
-                self.skipped[f"a document of kind {kind or '(none)'}"] = rules.NO_EQUIVALENT
+                other = values.get("kind") if isinstance(values, dict) else None
+                self.skipped[f"a document of kind {other or '(none)'}"] = rules.NO_EQUIVALENT
 
     def _select_network(self) -> None:
         """Derive the IP family from the CIDRs, and replace those that do not fit a lab."""
@@ -108,6 +108,9 @@ class Cluster:
         given = {name: cidrs.pop(name) for name in ("pods", "services") if name in cidrs}
         for kept in (given, *({name: cidr} for name, cidr in given.items()), {}):
             family, *second = networks.families(next(iter(kept.values()), "127.0.0.1"))
+            if taken := [r for r in self.routes for c in kept.values() if networks.overlap(c, r)]:
+                problem = problem or f"it overlaps the host route {taken[0]}"
+                continue
             values = kept | {"family": "dual" if second else family}
             try:
                 cidrs |= Network.model_validate(values).model_dump(exclude_unset=True)
@@ -179,8 +182,7 @@ class Cluster:
             if item in (items := str(flags.get(flag)).split(",")) and file_flag not in flags:
                 self.skipped[f"{item} in --{flag}"] = f"ignored without --{file_flag}"
                 del flags[flag]
-                if others := [other for other in items if other != item]:
-                    flags[flag] = ",".join(others)
+                flags |= {flag: rest} if (rest := ",".join(i for i in items if i != item)) else {}
 
 
 @dataclass(frozen=True)
@@ -210,9 +212,11 @@ class _Applier(kind_kubeadm.Applier):
             self._set(("pki", "algorithm"), _ALGORITHMS[value])
         elif match := re.fullmatch(r"networking\.(pod|service)Subnet", name):
             self._cidr(f"{match[1]}s", self.result.get("network", f"{match[1]}s") or value)
-        elif name == "skipPhases" or (name == "proxy" and as_mapping(value).get("disabled")):
-            for phase in as_list(value) if name == "skipPhases" else ["addon/kube-proxy"]:
-                self._skip_phase(str(phase))
+        elif (name, value) in (("skipPhases", ["addon/kube-proxy"]), ("proxy", {"disabled": True})):
+            if self.cluster.given.get("cni") == "none":
+                self._set(("proxy_mode",), "none")
+            else:
+                self.cluster.skipped[name] = "ignored without --cni none, so kube-proxy runs"
         elif name.endswith(".extraVolumes"):
             super()._field(name, list(self._log_volumes(name, value)))
         else:
@@ -241,14 +245,6 @@ class _Applier(kind_kubeadm.Applier):
         """Set a CIDR without its host bits, which kubeadm ignores."""
         cidrs = (str(ip_network(part, strict=False)) for part in networks.parts(str(value)))
         self._set(("network", name), ",".join(cidrs))
-
-    def _skip_phase(self, phase: str) -> None:
-        if phase != "addon/kube-proxy":
-            self.cluster.skipped[f"skipPhases {phase}"] = rules.NO_EQUIVALENT
-        elif self.cluster.given.get("cni") == "none":
-            self._set(("proxy_mode",), "none")
-        else:
-            self.cluster.skipped["the removal of kube-proxy"] = "ignored without --cni none"
 
     def _log_volumes(self, name: str, volumes: Any) -> Iterator[dict[str, Any]]:
         """Yield the writable directories for logs. Other volumes would be empty in a lab."""
@@ -283,7 +279,7 @@ class _Applier(kind_kubeadm.Applier):
             if item in ("", {}, []) or self._skip(leaf, item, target):
                 continue
             if leaf not in fields:
-                self.cluster.skipped[leaf] = rules.NO_EQUIVALENT
+                self._unsupported(leaf, item)
             else:  # kubeadm prints one duration as a number
                 is_number = leaf == "logging.flushFrequency" and str(item).isdecimal()
                 self._set(target, f"{item}ns" if is_number else item)

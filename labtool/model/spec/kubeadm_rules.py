@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 REPLACED = "replaced by the lab's own"
-NO_EQUIVALENT = "ignored, because a lab has no such setting"
+NO_EQUIVALENT = "ignored, because they are unknown, misplaced or unsupported"
 NO_FILES = "ignored, because only the real nodes have their files"
 UNCONFIRMED = "not applied without --allow-external, because they may point outside the lab"
 REAL_CLUSTER = "never applied, because they contain the real cluster's address or a password"
@@ -20,7 +20,7 @@ _PORTABLE = {
     r"controller_manager --allocate-node-cidrs": "true",
     r"failSwapOn|failCgroupV1|protectKernelDefaults|kubelet --fail-swap-on": "false",
     r"conntrack\.(maxPerCore|min)": "0",
-    r".+(volume-plugin-dir|-allow-paths|etcd-prefix|node-labels|register-with-taints)": ".+",
+    r".+(-plugin-dir|-paths|etcd-prefix|runtime-config|-origins|node-labels|-with-taints)": ".+",
 }
 _REASONS = {
     REPLACED: r"""
@@ -66,6 +66,5 @@ def reason(name: str, value: object) -> str:
         if re.fullmatch(pattern, name):
             return "" if re.fullmatch(allowed, str(value), re.IGNORECASE) else REPLACED
     matches = (text for text, names in _REASONS.items() if re.fullmatch(names, name, re.VERBOSE))
-    may_be_external = " --" in name or name in {"staticPodURL", "tracing.endpoint"}
-    is_external = may_be_external and _EXTERNAL.search(f"{name}={value}")
-    return next(matches, UNCONFIRMED if is_external else "")
+    screened = " --" in name or name in {"staticPodURL", "tracing.endpoint"}
+    return next(matches, UNCONFIRMED if screened and _EXTERNAL.search(f"{name}={value}") else "")

@@ -40,27 +40,29 @@ def load(
     console: Console | None = None,
     *,
     confirm: Callable[[list[str]], bool] = lambda _: False,
+    routes: Sequence[str] = (),
 ) -> LabSpec:
     """Load a lab.yaml, or a kind or kubeadm configuration. `overrides` take precedence over it.
 
     `console` receives the warnings about a translation, and supplies the command line that an error
-    suggests. `confirm` decides whether to apply the kubeadm settings that point outside the lab.
+    suggests. For kubeadm, `confirm` decides whether to apply the settings that point outside the
+    lab, and CIDRs that overlap the host's `routes` are replaced.
 
     Raises:
         UsageError: lists every error as `line:column: field: message`.
     """
-    source = str(path)
+    source, given = str(path), overrides or {}
     try:
-        documents = yaml_file.parse_all(yaml_file.read_text(path))
+        documents = yaml_file.parse_all(text := yaml_file.read_text(path))
         is_kubeadm = any(_is_kubeadm(values) for _, values in documents)
-        root, values = yaml_file.only([] if is_kubeadm else documents)
+        root, values = (None, None) if is_kubeadm else yaml_file.parse(text)
     except ValueError as error:
         raise SpecError(source, [str(error)]) from error
     if is_kubeadm:
         from labtool.model.spec import kubeadm_config  # noqa: PLC0415 - models are slow to define
 
-        translation = kubeadm_config.Cluster(path, overrides or {}).translate(documents, confirm)
-        return _from_translation(translation, overrides or {}, source, console)
+        translation = kubeadm_config.Cluster(path, given, routes).translate(documents, confirm)
+        return _from_translation(translation, given, source, console)
     positions: Positions = {}
     duplicates: list[str] = []
     if isinstance(root, yaml.MappingNode):
@@ -74,10 +76,10 @@ def load(
             raise k3d_config.error(source, values)
         if str(values.get("apiVersion")).startswith("kubeadm."):
             raise SpecError(source, ["expected a kubeadm ClusterConfiguration, v1beta3 or v1beta4"])
-        translation = kind_config.translate(values, positions, overrides or {})
+        translation = kind_config.translate(values, positions, given)
         translation.errors += duplicates
-        return _from_translation(translation, overrides or {}, source, console)
-    values = merged(values or {}, overrides or {})
+        return _from_translation(translation, given, source, console)
+    values = merged(values or {}, given)
     spec = _validated(values, source, {"base_dir": path.parent}, _formatter(positions), duplicates)
     inventory = spec.ssh.inventory
     if not inventory or Path(inventory).is_absolute():

@@ -6,26 +6,19 @@ A component does not start with one of them, so a lab omits them. The data is in
 from __future__ import annotations
 
 from fnmatch import fnmatchcase
-from functools import cache
 from pathlib import Path
 from typing import Any
 
 from labtool.model.spec import versions
 from labtool.model.spec.lab_spec import LabSpec
 
-_PLUGIN_LISTS = ("enable-admission-plugins", "disable-admission-plugins")
-
-
-@cache
-def _rows() -> list[list[str]]:
-    lines = Path(__file__).with_suffix(".tsv").read_text(encoding="utf-8").splitlines()
-    return [line.split() for line in lines if not line.startswith("#")]
+_ROWS = Path(__file__).with_suffix(".tsv").read_text(encoding="utf-8").splitlines()
 
 
 def since(section: str, name: str, kubernetes: str) -> str:
     """Return the version that removed a name from a section, or "" if `kubernetes` is older."""
     sections = {section} if section in {"etcd", "flannel"} else {section, "logging"}
-    for row, minor, *patterns in _rows():
+    for row, minor, *patterns in (line.split() for line in _ROWS if not line.startswith("#")):
         applies = row in sections and int(minor) <= versions.minor(kubernetes)
         if applies and any(fnmatchcase(name, pattern) for pattern in patterns):
             return f"Kubernetes v1.{minor}" + (" or earlier" if minor == "29" else "")
@@ -34,18 +27,14 @@ def since(section: str, name: str, kubernetes: str) -> str:
 
 def omit(spec: LabSpec, kubernetes: str) -> tuple[LabSpec, list[str]]:
     """Return the spec without the settings that a version has removed, and a warning for each."""
-    warnings: list[str] = []
+    gone: dict[str, str] = {}
 
     def keep(section: str, label: str, values: dict[str, Any]) -> dict[str, Any]:
-        gone = {name: version for name in values if (version := since(section, name, kubernetes))}
-        warnings.extend(
-            f"{label}{name} was removed in {version}, so this {kubernetes} lab omits it"
-            for name, version in gone.items()
-        )
-        return {name: value for name, value in values.items() if name not in gone}
+        gone.update({label + n: v for n in values if (v := since(section, n, kubernetes))})
+        return {name: value for name, value in values.items() if label + name not in gone}
 
     flags = {s: keep(s, f"{s.replace('_', '-')} --", values) for s, values in spec.extra_args}
-    for flag in (flag for flag in _PLUGIN_LISTS if flag in flags["apiserver"]):
+    for flag in [flag for flag in flags["apiserver"] if flag.endswith("-admission-plugins")]:
         plugins = dict.fromkeys(flags["apiserver"][flag].split(","))
         flags["apiserver"][flag] = ",".join(keep("admission", "the admission plugin ", plugins))
     flags["apiserver"] = {flag: value for flag, value in flags["apiserver"].items() if value}
@@ -56,4 +45,5 @@ def omit(spec: LabSpec, kubernetes: str) -> tuple[LabSpec, list[str]]:
     gates = keep("feature_gates", "the feature gate ", spec.feature_gates)
     extra_args = spec.extra_args.model_copy(update=flags)
     changes = {"extra_args": extra_args, "nodes": nodes, "feature_gates": gates}
-    return spec.model_copy(update=changes) if warnings else spec, list(dict.fromkeys(warnings))
+    warnings = [f"{name} was removed in {v}, so the lab omits it" for name, v in gone.items()]
+    return spec.model_copy(update=changes) if gone else spec, warnings

@@ -61,26 +61,22 @@ def read_text(path: Path) -> str:
 
 def parse(text: str) -> tuple[yaml.Node | None, Any]:
     """Parse text like `read` parses a file."""
-    return only(parse_all(text))
+    first, *others = parse_all(text) or [(None, None)]
+    if others:
+        line = others[0][0].start_mark.line + 1
+        raise ValueError(f"{line}:1: expected one YAML document, but found another document")
+    return first
 
 
-def parse_all(text: str) -> list[Document]:
+def parse_all(text: str, loader: type[yaml.SafeLoader] = _Loader) -> list[Document]:
     """Return the documents that are not empty. Raises ValueError, like `read`."""
     with _translate_errors(text):
-        roots, total = list(yaml.compose_all(text, _Loader)), 0
+        roots, total = list(yaml.compose_all(text, loader)), 0
         for root in roots:
             total = _count(root, total)
         # Parse the text a second time, because constructing values modifies the nodes.
-        documents = zip(roots, yaml.load_all(text, _Loader), strict=True)
+        documents = zip(roots, yaml.load_all(text, loader), strict=True)
         return [(root, values) for root, values in documents if values is not None]
-
-
-def only(documents: list[Document]) -> Document:
-    """Return the single document of a file. Raises ValueError if there are several."""
-    if len(documents) > 1:
-        line = documents[1][0].start_mark.line + 1
-        raise ValueError(f"{line}:1: expected one YAML document, but found another document")
-    return documents[0] if documents else (None, None)
 
 
 def read_manifests(file: IO[bytes]) -> list[Any]:
@@ -90,15 +86,9 @@ def read_manifests(file: IO[bytes]) -> list[Any]:
         ValueError: it is too large, or is not text or YAML.
     """
     text = _text(file)
-    with _translate_errors(text):
-        with suppress(ValueError):
-            return [json.loads(text)]  # JSON may be indented with tabs, which YAML rejects
-        total = 0
-        for root in yaml.compose_all(text, _ManifestLoader):
-            total = _count(root, total)
-        return [
-            document for document in yaml.load_all(text, _ManifestLoader) if document is not None
-        ]
+    with _translate_errors(text), suppress(ValueError):
+        return [json.loads(text)]  # JSON may be indented with tabs, which YAML rejects
+    return [values for _, values in parse_all(text, _ManifestLoader)]
 
 
 def _text(file: IO[bytes]) -> str:

@@ -37,7 +37,7 @@ def gather() -> HostFacts:
         cpus=os.cpu_count() or 0,
         inotify_instances=_read_int("/proc/sys/fs/inotify/max_user_instances"),
         inotify_watches=_read_int("/proc/sys/fs/inotify/max_user_watches"),
-        routes=_routes(),
+        routes=routes(),
         nameservers=nameservers(),
         kernel=platform.release(),
     )
@@ -84,7 +84,7 @@ def _memory_available() -> int:
     return 0
 
 
-def _routes() -> tuple[str, ...]:
+def routes() -> tuple[str, ...]:
     if not shutil.which("ip"):
         return ()
     lines = [

@@ -101,7 +101,7 @@ def test_kubeadm_settings_are_applied(load, encoding, flags, dumped):
     [
         ({"kind": "InitConfiguration", "bootstrapTokens": [{"token": SECRET}]}, "bootstrapTokens"),
         ({"kind": "InitConfiguration", "certificateKey": SECRET}, "own: certificateKey"),
-        ({"kind": "InitConfiguration", "token": SECRET}, "no such setting: token"),
+        ({"kind": "InitConfiguration", "token": SECRET}, "unsupported: token"),
         ({"kind": "JoinConfiguration", "controlPlane": {"certificateKey": SECRET}}, "controlPlane"),
         ({"kind": "JoinConfiguration", "discovery": {"tlsBootstrapToken": SECRET}}, "no such node"),
         ({"kind": "Secret", "stringData": {"token": SECRET}}, "kind Secret"),
@@ -131,6 +131,18 @@ def test_settings_of_the_real_cluster_are_listed_and_not_applied(load, document,
     assert spec.model_dump() == lab_yaml.build({"proxy_mode": "iptables"}).model_dump()
     assert listed in warnings
     assert SECRET not in warnings
+
+
+def test_flags_that_only_resemble_files_or_addresses_are_applied(load):
+    flags = {"runtime-config": "api/all=true", "api-audiences": "https://kubernetes.default.svc,a"}
+    assert load(api(flags))[0].extra_args.apiserver == flags
+
+
+def test_cidr_that_overlaps_a_host_route_is_replaced(tmp_path):
+    cidrs = {"podSubnet": "192.168.0.0/16", "serviceSubnet": "10.5.0.0/16"}
+    (tmp_path / "in.yaml").write_text(yaml.safe_dump(cluster(networking=cidrs)))
+    network = lab_yaml.load(tmp_path / "in.yaml", routes=["192.168.1.0/24"]).network
+    assert (network.pods, network.services) == ("10.244.0.0/16", "10.5.0.0/16")
 
 
 def test_registrations_apply_to_the_nodes_that_would_read_them(load):
@@ -276,10 +288,10 @@ def test_oversized_kubeadm_configuration_is_rejected(load):
 
 _WORDS = st.sampled_from([
     "apiServer", "extraArgs", "extraVolumes", "nodeRegistration", "kubeletExtraArgs", "taints",
-    "name", "value", "register-with-taints", "feature-gates", "featureGates", "mode", "etcd", "data",
+    "name", "value", "register-with-taints", "feature-gates", "mode", "etcd", "data",
     "external", "endpoints", "networking", "podSubnet", "10.0.0.0/8", "skipPhases", "proxy",
     "kubernetesVersion", "audit-policy-file", "/", "tracing", "endpoint", "items", "logging",
-    "", "local",
+    "", "local", "featureGates",
     "authorization-mode", "Webhook", "encryptionAlgorithm", "cluster-cidr", "controllerManager",
 ])  # fmt: skip
 _VALUES = st.recursive(

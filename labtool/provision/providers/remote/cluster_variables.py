@@ -35,7 +35,6 @@ _ENDPOINT = (
     r"loadbalancer_apiserver\w*|apiserver_loadbalancer_\w+|lb_(mode|kube_\w+)|kube_vip_\w+"
     r"|(\w+_)?(control_?plane|api(server)?)_(endpoint|vip)"
 )
-_ENDPOINT_ADVICE = "put a host in the group load_balancers, or let each node run a proxy"
 _ADDRESS = r"(\w+_)?apiserver_advertise_address|node_ip"
 _NODE_NAME = r"(k8s|kube)_node_?name|kube_override_hostname"
 # Variables that Ansible defines itself, or that labtool reads or reports elsewhere.
@@ -64,7 +63,7 @@ def describe_ignored(names: Iterable[str], *, collection: bool = False) -> list[
         pattern: f"use {_setting(f, collection=collection)}" for f, pattern in _EQUIVALENTS.items()
     }
     advice |= {
-        _ENDPOINT: _ENDPOINT_ADVICE,
+        _ENDPOINT: "put a host in the group load_balancers, or let each node run a proxy",
         _ADDRESS: "use node_address",
         _NODE_NAME: "use node_name",
     }
