@@ -72,9 +72,9 @@ runs:
         VERSION: ${{ inputs.kubernetes }}
         OPTIONS: ${{ inputs.options }}
       run: |
-        read -ra options <<<"${OPTIONS//$'\n'/ }"
+        read -ra arguments <<<"${OPTIONS//$'\n'/ }"
         labtool create ${TOPOLOGY:+"$TOPOLOGY"} --name="$LAB" ${CONFIG:+"--config=$CONFIG"} \
-          ${VERSION:+"--kubernetes=$VERSION"} "${options[@]}"
+          ${VERSION:+"--kubernetes=$VERSION"} "${arguments[@]}"
 
     # Save before the commands run, so that a failed test does not discard the downloads.
     - name: Save the downloads

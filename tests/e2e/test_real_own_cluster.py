@@ -94,7 +94,7 @@ def test_internal_kubeconfig_works_in_a_container_on_the_labs_network(node_lab: 
     node = node_lab.machine("m1")
     image = docker_cli("inspect", "--format={{.Image}}", node).out.strip()
     kubectl = node_lab.script("m1", "command -v kubectl").strip()
-    script = f"cat >/tmp/config; {kubectl} --kubeconfig=/tmp/config get nodes -o name"
+    script = f"cat >/config; {kubectl} --kubeconfig=/config get nodes -o name"
     client = ("docker", "run", "--rm", "-i", f"--network={node_lab.name}", "--entrypoint=sh", image)
     internal = node_lab.run("kubeconfig", "--internal", "--print").out
     assert execute(*client, "-c", script, stdin=internal).out == "node/m1\n"

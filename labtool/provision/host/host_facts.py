@@ -85,6 +85,7 @@ def _memory_available() -> int:
 
 
 def routes() -> tuple[str, ...]:
+    """Return the destination of each route of this host, or none if `ip` is missing."""
     if not shutil.which("ip"):
         return ()
     lines = [

@@ -54,7 +54,7 @@ def test_host_route_facts_include_single_address_routes_and_exclude_defaults(
         process, "run", lambda argv, **_: subprocess.CompletedProcess([], 0, outputs[argv[1]], "")
     )
     monkeypatch.setattr("shutil.which", lambda _: "/sbin/ip")
-    assert host_facts._routes() == (
+    assert host_facts.routes() == (
         "10.0.0.0/24",
         "100.64.0.7/32",
         "2001:db8:1::/64",
