@@ -65,7 +65,7 @@ def load(
         return _from_translation(translation, given, source, console)
     positions: Positions = {}
     duplicates: list[str] = []
-    if isinstance(root, yaml.MappingNode):
+    if isinstance(root, yaml.MappingNode) and isinstance(values, dict):
         duplicates = record_positions(root, (), positions)
     elif values is not None:  # a file with only comments uses the defaults
         raise SpecError(source, ["1:1: the file must be a mapping, such as `topology: 3-master`"])
