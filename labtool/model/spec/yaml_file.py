@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, TypeAlias
 
 import yaml
 
@@ -14,6 +14,8 @@ from labtool.model.spec.text_file import TextFile
 
 _MAX_KIB = 256
 _MAX_VALUES = 50_000
+# A document's node tree, which has positions, and its values.
+Document: TypeAlias = tuple[Any, Any]
 
 
 class _Loader(yaml.SafeLoader):
@@ -59,11 +61,22 @@ def read_text(path: Path) -> str:
 
 def parse(text: str) -> tuple[yaml.Node | None, Any]:
     """Parse text like `read` parses a file."""
+    first, *others = parse_all(text) or [(None, None)]
+    if others:
+        line = others[0][0].start_mark.line + 1
+        raise ValueError(f"{line}:1: expected one YAML document, but found another document")
+    return first
+
+
+def parse_all(text: str, loader: type[yaml.SafeLoader] = _Loader) -> list[Document]:
+    """Return the documents that are not empty. Raises ValueError, like `read`."""
     with _translate_errors(text):
-        root = yaml.compose(text, Loader=_Loader)
-        _count(root)
+        roots, total = list(yaml.compose_all(text, loader)), 0
+        for root in roots:
+            total = _count(root, total)
         # Parse the text a second time, because constructing values modifies the nodes.
-        return root, yaml.load(text, Loader=_Loader)  # noqa: S506
+        documents = zip(roots, yaml.load_all(text, loader), strict=True)
+        return [(root, values) for root, values in documents if values is not None]
 
 
 def read_manifests(file: IO[bytes]) -> list[Any]:
@@ -73,15 +86,9 @@ def read_manifests(file: IO[bytes]) -> list[Any]:
         ValueError: it is too large, or is not text or YAML.
     """
     text = _text(file)
-    with _translate_errors(text):
-        with suppress(ValueError):
-            return [json.loads(text)]  # JSON may be indented with tabs, which YAML rejects
-        total = 0
-        for root in yaml.compose_all(text, _ManifestLoader):
-            total = _count(root, total)
-        return [
-            document for document in yaml.load_all(text, _ManifestLoader) if document is not None
-        ]
+    with _translate_errors(text), suppress(ValueError):
+        return [json.loads(text)]  # JSON may be indented with tabs, which YAML rejects
+    return [values for _, values in parse_all(text, _ManifestLoader)]
 
 
 def _text(file: IO[bytes]) -> str:
