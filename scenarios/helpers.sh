@@ -81,6 +81,42 @@ restart_unit() {
 # api_ready [SECONDS]: wait until this node's API server is ready
 api_ready() { soon "${1:-90}" "curl -sf -m 3 --cacert $PKI/ca.crt https://$ADDRESS:6443/readyz"; }
 
+# back_up_control_plane [FILE...]: save the API server's manifest, and those of these files that exist.
+# The scenario's cleanup calls restore_control_plane, and then removes /var/lib/task-$NS.
+back_up_control_plane() {
+  local path
+  install -d -m 700 "/var/lib/task-$NS" "/var/lib/task-$NS/backup"
+  for path in $MANIFESTS/kube-apiserver.yaml "$@"; do
+    [ ! -e "$path" ] || cp -a --parents "$path" "/var/lib/task-$NS/backup"
+  done
+}
+
+# restore_control_plane: restore the saved files, and restart the API server and etcd if necessary
+restore_control_plane() {
+  local backup=/var/lib/task-$NS/backup path pod=
+  [ -d "$backup" ] || return 0
+  systemctl is-active --quiet kubelet || pod=kube-apiserver
+  for path in $(find "$backup" -type f -printf '/%P\n'); do
+    if cmp -s "$backup$path" "$path"; then continue; fi
+    cp -p "$backup$path" "$path"
+    if [ "$path" = $MANIFESTS/etcd.yaml ]; then pod=etcd; else pod=${pod:-kube-apiserver}; fi
+  done
+  [ -z "$pod" ] || restart_pod $pod
+  api_ready 150
+}
+
+# add_api_flags FLAG...: add flags to the API server's manifest, before the existing ones
+add_api_flags() { edit $MANIFESTS/kube-apiserver.yaml "s|^    - kube-apiserver$|&$(printf '\\n    - %s' "$@")|"; }
+
+# add_api_volume NAME DIRECTORY: mount a directory of the node at the same path in the API server's pod
+add_api_volume() {
+  edit $MANIFESTS/kube-apiserver.yaml "s|^    volumeMounts:|&\n    - {name: $1, mountPath: $2}|" \
+    "s|^  volumes:|&\n  - {name: $1, hostPath: {path: $2, type: DirectoryOrCreate}}|"
+}
+
+# flag_of PROCESS NAME: print the last value of a running process's flag --NAME, or nothing
+flag_of() { tr '\0' ' ' <"/proc/$(pidof -s "$1")/cmdline" | grep -oP -- " --$2[= ]\K\S+" | tail -1; }
+
 # issue CRT CA SUBJECT DAYS [NAMES]: replace CRT with a new certificate for the key next to it
 issue() {
   scratch=$(mktemp -d)
@@ -227,6 +263,22 @@ await_rollout() { kc -n "$NS" rollout status deployment "$@" --request-timeout=0
 # in_pod NAME COMMAND...: run a command in a pod of a Deployment in $NS
 in_pod() { kc -n "$NS" exec "deployment/$1" -- "${@:2}" 2>/dev/null; }
 
+# pod_address NAMESPACE/APP: print the address of a pod with the label app=APP, or fail
+pod_address() {
+  kc -n "${1%/*}" get pods -l "app=${1#*/}" -o json |
+    jq -r 'first(.items[] | select(.metadata.deletionTimestamp | not).status.podIP | values)' | grep .
+}
+
+# isolates NAMESPACE Ingress|Egress: succeed if NetworkPolicies would select new pods with unknown labels
+isolates() {
+  kc -n "$1" get networkpolicies -o json | jq -e --arg type "$2" '
+    def selects($labels): all(.matchLabels // {} | to_entries[]; $labels[.key] == .value) and
+      all(.matchExpressions[]?; $labels[.key] as $value | (.operator == "In" or .operator == "Exists") ==
+        if .values then any(.values[]; . == $value) else $value != null end);
+    [.items[].spec | select(any(.policyTypes[]; . == $type)).podSelector] |
+      any(selects({})) and any(selects({app: "unknown"}))' >/dev/null
+}
+
 # delete_cluster_bindings: delete ClusterRoleBindings made during the scenario for its accounts and its users $NS-*
 delete_cluster_bindings() {
   local since name
@@ -278,6 +330,49 @@ expect_access() {
     answer=$(kc -n "$NS" auth can-i $action --as="$2" 2>/dev/null) || true
     test "${answer%% *}" = "$1" || found "can-i $action: $answer"
   done
+}
+
+# expect_traffic yes|no FROM TO...: whether one Deployment of deploy_server reaches others, each as NAMESPACE/NAME.
+# It tries TCP port 8080 and UDP port 8081, or only one of them if TO ends with :tcp or :udp.
+expect_traffic() {
+  local to at probe probes= reached limit=$((2 * PACE)) targets=()
+  [ "$1" = no ] || limit=$((3 * PACE))
+  for to in "${@:3}"; do
+    at=$(pod_address "${to%:*}") || found "${to%:*} has no running pod"
+    if [[ $to != *:udp ]]; then
+      targets+=("${to%:*} on TCP port 8080")
+      probes+="nc -z -w $limit $at 8080 && echo ${targets[-1]} & "
+    fi
+    if [[ $to != *:tcp ]]; then
+      targets+=("${to%:*} on UDP port 8081")
+      probes+="echo hostname | nc -u -w $limit $at 8081 | grep -q . && echo ${targets[-1]} & "
+    fi
+  done
+  reached=$(NS=${2%/*} in_pod "${2#*/}" sh -c "$probes wait") || found "$2 has no running pod"
+  for probe in "${targets[@]}"; do
+    if grep -qxF "$probe" <<<"$reached"; then
+      [ "$1" = yes ] || found "$2 can reach $probe"
+    else
+      [ "$1" = no ] || found "$2 cannot reach $probe"
+    fi
+  done
+}
+
+# expect_dns NAME [DIG_FLAG...]: a pod of this Deployment in $NS resolves a Service's name
+expect_dns() {
+  in_pod "$1" dig +short +time=$((2 * PACE)) +tries=2 "${@:2}" "kubernetes.default.svc.$DOMAIN" | grep -q '^[0-9]' ||
+    found "DNS queries${2:+ with ${*:2}} fail in $1"
+}
+
+# expect_api_file FLAG DIRECTORY: the running API server's --FLAG names a file from this directory of the node
+expect_api_file() {
+  local pid path
+  pid=$(pidof -s kube-apiserver) || found "the API server is not running"
+  path=$(flag_of kube-apiserver "$1")
+  test -n "$path" || found "the API server runs without --$1"
+  # The pod can mount the directory at another path.
+  [[ $path = "$2"/* ]] || find "$2" -type f -exec cmp -s "/proc/$pid/root$path" {} \; -print | grep -q . ||
+    found "the file in --$1 is not from $2"
 }
 
 # expect_lines FILE LINES: a file has these lines, ignoring order, a BOM, blank lines and extra whitespace
