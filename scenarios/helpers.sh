@@ -263,11 +263,13 @@ await_rollout() { kc -n "$NS" rollout status deployment "$@" --request-timeout=0
 # in_pod NAME COMMAND...: run a command in a pod of a Deployment in $NS
 in_pod() { kc -n "$NS" exec "deployment/$1" -- "${@:2}" 2>/dev/null; }
 
-# pod_address NAMESPACE/APP: print the address of a pod with the label app=APP, or fail
-pod_address() {
-  kc -n "${1%/*}" get pods -l "app=${1#*/}" -o json |
-    jq -r 'first(.items[] | select(.metadata.deletionTimestamp | not).status.podIP | values)' | grep .
+# pod_addresses: print NAMESPACE/APP and the address of each running pod with a label app=APP
+pod_addresses() {
+  kc get pods -A -l app -o json | jq -r '.items[] | select(.metadata.deletionTimestamp == null and .status.podIP) |
+    "\(.metadata.namespace)/\(.metadata.labels.app) \(.status.podIP)"'
 }
+# pod_address NAMESPACE/APP [ADDRESSES]: print the address of one such pod, or fail
+pod_address() { grep -m 1 -oP "^$1 \K.+" <<<"${2:-$(pod_addresses)}"; }
 
 # isolates NAMESPACE Ingress|Egress: succeed if NetworkPolicies would select new pods with unknown labels
 isolates() {
@@ -335,10 +337,11 @@ expect_access() {
 # expect_traffic yes|no FROM TO...: whether one Deployment of deploy_server reaches others, each as NAMESPACE/NAME.
 # It tries TCP port 8080 and UDP port 8081, or only one of them if TO ends with :tcp or :udp.
 expect_traffic() {
-  local to at probe probes= reached limit=$((2 * PACE)) targets=()
+  local addresses to at probe probes= reached limit=$((2 * PACE)) targets=()
   [ "$1" = no ] || limit=$((3 * PACE))
+  addresses=$(pod_addresses)
   for to in "${@:3}"; do
-    at=$(pod_address "${to%:*}") || found "${to%:*} has no running pod"
+    at=$(pod_address "${to%:*}" "$addresses") || found "${to%:*} has no running pod"
     if [[ $to != *:udp ]]; then
       targets+=("${to%:*} on TCP port 8080")
       probes+="nc -z -w $limit $at 8080 && echo ${targets[-1]} & "
