@@ -186,7 +186,7 @@ Practice:
     tests: [test_real_tour]
     limits: A default `3-master` lab
   Scenarios and exams:
-    tests: [test_real_scenarios]
+    tests: [test_real_scenarios, test_real_exams]
     limits: Every solution and mistake, on the declared topology
 Teaching:
   Courses in Killercoda's format:
