@@ -41,7 +41,7 @@ prepare:
           2>/dev/null
       cp "/var/lib/task-$NS/tls.crt" webhook.crt
       cat >"/var/lib/task-$NS/webhook.py" <<'END'
-      import http.server, json, os, socket, ssl, subprocess, sys
+      import http.server, json, socket, ssl, subprocess, sys
 
       address, repository = sys.argv[1:]
 
@@ -53,7 +53,7 @@ prepare:
       class Handler(http.server.BaseHTTPRequestHandler):
           def do_POST(self):
               request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["request"]
-              if os.path.exists("outage"):
+              if request.get("name") == "outage":  # lets a check observe a failure
                   return self.send_error(503)
               spec = (request["object"] or {}).get("spec", {})
               images = {each["image"] for each in spec.get("containers", []) + spec.get("initContainers", [])}
@@ -107,7 +107,8 @@ checks:
       en: An unsigned image is rejected in new and in existing pods
       ru: Неподписанный образ отклоняется в новых и в существующих подах
     look: |
-      try() { kc -n "$1" run trial --image="$NODE:5000/$NS/site:$2" --dry-run=server --request-timeout=40s 2>&1; }
+      try() { kc -n "$1" run "${3:-trial}" --image="$NODE:5000/$NS/site:$2" --dry-run=server --request-timeout=40s \
+        2>&1; }
       try "$NS" 2.1-test | grep -q 'no valid signature' || found "the webhook does not reject a new pod"
       kc -n "$NS" set image pod/queued "queued=$NODE:5000/$NS/site:2.1-test" --dry-run=server 2>&1 |
         grep -q 'no valid signature' || found "the webhook does not reject an update"
@@ -120,11 +121,11 @@ checks:
       en: If the webhook fails, only this namespace rejects pods
       ru: При сбое вебхука поды отклоняются только в этом пространстве имён
     look: |
-      try() { kc -n "$1" run trial --image="$NODE:5000/$NS/site:$2" --dry-run=server --request-timeout=40s 2>&1; }
-      touch "/var/lib/task-$NS/outage"
-      trap 'rm "/var/lib/task-$NS/outage"' EXIT
-      try "$NS" 1.0 | grep -q 'failed calling webhook' || found "a pod is admitted while the webhook fails"
-      for other in default kube-public; do try $other 1.0 >/dev/null || found "the webhook also applies to $other"; done
+      try() { kc -n "$1" run "${3:-trial}" --image="$NODE:5000/$NS/site:$2" --dry-run=server --request-timeout=40s \
+        2>&1; }
+      try "$NS" 1.0 outage | grep -q 'failed calling webhook' || found "a pod is admitted while the webhook fails"
+      for other in default kube-public; do try $other 1.0 outage >/dev/null ||
+        found "the webhook also applies to $other"; done
     advice:
       en: failurePolicy and namespaceSelector
       ru: failurePolicy и namespaceSelector
@@ -134,7 +135,8 @@ checks:
       en: Version 2.0 is signed, admitted and running
       ru: Версия 2.0 подписана, допущена и работает
     look: |
-      try() { kc -n "$1" run trial --image="$NODE:5000/$NS/site:$2" --dry-run=server --request-timeout=40s 2>&1; }
+      try() { kc -n "$1" run "${3:-trial}" --image="$NODE:5000/$NS/site:$2" --dry-run=server --request-timeout=40s \
+        2>&1; }
       cosign verify --key "/var/lib/task-$NS/release.pub" --insecure-ignore-tlog --allow-http-registry \
         "$NODE:5000/$NS/site:2.0" \
         &>/dev/null || found "site:2.0 has no signature of the release key"

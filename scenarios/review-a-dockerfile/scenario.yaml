@@ -64,8 +64,8 @@ checks:
       layers=$(mktemp -d)
       trap 'rm -r "$layers"' EXIT
       podman save --quiet --format oci-dir -o "$layers" "$image"
-      files=$(for blob in "$layers"/blobs/*/*; do tar -tf "$blob" 2>/dev/null || true; done | grep -v '/$' | sort -u |
-        xargs)
+      files=$(for blob in "$layers"/blobs/*/*; do tar -tf "$blob" 2>/dev/null || true; done | sed '/\/$/d; s|^\./||' |
+        sort -u | xargs)
       test "$files" = "out/httpd out/www/index.html" || found "its layers have other files: ${files:0:80}"
     advice:
       en: the last stage, and what it copies from where
