@@ -4,6 +4,7 @@ Checks and drills belong here. Backups and repairs are in labtool.operations.etc
 
 health/        `etcd status` and the checks of `etcd check`
 drill/         injects faults under load, and checks what clients observed
+validation.py  combines the checks and a local drill in one report
 known_bugs.py  etcd's published bugs
 settings.py    parses etcd's flags, environment and config file
 reporting.py   writes JUnit and HTML reports

@@ -6,7 +6,6 @@ object that injects faults, and undoes its changes on exit.
 
 from __future__ import annotations
 
-import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
@@ -19,9 +18,11 @@ from labtool.etcd.drill.injectors.lab_injector import REPAIR_SECONDS, LabInjecto
 from labtool.etcd.drill.injectors.local_injector import LocalInjector, Upgrade
 from labtool.etcd.drill.runner import Options
 from labtool.etcd.drill.settings.deployment import Deployment, upgraded, version
+from labtool.etcd.drill.settings.seed import Seed
 from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
 from labtool.operations import timed_faults
+from labtool.operations.etcd.backup import scratch
 from labtool.provision.providers import Provider, guests
 
 
@@ -35,6 +36,7 @@ class LocalClusters:
     console: Console
     upgrade_to: Path | None = None  # the binary for upgrade-members
     stallable: bool = False  # whether stall-disk can stall the members' disks
+    seed: Seed | None = None  # the snapshot that the members start from
 
     @contextmanager
     def __call__(self, deployment: Deployment) -> Iterator[FaultInjector]:
@@ -44,13 +46,12 @@ class LocalClusters:
             new_flags = upgraded(deployment, self.etcd, self.upgrade_to).arguments
             upgrade = Upgrade(self.upgrade_to, flags, new_flags)
         title = f"Start {len(self.names)} local members (etcd {version(self.etcd)})"
-        with tempfile.TemporaryDirectory(prefix="labtool-") as directory, ExitStack() as stack:
-            with self.console.step(title):
-                cluster = stack.enter_context(
-                    local.cluster(
-                        self.etcd, Path(directory), self.names, flags, stallable=self.stallable
-                    )
-                )
+        with scratch.directory() as directory, ExitStack() as stack:
+            members = local.cluster(
+                self.etcd, directory, self.names, flags, stallable=self.stallable, seed=self.seed
+            )
+            with self.console.step(f"{title} from {self.seed}" if self.seed else title):
+                cluster = stack.enter_context(members)
             shapes = self.options.sites.shapes if self.options.sites else {}
             yield LocalInjector(cluster, shapes, upgrade)
 

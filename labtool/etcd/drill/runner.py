@@ -30,9 +30,12 @@ from labtool.etcd.drill.injectors.injector import (
     slowdown,
     wait_until_ready,
 )
+from labtool.etcd.drill.injectors.local import Restore
+from labtool.etcd.drill.injectors.local_injector import LocalInjector
 from labtool.etcd.drill.reports import drill_result
 from labtool.etcd.drill.reports.drill_result import ClientStats, DrillResult, FaultResult, RoundTrip
 from labtool.etcd.drill.settings.sites import Sites
+from labtool.etcd.drill.timing import transfer_seconds
 from labtool.etcd.drill.workloads import leadership
 from labtool.etcd.drill.workloads.leadership import LeaderTerm, longest_gap
 from labtool.etcd.drill.workloads.ledger import DataLossError
@@ -209,7 +212,12 @@ def _run(
         versions=tuple(dict.fromkeys(status.version for status in statuses)),
         unsafe_flags=_unsafe_flags(injector),
         extended_load=observed.totals() if load.store else {},
+        restore=_restore(injector),
     )
+
+
+def _restore(injector: FaultInjector) -> Restore | None:
+    return injector.cluster.restored if isinstance(injector, LocalInjector) else None
 
 
 def _suppress_unless_recovered(*, recovered: bool) -> AbstractContextManager[object]:
@@ -287,21 +295,25 @@ def _run_fault(
     """Inject one fault, wait for the cluster to recover, and measure the effect on clients."""
     timing, patience = injector.timing, injector.target.patience
     settle_seconds = SETTLE_SECONDS * patience + 2 * timing.round_seconds
+    if restore := _restore(injector):
+        settle_seconds += transfer_seconds(restore.seed.status.size)
     start_time, error, recovered = time.monotonic(), "", True
-    data_loss, no_effect = None, ""
+    data_loss, no_effect, downtime = None, "", None
     try:
         if options.sites and fault.site:  # test the worst case, in which the site has the leader
             move_leader(injector, options.sites.members[fault.site])
             _wait_for_writes(observers.workloads, settle_seconds)
             start_time = time.monotonic()
         try:
-            with fault.inject(injector, options.seconds or timing.fault_seconds):
+            with fault.inject(injector, options.seconds or timing.fault_seconds) as downtime:
                 pass
         except OutageError as outage:
             error = outage.what
         except NoEffectError as reason:
             no_effect = reason.what
+        reverted = time.monotonic()
         wait_until_ready(injector.target, settle_seconds)
+        downtime = downtime or time.monotonic() - reverted
         _wait_for_writes(observers.workloads, settle_seconds)
     except DataLossError as loss:
         error, recovered, data_loss = loss.what, False, loss
@@ -333,6 +345,7 @@ def _run_fault(
         fault.tests_durability,
         data_loss,
         no_effect,
+        downtime,
         name=fault.name,
     )
 

@@ -18,6 +18,12 @@ MAX_ELECTION_MS = 50_000
 _CLIENT_SECONDS = 6.0
 _MIN_FAULT_SECONDS = 5.0
 _HEARTBEAT_STEP_MS = 50
+_SLOW_BYTES_PER_SECOND = 4 * 1024**2
+
+
+def transfer_seconds(size: int) -> float:
+    """Return the extra time that a slow host needs to load or copy a database of `size` bytes."""
+    return size / _SLOW_BYTES_PER_SECOND
 
 
 @dataclass(frozen=True, slots=True)

@@ -89,14 +89,18 @@ class Report:
             ],
         }
 
-    def write(self, directory: Path) -> tuple[Path, ...]:
-        """Write the report files and return their paths."""
+    def write(
+        self, directory: Path, data: object = None, more: Sequence[junit.Case] = (), **values: Any
+    ) -> tuple[Path, ...]:
+        """Write the report files. A drill supplies the JSON, more cases and template variables."""
         unobserved = "" if self.observed else "etcd could not be observed; its state is unknown"
-        cases = [junit.Case(_CLASS, "connection", unobserved), *map(_case, self.results)]
+        cases = [junit.Case(_CLASS, "connection", unobserved), *map(_case, self.results), *more]
         files = {
-            "check.json": json.dumps(self.as_dict(), indent=2) + "\n",
+            "check.json": json.dumps(data or self.as_dict(), indent=2) + "\n",
             "check.xml": junit.render(junit.suite(f"labtool etcd check {self.target}", cases)),
-            "check.html": reporting.html("health/check.html.j2", report=self, levels=_WORST_FIRST),
+            "check.html": reporting.html(
+                "health/check.html.j2", report=self, levels=_WORST_FIRST, **values
+            ),
         }
         return reporting.write(directory, files)
 

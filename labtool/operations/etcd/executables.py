@@ -45,3 +45,27 @@ def find(topology: Topology | None = None) -> Binaries:
         "etcd and etcdutl were not found in PATH or in the artifact cache",
         next_step="run labtool artifacts build, or add them to PATH",
     )
+
+
+def beside(etcd: Path) -> Binaries:
+    """Return an etcd binary with the etcdutl next to it, or else with another one."""
+    return Binaries(etcd, tool(etcd, "etcdutl"))
+
+
+def tool(etcd: Path, name: str) -> Path:
+    """Return etcdutl or etcdctl: the one next to an etcd binary, or else another one.
+
+    Raises:
+        LabtoolError: there is none.
+    """
+    sibling = etcd.with_name(name)
+    return sibling if sibling.exists() else find().etcdutl.with_name(name)
+
+
+def all_servers() -> list[Path]:
+    """Return the etcd in PATH, and those of all cached versions."""
+    cached = (
+        artifacts.tool_path(release, "etcd", "etcd") for release in versions.RELEASES.values()
+    )
+    paths = [*map(Path, filter(None, [shutil.which("etcd")])), *cached]
+    return [path for path in dict.fromkeys(paths) if path.exists()]

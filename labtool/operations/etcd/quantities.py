@@ -7,6 +7,7 @@ from labtool.console import format_duration
 # Shorter durations are shown with a decimal place.
 _PRECISE_SECONDS = 120
 _KIB = 1024
+MIB = 1024**2
 
 
 def format_size(count: float) -> str:

@@ -27,14 +27,15 @@ CONNECTION_OPTIONS = {
     "user": ("NAME", "Log in as this etcd user; prompts unless ETCDCTL_PASSWORD is set."),
     "metrics_urls": ("URL,...", "Read metrics here if the client ports do not serve them."),
 }
-_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+BINARY = click.Path(exists=True, dir_okay=False, executable=True, path_type=Path)
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
 
 def connection_options(function: _Command) -> _Command:
     """Add the options that select a cluster other than a lab's."""
     for name, (metavar, text) in reversed(CONNECTION_OPTIONS.items()):
-        flag, kind = f"--{name.replace('_', '-')}", _FILE if metavar == "PEM" else None
+        flag, kind = f"--{name.replace('_', '-')}", FILE if metavar == "PEM" else None
         function = click.option(flag, type=kind, metavar=metavar, help=text)(function)
     return function
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
@@ -13,12 +14,19 @@ from rich.text import Text
 
 from labtool.cli.commands._group_option import group_option
 from labtool.cli.commands.etcd._listing import show_list
-from labtool.cli.commands.etcd._target import CONNECTION_OPTIONS, connection_options, target
+from labtool.cli.commands.etcd._target import (
+    BINARY,
+    CONNECTION_OPTIONS,
+    FILE,
+    connection_options,
+    target,
+)
 from labtool.clients.etcd import quorum
 from labtool.clients.etcd.target import Target
 from labtool.console import Console, table
 from labtool.errors import UsageError
-from labtool.etcd import reporting
+from labtool.etcd import reporting, validation
+from labtool.etcd.drill.settings import seed
 from labtool.etcd.health import checks, inventory_target
 from labtool.etcd.health.check_report import Report
 from labtool.etcd.health.evidence import gather
@@ -34,7 +42,7 @@ Examples:
   labtool etcd check --list
   labtool etcd check 3-master --only latency,elections --window 60
   labtool etcd check --endpoints 10.0.0.1:2379 --cacert ca.crt --cert c.crt --key c.key
-  labtool etcd check --inventory hosts.ini --report audit
+  labtool etcd check --inventory hosts.ini --drill --from backup.db --report audit
 
 \b
 Exit code: 0 passed (warnings are allowed), 1 failed or inconclusive.""",
@@ -57,6 +65,10 @@ Exit code: 0 passed (warnings are allowed), 1 failed or inconclusive.""",
     is_flag=True,
     help="With --endpoints, download the database, including Secrets, to test a restore.",
 )
+@click.option("--drill", is_flag=True, help="Also run a drill on a local imitation of the cluster.")
+@click.option("--from", "file", type=FILE, help="Start the drill from a copy of this snapshot.")
+@click.option("--etcd", type=BINARY, help="Run this etcd binary in the drill.")
+@click.option("--settings", type=FILE, help="Use the etcd settings of this file in the drill.")
 @click.option("--all", "everything", is_flag=True, help="Also list passed and skipped findings.")
 @click.option(
     "--window",
@@ -86,6 +98,7 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
         return 0
     selected = checks.select(options["only"], options["skip"], audit=bool(options["inventory"]))
     names = {check.name for check in selected}
+    _check_drill_options(options)
     if options["report"]:
         reporting.prepare(options["report"])
     connection = _connection(name, options, console)
@@ -94,18 +107,43 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
         # A test restore downloads the database. Outside a lab, the user must request that.
         allowed = bool(etcd.topology or options["snapshot"] or options["only"])
         download, hashing = allowed and "snapshot-restore" in names, "data-consistency" in names
-        evidence = gather(etcd, options["window"], hashing=hashing, snapshot=download)
-    report = Report.of(evidence, selected)
-    if options["report"]:
-        for path in report.write(options["report"]):
-            console.info(f"   report: {path}")
-    if options["as_json"]:
-        console.data(report.as_dict())
+        # The drill's download serves the test restore too.
+        shared = options["drill"] and not (options["file"] or etcd.nodes)
+        shared = shared and (download or options["snapshot"])
+        evidence = gather(
+            etcd, options["window"], hashing=hashing, snapshot=download and not shared
+        )
+    result: Report | validation.Validation
+    if options["drill"]:
+        binary = options["etcd"] and options["etcd"].absolute()
+        request = validation.Request(options["file"], shared, binary, options["settings"])
+        result = validation.run(evidence, selected, request, console)
     else:
-        console.show(Group(*_render(report, everything=options["everything"])))
+        result = Report.of(evidence, selected)
+    for path in result.write(options["report"]) if options["report"] else ():
+        console.info(f"   report: {path}")
+    if options["as_json"]:
+        console.data(result.as_dict())
+    else:
+        if isinstance(result, Report):
+            console.show(Group(*_render(result, everything=options["everything"])))
+        else:
+            console.show(Group(*_render_validation(result, everything=options["everything"])))
         if not quorum.quorum(evidence.cluster).established or evidence.cluster.diverged:
             console.show(Text("\n".join(quorum.describe(evidence.cluster)), style="red"))
-    return 0 if report.passed else 1
+    return 0 if result.passed else 1
+
+
+def _check_drill_options(options: dict[str, Any]) -> None:
+    """Reject what would prevent the drill, before connecting to the cluster."""
+    if not options["drill"] and (options["file"] or options["etcd"] or options["settings"]):
+        raise UsageError("--from, --etcd and --settings require --drill")
+    if options["drill"] and sys.platform != "linux":
+        raise UsageError("--drill requires Linux", next_step="labtool etcd drill --local --help")
+    if options["snapshot"] and options["file"]:
+        raise UsageError("specify either --snapshot or --from, not both")
+    if options["file"]:
+        seed.check_format(options["file"])
 
 
 def _connection(
@@ -122,11 +160,24 @@ def _connection(
     ]
     if name or conflicting:
         raise UsageError(
-            f"--inventory cannot be combined with {', '.join(conflicting) or 'a lab name'}"
+            f"--inventory cannot be combined with {', '.join(conflicting) or 'a lab name'}",
+            next_step="--drill --from FILE tests a snapshot" if options["snapshot"] else "",
         )
     return inventory_target.connect(
         options["inventory"], options["groups"], console.warn, accept_new=options["accept_new"]
     )
+
+
+def _render_validation(
+    result: validation.Validation, *, everything: bool
+) -> Iterator[RenderableType]:
+    yield Text(result.headline, style="bold green" if result.passed else "bold red")
+    if result.warning:
+        yield Text(result.warning, style="yellow")
+    for title, lines in result.sections.values():
+        yield Text.assemble((f"\n{title}", "bold"), *(f"\n- {line}" for line in lines))
+    if everything:
+        yield from ("", *_render(result.report, everything=True))
 
 
 def _render(report: Report, *, everything: bool) -> Iterator[RenderableType]:

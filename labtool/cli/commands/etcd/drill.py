@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,7 @@ from rich.text import Text
 from labtool.cli.commands import _labs
 from labtool.cli.commands._renamed_option import RenamedOption
 from labtool.cli.commands.etcd._listing import show_list
+from labtool.cli.commands.etcd._target import BINARY, FILE
 from labtool.console import Console, table
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import names, reporting
@@ -26,20 +28,18 @@ from labtool.etcd.drill.comparison import DrillPlan, DrillSeries
 from labtool.etcd.drill.failover import FAULT_TOLERANT_SIZE
 from labtool.etcd.drill.faults import vm_faults
 from labtool.etcd.drill.injectors import disk_stall
-from labtool.etcd.drill.injectors.local_injector import etcdutl_for
 from labtool.etcd.drill.reports import report
-from labtool.etcd.drill.settings import deployment, sites
+from labtool.etcd.drill.settings import deployment, seed, sites
 from labtool.etcd.drill.settings.deployment import Deployment
 from labtool.model.state import lab
 from labtool.operations.etcd import executables
+from labtool.operations.etcd.backup import scratch
 
 _EXIT_CODES = {Verdict.YES: 0, Verdict.NO: 1, Verdict.UNKNOWN: 4}
 _KNOWN_BUGS_EXIT_CODE = 5
 # The seconds in each unit of a duration. None stands for a number without a unit.
 _UNITS = {None: 1, "ms": 0.001, "s": 1, "m": 60}
 _BASELINE_SECONDS = 15.0
-_BINARY = click.Path(exists=True, dir_okay=False, executable=True, path_type=Path)
-_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 
 
 def duration(text: str) -> float:
@@ -61,6 +61,7 @@ Examples:
   labtool etcd drill --list
   labtool etcd drill 3-master kill-leader isolate-leader --max-outage 5s --report drill
   labtool etcd drill --local --etcd /usr/bin/etcd
+  labtool etcd drill --local --from backup.db
   labtool etcd drill --local --settings etcd.yaml --sites sites.yaml
   labtool etcd drill --local --settings etcd.env --compare tuned.env --report drill
 
@@ -75,21 +76,22 @@ Exit code: 0 passed, 1 failed, 4 the linearizability check timed out,
 )
 @click.option(
     "--etcd",
-    type=_BINARY,
+    type=BINARY,
     help="Run this etcd binary with --local.",
 )
-@click.option("--upgrade-to", type=_BINARY, help="Upgrade to this etcd binary under load.")
+@click.option("--from", "file", type=FILE, help="With --local, start from a copy of this snapshot.")
+@click.option("--upgrade-to", type=BINARY, help="Upgrade to this etcd binary under load.")
 @click.option(
     "--settings",
     "--like",
     "settings",
     cls=RenamedOption,
-    type=_FILE,
+    type=FILE,
     help="Use the etcd settings of a Pod manifest, systemd unit, Compose file, environment file, "
     "or an etcd, k3s or RKE2 config file.",
 )
-@click.option("--compare", type=_FILE, help="Repeat the drill with the settings of another file.")
-@click.option("--sites", type=_FILE, help="Simulate the sites and network described in this file.")
+@click.option("--compare", type=FILE, help="Repeat the drill with the settings of another file.")
+@click.option("--sites", type=FILE, help="Simulate the sites and network described in this file.")
 @click.option("--no-rerun", is_flag=True, help="Skip the run that tests the recommended timeouts.")
 @click.option(
     "--clients",
@@ -138,12 +140,15 @@ def command(console: Console, /, args: tuple[str, ...], **options: Any) -> int:
     if options["only_list"]:
         show_list(console, "fault", faults.listing(), as_json=options["as_json"])
         return 0
-    make_plan = _plan_local if options["local"] else _plan_lab
-    plan, deployments = make_plan(console, args, options)
     history = options["history"]
     for directory in filter(None, (options["report"], history and history.parent)):
         reporting.prepare(directory)
-    series = plan.run_series(deployments, confirm=not options["no_rerun"])
+    with ExitStack() as stack:
+        if options["local"]:
+            plan, deployments = _plan_local(console, args, options, stack)
+        else:
+            plan, deployments = _plan_lab(console, args, options)
+        series = plan.run_series(deployments, confirm=not options["no_rerun"])
     if history:
         history.write_text(report.history(series.runs[0]), encoding="utf-8")
     if options["report"]:
@@ -158,7 +163,7 @@ def command(console: Console, /, args: tuple[str, ...], **options: Any) -> int:
 
 
 def _plan_local(
-    console: Console, args: tuple[str, ...], options: dict[str, Any]
+    console: Console, args: tuple[str, ...], options: dict[str, Any], stack: ExitStack
 ) -> tuple[DrillPlan, list[Deployment]]:
     layout = sites.load(options["sites"]) if options["sites"] else None
     if layout and options["size"] not in {None, len(layout.names)}:
@@ -175,9 +180,14 @@ def _plan_local(
     ids = {fault.id for fault in selected}
     if faults.SNAPSHOT in ids:
         deployments = [deployment.with_frequent_snapshots(d, etcd) for d in deployments]
+    data = None
+    if options["file"]:
+        directory = stack.enter_context(scratch.directory())
+        data = seed.copy(options["file"], directory, etcd, len(members), console)
+        deployments = [data.fit(settings) for settings in deployments]
     upgrade_to = options["upgrade_to"] and options["upgrade_to"].absolute()
     clusters = LocalClusters(
-        etcd, members, run_options, console, upgrade_to, faults.DISK_STALL in ids
+        etcd, members, run_options, console, upgrade_to, faults.DISK_STALL in ids, data
     )
     return DrillPlan(clusters, selected, run_options, console), deployments
 
@@ -191,7 +201,7 @@ def _runnable_defaults(
         missing[faults.DISK_STALL] = disk_stall.REQUIREMENT
     if faults.RESTORE in ids:
         try:
-            etcdutl_for(etcd)
+            executables.beside(etcd)
         except LabtoolError:
             missing[faults.RESTORE] = f"etcdutl in {etcd.parent}"
     for fault_id, requirement in missing.items():
@@ -204,6 +214,8 @@ def _plan_lab(
 ) -> tuple[DrillPlan, list[Deployment]]:
     if options["size"] or options["etcd"]:
         raise UsageError("--size and --etcd require --local")
+    if options["file"]:
+        raise UsageError("--from requires --local", next_step="labtool etcd restore --help")
     if options["upgrade_to"]:
         raise UsageError("--upgrade-to requires --local", next_step="labtool upgrade --help")
     starts_with_lab = bool(args) and _is_lab(args[0])
@@ -251,6 +263,8 @@ def _faults_and_options(
     rehearsing = _is_rehearsal(options)
     # When testing settings or sites, default to the faults that depend on timeouts and the network.
     default = faults.REHEARSAL if rehearsing else faults.STANDARD
+    if options["file"]:
+        default = tuple(dict.fromkeys((*(default if rehearsing else ()), *faults.runbook(size))))
     baseline = options["baseline"] or (_BASELINE_SECONDS if rehearsing else runner.CALM_SECONDS)
     named = [faults.find(name).id for name in args]
     if options["upgrade_to"]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
@@ -51,6 +51,7 @@ class Fault:
         id: what identifies it in JSON and JUnit, such as `X2`.
         name: what users type and read, such as `kill-leader`.
         inject: takes the injector and a duration, and returns the context manager for the fault.
+            That may yield the fault's `downtime`, as defined in FaultResult.
         pauses_clients: whether clients must pause, because the fault rolls back acknowledged
             writes.
         needs_nodes: whether each member needs its own node.
@@ -66,7 +67,9 @@ class Fault:
     id: str
     name: str
     title: str
-    inject: Callable[[FaultInjector, float], FaultContext] = field(repr=False)
+    inject: Callable[[FaultInjector, float], AbstractContextManager[float | None]] = field(
+        repr=False
+    )
     pauses_clients: bool = False
     rounds: int = 0
     needs_nodes: bool = False
@@ -166,10 +169,10 @@ def _disk_slow(injector: FaultInjector, seconds: float) -> Iterator[None]:
 
 
 @contextmanager
-def _defragmented(injector: FaultInjector, seconds: float) -> Iterator[None]:
+def _defragmented(injector: FaultInjector, seconds: float) -> Iterator[float]:
     del seconds  # the fault lasts until the operation finishes
-    maintenance.defrag(injector.target, Console(quiet=True), compact=True)
-    yield
+    results = maintenance.defrag(injector.target, Console(quiet=True), compact=True)
+    yield max(result.seconds for result in results)
 
 
 # The outage that these faults cause is limited to one failover.
@@ -222,6 +225,13 @@ STANDARD = tuple(f"X{number}" for number in (*range(1, 15), *range(18, 28)))
 # The default faults when testing settings or sites: their outcome depends on the timeouts and the
 # network.
 REHEARSAL = ("X2", "X3", "X4", "X15", "X16", "X17")
+
+
+def runbook(size: int) -> tuple[str, ...]:
+    """Return the default faults for the user's data. X9 is last because it shrinks the database."""
+    return (
+        ("X1", "X2", "X3", "X4", "X7", "X10", "X9") if size >= FAULT_TOLERANT_SIZE else ("X2", "X9")
+    )
 
 
 def find(name: str) -> Fault:

@@ -6,11 +6,9 @@ Each is a context manager that raises LabtoolError if etcd does not behave as ex
 
 from __future__ import annotations
 
-import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from pathlib import Path
 
 from labtool.clients.etcd import error_messages
 from labtool.clients.etcd.client import Client, encode, prefix_range
@@ -20,13 +18,16 @@ from labtool.clients.etcd.responses import Member, revision_of
 from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import LabtoolError, WaitTimeoutError
+from labtool.etcd.drill.failover import followers_of
 from labtool.etcd.drill.injectors.injector import FaultInjector, wait_until_ready
+from labtool.etcd.drill.timing import transfer_seconds
+from labtool.etcd.drill.workloads.store_client import put_request
 from labtool.model import Json
 from labtool.operations.etcd import maintenance
-from labtool.operations.etcd.backup import snapshot, snapshot_check
+from labtool.operations.etcd.backup import scratch, snapshot_check
+from labtool.operations.etcd.quantities import MIB
 from labtool.wait import poll
 
-MIB = 1024**2
 # The free space that the reduced quota leaves.
 HEADROOM_BYTES = 16 * MIB
 # The prefix of the keys that fill the quota.
@@ -47,13 +48,12 @@ def out_of_space(injector: FaultInjector, seconds: float) -> Iterator[None]:
     Raises:
         LabtoolError: the alarm was not raised, or etcd kept accepting writes.
     """
-    sizes = [s.status.size for s in inspect_cluster(injector.target).responding if s.status]
+    sizes = [status.size for status in inspect_cluster(injector.target).statuses]
     with injector.limit_quota(max(sizes) + HEADROOM_BYTES):
         wait_until_ready(injector.target, IN_SYNC_SECONDS * injector.target.patience)
         try:
             _fill(injector.target)
-            alarms = {alarm for s in inspect_cluster(injector.target).responding if s.status
-                       for alarm in s.status.alarms}  # fmt: skip
+            alarms = set(inspect_cluster(injector.target).alarms)
             if alarms != {"NOSPACE"}:
                 raise LabtoolError(f"expected a NOSPACE alarm, got {alarms or 'none'}")
             time.sleep(min(seconds, 1.0))
@@ -85,21 +85,28 @@ def _free_space(target: Target) -> None:
 
 
 @contextmanager
-def replace_member(injector: FaultInjector, seconds: float) -> Iterator[None]:
-    """Remove a member and its data, then add it back as a learner and promote it."""
-    name = _follower(injector)
-    member = _member(injector.target, name)
+def replace_member(injector: FaultInjector, seconds: float) -> Iterator[float]:
+    """Remove a member and its data, then add it back as a learner and promote it.
+
+    Yields:
+        The seconds from starting the empty member until it votes and serves reads.
+    """
+    target, name = injector.target, followers_of(injector)[0]
+    cluster = inspect_cluster(target)
+    member = next((m for m in cluster.members if m.name == name), None)
+    if member is None:
+        raise LabtoolError(f"etcd member {name} not found", next_step=target.command("status"))
     with injector.wipe(name):
         try:
-            _call_with_retries(
-                injector.target, "cluster/member/remove", {"ID": _decimal_id(member)}
-            )
+            _call_with_retries(target, "cluster/member/remove", {"ID": str(int(member.id, 16))})
             time.sleep(min(seconds, 1.0))
         finally:
             # Even after a failure: the member can never rejoin unless it is added again.
-            learner = _add_learner(injector.target, member)
-    _promote(injector.target, learner)
-    yield
+            learner = _add_learner(target, member)
+    start_time, extra = time.monotonic(), transfer_seconds(max(s.size for s in cluster.statuses))
+    _promote(target, learner, extra)
+    wait_until_ready(target, IN_SYNC_SECONDS * target.patience + extra)
+    yield time.monotonic() - start_time
 
 
 def _add_learner(target: Target, member: Member) -> str:
@@ -111,9 +118,11 @@ def _add_learner(target: Target, member: Member) -> str:
     return next(m.id for m in members if m.peer_urls == member.peer_urls)
 
 
-def _promote(target: Target, learner: str) -> None:
+def _promote(target: Target, learner: str, extra_seconds: float = 0) -> None:
     """Promote a learner as soon as etcd considers it in sync."""
-    _call_with_retries(target, "cluster/member/promote", {"ID": str(int(learner, 16))})
+    _call_with_retries(
+        target, "cluster/member/promote", {"ID": str(int(learner, 16))}, extra_seconds
+    )
 
 
 @contextmanager
@@ -123,7 +132,7 @@ def corrupt_follower(injector: FaultInjector, seconds: float) -> Iterator[None]:
     Raises:
         LabtoolError: the member served a read.
     """
-    name = _follower(injector)
+    name = followers_of(injector)[0]
     with injector.corrupt(name):
         for _ in poll(seconds, every=_POLL_SECONDS):
             member = next(
@@ -143,7 +152,7 @@ def restore_snapshot(injector: FaultInjector, seconds: float) -> Iterator[None]:
     """
     del seconds  # the fault lasts until the operation finishes
     target = injector.target
-    _call_leader(target, "kv/put", _put_request(_BEFORE, "1"))
+    _call_leader(target, "kv/put", put_request(_BEFORE, 1))
     cluster = inspect_cluster(target)
     source = snapshot_check.choose_source(cluster)
     if source is None:
@@ -151,10 +160,10 @@ def restore_snapshot(injector: FaultInjector, seconds: float) -> Iterator[None]:
             "no member is available for a snapshot", next_step=target.command("status")
         )
     try:
-        with tempfile.TemporaryDirectory(prefix="labtool-") as directory:
-            file = Path(directory) / "snapshot.db"
-            snapshot.take(target, source, file)
-            last_revision = revision_of(_call_leader(target, "kv/put", _put_request(_AFTER, "1")))
+        with scratch.directory() as directory:
+            file = directory / "snapshot.db"
+            snapshot_check.save(target, source, file)
+            last_revision = revision_of(_call_leader(target, "kv/put", put_request(_AFTER, 1)))
             injector.restore(file)
         old_ids = {m.id for m in cluster.members}
         if problems := [*_restore_problems(target, old_ids, last_revision)]:
@@ -212,22 +221,6 @@ def _serials(target: Target) -> dict[str, int]:
     return serials
 
 
-def _follower(injector: FaultInjector) -> str:
-    leader = inspect_cluster(injector.target).leader
-    return next(name for name in injector.names if leader is None or name != leader.name)
-
-
-def _member(target: Target, name: str) -> Member:
-    member = next((m for m in inspect_cluster(target).members if m.name == name), None)
-    if member is None:
-        raise LabtoolError(f"etcd member {name} not found", next_step=target.command("status"))
-    return member
-
-
-def _decimal_id(member: Member) -> str:
-    return str(int(member.id, 16))
-
-
 def _call_leader(target: Target, name: str, body: Json) -> Json:
     """Send a request to the leader. A member without a leader rejects membership changes."""
     with _leader_client(target) as client:
@@ -241,13 +234,14 @@ def _leader_client(target: Target) -> Client:
     return target.client(leader.url)
 
 
-def _call_with_retries(target: Target, name: str, body: Json) -> None:
+def _call_with_retries(target: Target, name: str, body: Json, extra_seconds: float = 0) -> None:
     """Retry a request until it succeeds or turns out to have been applied already.
 
     This waits out elections and learners that are not yet in sync.
     """
     request = name.removeprefix("cluster/").replace("/", " ")
-    for _ in poll(IN_SYNC_SECONDS * target.patience, every=_POLL_SECONDS):
+    seconds = IN_SYNC_SECONDS * target.patience + extra_seconds
+    for _ in poll(seconds, every=_POLL_SECONDS):
         try:
             _call_leader(target, name, body)
         except LabtoolError as error:
@@ -257,11 +251,7 @@ def _call_with_retries(target: Target, name: str, body: Json) -> None:
         else:
             return
     raise WaitTimeoutError(
-        f"etcd rejected {name} for {IN_SYNC_SECONDS:.0f} s",
+        f"etcd rejected {name} for {seconds:.0f} s",
         cause=last_error,
         next_step=target.command("status"),
     )
-
-
-def _put_request(key: str, value: str) -> Json:
-    return {"key": encode(key), "value": encode(value)}

@@ -5,21 +5,30 @@ It needs no lab, containers or root.
 
 from __future__ import annotations
 
+import ctypes
 import os
+import shutil
 import signal
 import socket
 import subprocess
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field
+import sys
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 
+from labtool.clients.etcd.client import Client
 from labtool.clients.etcd.credentials import ClientTLS
+from labtool.clients.etcd.etcd_errors import GatewayError
 from labtool.clients.etcd.target import Target, of_endpoints
 from labtool.errors import LabtoolError, WaitTimeoutError
 from labtool.etcd.drill.injectors import disk_stall
 from labtool.etcd.drill.injectors.link_proxy import HOST
 from labtool.etcd.drill.injectors.links import Links
+from labtool.etcd.drill.settings.seed import Seed
+from labtool.etcd.drill.timing import transfer_seconds
 from labtool.model.pki import CertSpec
 from labtool.model.pki.cert_specs import CLIENT, SERVER
 from labtool.model.pki.certificates import (
@@ -30,14 +39,24 @@ from labtool.model.pki.certificates import (
     new_key,
     self_signed,
 )
+from labtool.operations.etcd import executables
+from labtool.operations.etcd.backup.snapshot_check import safe_reason
 from labtool.paths import private_dir, write_private
-from labtool.process import clean_environment
+from labtool.process import clean_environment, run
 from labtool.wait import poll
 
 # The first election can take twice the election timeout, which is at most 50 s.
 START_SECONDS = 120.0
 _STOP_SECONDS = 15.0
 _POLL_SECONDS = 0.05
+# etcd's flags that etcdutl needs too, because they tie a data directory to a member.
+_IDENTITY = ("--name=", "--data-dir=", "--initial-cluster=", "--initial-advertise-peer-urls=")
+# Makes the kernel kill a child if labtool is killed (PR_SET_PDEATHSIG in prctl(2)).
+_EXIT_WITH_PARENT = (
+    partial(ctypes.CDLL(None).prctl, 1, ctypes.c_ulong(signal.SIGKILL))
+    if sys.platform == "linux"
+    else None
+)
 
 
 @dataclass(slots=True)
@@ -76,12 +95,15 @@ class LocalMember:
 
     def start(self) -> None:
         """Start the process unless it is already running."""
-        if self.running:
-            return
-        launcher = disk_stall.launcher(self.disk_gate) if self.stallable else []
+        if not self.running:
+            launcher = disk_stall.launcher(self.disk_gate) if self.stallable else []
+            self.spawn([*launcher, self.binary, *self.flags])
+
+    def spawn(self, argv: Sequence[str | Path]) -> None:
+        """Run a command as the member's process."""
         with self.log.open("ab") as sink:
             self.process = subprocess.Popen(
-                [*launcher, str(self.binary), *self.flags],
+                argv,
                 cwd=self.directory,
                 env=clean_environment(),
                 stdin=subprocess.DEVNULL,
@@ -89,6 +111,7 @@ class LocalMember:
                 stderr=subprocess.STDOUT,
                 # Keep Ctrl-C from reaching etcd; the parent stops it in an orderly way.
                 start_new_session=True,
+                preexec_fn=_EXIT_WITH_PARENT,  # noqa: PLW1509 - one system call, without locks
             )
         self.pid_file.write_text(str(self.process.pid), encoding="ascii")
 
@@ -125,58 +148,127 @@ class LocalMember:
 
 
 @dataclass(frozen=True, slots=True)
+class Restore:
+    """How the members were restored from the user's snapshot.
+
+    Attributes:
+        seconds: the time from starting etcdutl until every member had applied a request.
+        etcdutl_seconds: the part of that time in which etcdutl ran, for all members at once.
+        changes: sentences that state what the drill had to change in its copy of the data.
+    """
+
+    seed: Seed
+    seconds: float
+    etcdutl_seconds: float
+    changes: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class LocalCluster:
-    """A local cluster: its members, its credentials and the links between the members."""
+    """A local cluster: its members, its credentials and the links between the members.
+
+    Attributes:
+        seed: the user's snapshot if the members hold its data. Their logs are then confidential.
+    """
 
     members: tuple[LocalMember, ...]
     tls: ClientTLS
     authority: Authority
     links: Links
+    seed: Seed | None = None
+    restored: Restore | None = None
 
     @property
     def target(self) -> Target:
         """The cluster as a Target for the other etcd commands."""
         return of_endpoints([m.client_url for m in self.members], self.tls)
 
-    def wait(self) -> None:
-        """Wait until every started member serves a linearizable read.
+    def wait(self, probe: Callable[[Client], object] = lambda c: c.get("labtool/read")) -> None:
+        """Wait until every started member serves a request, by default a linearizable read.
 
         Raises:
-            LabtoolError: a member exited. The cause holds the end of its log.
-            WaitTimeoutError: a member was not ready within START_SECONDS.
+            LabtoolError: a member exited.
+            WaitTimeoutError: a member was not ready in time.
         """
-        for _ in poll(START_SECONDS, every=_POLL_SECONDS):
-            unready = [
-                member for member in self.members if member.process and not self._is_ready(member)
-            ]
-            if not unready:
+
+        def is_ready(member: LocalMember) -> bool:
+            with suppress(LabtoolError), self.target.client(member.client_url) as client:
+                probe(client)
+                return True
+            return False
+
+        seconds = START_SECONDS + transfer_seconds(self.seed.status.size if self.seed else 0)
+        for _ in poll(seconds, every=_POLL_SECONDS):
+            if not (unready := [m for m in self.members if m.process and not is_ready(m)]):
                 return
             if exited := next((member for member in unready if not member.running), None):
-                log_lines = exited.log.read_text(encoding="utf-8", errors="replace").splitlines()
-                raise LabtoolError(
-                    f"etcd member {exited.name} exited", cause="\n".join(log_lines[-3:])
-                )
-        raise WaitTimeoutError(
-            f"{unready[0].name} did not become ready within {START_SECONDS:.0f} s"
+                raise self._failure(f"etcd member {exited.name} exited", exited)
+        raise WaitTimeoutError(f"{unready[0].name} did not become ready within {seconds:.0f} s")
+
+    def install(self, snapshot: Path, *flags: str) -> None:
+        """Replace the data of the stopped members. etcdutl runs for all at once, as on real hosts.
+
+        Raises:
+            LabtoolError: etcdutl failed.
+        """
+        etcdutl = executables.tool(self.members[0].binary, "etcdutl")
+        for member in self.members:
+            shutil.rmtree(member.data, ignore_errors=True)
+            identity = [flag for flag in member.flags if flag.startswith(_IDENTITY)]
+            member.spawn([etcdutl, "snapshot", "restore", snapshot, *identity, *flags])
+        for _ in poll(START_SECONDS + transfer_seconds(snapshot.stat().st_size), _POLL_SECONDS):
+            if not any(member.running for member in self.members):
+                break
+        for member in self.members:
+            member.kill()
+            if member.process and member.process.returncode:
+                raise self._failure("etcdutl failed to restore the snapshot", member)
+
+    def _failure(self, message: str, member: LocalMember) -> LabtoolError:
+        lines = member.log.read_text(encoding="utf-8", errors="replace").splitlines()
+        output = "\n".join(lines[-3:])
+        if self.seed is None:
+            return LabtoolError(message, cause=output)
+        return LabtoolError(
+            f"{message} ({self.seed.source})",
+            cause=safe_reason(output),
+            next_step="take another snapshot, or pass your cluster's etcd binary to --etcd",
         )
 
-    def _is_ready(self, member: LocalMember) -> bool:
+
+def _start_from(seed: Seed, local: LocalCluster) -> Restore:
+    """Restore and start the members, then remove what would keep the drill's clients out."""
+    start_time, changes = time.monotonic(), []
+    local.install(seed.file)
+    installed = time.monotonic() - start_time
+    for member in local.members:
+        member.start()
+    local.wait(Client.alarms)  # unlike a read, this works during a CORRUPT alarm
+    seconds, first = time.monotonic() - start_time, local.members[0]
+    with local.target.client(first.client_url) as client:
         try:
-            with self.target.client(member.client_url) as client:
-                client.get("labtool/read")
-        except LabtoolError:
-            return False
-        return True
+            client.call("auth/disable")
+        except GatewayError:  # the gateway rejects a certificate's user, but gRPC accepts it
+            files = {"cacert": local.tls.ca, "cert": local.tls.cert, "key": local.tls.key}
+            options = [f"--{name}={file}" for name, file in files.items()]
+            etcdctl = executables.tool(first.binary, "etcdctl")
+            run([etcdctl, f"--endpoints={first.client_url}", *options, "auth", "disable"])
+            changes.append("Authentication was not tested: the drill disabled it in its copy")
+        for alarm in client.alarms():
+            client.disarm(alarm)
+            changes.append(f"The snapshot has a {alarm.kind} alarm, which a restore must disarm")
+    return Restore(seed, seconds, installed, tuple(dict.fromkeys(changes)))
 
 
 @contextmanager
-def cluster(
+def cluster(  # noqa: PLR0913 - each describes the cluster
     binary: Path,
     directory: Path,
     size: int | Sequence[str] = 3,
     flags: Sequence[str] = (),
     *,
     stallable: bool = False,
+    seed: Seed | None = None,
 ) -> Iterator[LocalCluster]:
     """Run a TLS cluster on free loopback ports for the duration of a `with` block.
 
@@ -188,11 +280,13 @@ def cluster(
         size: the number of members, or their names.
         flags: additional flags for every member.
         stallable: whether the members' disks can be stalled.
+        seed: the snapshot to restore the members from.
     """
     authority = self_signed("etcd-ca", new_key("ecdsa"))
     private_dir(directory)
     write_private(directory / "ca.crt", certificate_pem(authority.certificate))
-    write_certificate(directory / "client", authority, CertSpec("client", "etcd-ca", "labtool"))
+    user = "root" if seed else "labtool"  # data with authentication enabled always has root
+    write_certificate(directory / "client", authority, CertSpec("client", "etcd-ca", user))
     names = [f"n{i + 1}" for i in range(size)] if isinstance(size, int) else size
     # Each member has three ports: for clients, for its proxy, and for peer traffic from that proxy.
     ports = _free_ports(3 * len(names))
@@ -212,20 +306,27 @@ def cluster(
         m.name: (ports[3 * i + 1], ports[3 * i + 2], m.pid_file) for i, m in enumerate(members)
     }
     for member in members:
-        for use in ("server", "peer"):
-            write_certificate(member.directory / use, authority, member_cert_spec(use))
+        issue_certificates(member, authority)
         listen_url = f"https://{HOST}:{proxy_settings[member.name][1]}"
         member.flags = [*_flags(member, listen_url, initial_cluster, directory / "ca.crt"), *flags]
     tls = ClientTLS(directory / "ca.crt", directory / "client.crt", directory / "client.key")
     links = Links(proxy_settings)
-    local_cluster = LocalCluster(members, tls, authority, links)
+    local_cluster = LocalCluster(members, tls, authority, links, seed)
     with ExitStack() as stack:
         stack.enter_context(links)
         for member in members:
             stack.callback(member.kill)  # no graceful stop, since the data is discarded
+        restored = _start_from(seed, local_cluster) if seed else None
+        for member in members:
             member.start()
         local_cluster.wait()
-        yield local_cluster
+        yield replace(local_cluster, restored=restored)
+
+
+def issue_certificates(member: LocalMember, authority: Authority) -> None:
+    """Give a member new server and peer certificates."""
+    for use in ("server", "peer"):
+        write_certificate(member.directory / use, authority, member_cert_spec(use))
 
 
 def member_cert_spec(use: str, names: tuple[str, ...] = (HOST, "localhost")) -> CertSpec:

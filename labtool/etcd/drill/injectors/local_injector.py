@@ -6,20 +6,20 @@ import os
 import shutil
 import signal
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import permutations
 from pathlib import Path
+from typing import TypeVar
 
 from labtool.clients.etcd.target import Target
 from labtool.errors import UsageError
 from labtool.etcd.drill.injectors.local import (
     LocalCluster,
     LocalMember,
-    member_cert_spec,
-    write_certificate,
+    issue_certificates,
 )
 from labtool.etcd.drill.settings.sites import Link
 from labtool.etcd.drill.timing import Timing
@@ -28,9 +28,8 @@ from labtool.etcd.drill.workloads.store_workload import StoreWorkload
 from labtool.etcd.drill.workloads.workload import key_prefix
 from labtool.model.flags import parse_flags
 from labtool.node_scripts.shaper import Shape
-from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup.restore_state import BUMP
-from labtool.process import run
+from labtool.operations.etcd.quantities import MIB
 
 # The values that etcd's own robustness tests use (tests/robustness/failpoint).
 _DELAY_SECONDS, _JITTER_SECONDS = 0.075, 0.05
@@ -38,15 +37,8 @@ _JOIN_FLAG = "--initial-cluster-state=existing"
 # The two meta pages, which are left intact so that the database still opens.
 _META_BYTES = 8192
 
-
-def etcdutl_for(etcd: Path) -> Path:
-    """Return the etcdutl next to an etcd binary, or else another one.
-
-    Raises:
-        LabtoolError: there is none.
-    """
-    sibling = etcd.with_name("etcdutl")
-    return sibling if sibling.exists() else executables.find().etcdutl
+_T = TypeVar("_T")
+_Action = Callable[[LocalMember], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,62 +93,35 @@ class LocalInjector:
         """Connection factories for each member. A local cluster has no Kubernetes API."""
         return {"etcd": etcd_connectors(self.target.client, self.target.urls)}
 
-    @contextmanager
-    def kill(self, names: Sequence[str]) -> Iterator[None]:
+    def kill(self, names: Sequence[str]) -> AbstractContextManager[None]:
         """Kill the members, and restart them on exit."""
-        for member in self._members(names):
-            member.kill()
-        try:
-            yield
-        finally:
-            for member in self._members(names):
-                member.start()
+        return self._on_members(names, LocalMember.kill, LocalMember.start)
 
-    @contextmanager
-    def pause(self, names: Sequence[str]) -> Iterator[None]:
+    def pause(self, names: Sequence[str]) -> AbstractContextManager[None]:
         """Suspend the members with SIGSTOP, and resume them on exit."""
-        for member in self._members(names):
-            member.signal(signal.SIGSTOP)
-        try:
-            yield
-        finally:
-            for member in self._members(names):
-                member.signal(signal.SIGCONT)
+        return self._on_members(
+            names, lambda m: m.signal(signal.SIGSTOP), lambda m: m.signal(signal.SIGCONT)
+        )
 
-    @contextmanager
-    def partition(self, name: str) -> Iterator[None]:
+    def partition(self, name: str) -> AbstractContextManager[None]:
         """Cut all of a member's peer links."""
-        self.cluster.links.cut(self.cluster.links.of_member(name))
-        try:
-            yield
-        finally:
-            self.cluster.links.cut(frozenset())
+        return _applied(self.cluster.links.cut, self.cluster.links.of_member(name), frozenset())
 
     def round_trips(self, links: Sequence[Link], seconds: float) -> list[list[float]]:
         """Measure each link's round-trip times through the proxies."""
         return self.cluster.links.round_trips(links, seconds)
 
-    @contextmanager
-    def block(self, links: Sequence[Link]) -> Iterator[None]:
+    def block(self, links: Sequence[Link]) -> AbstractContextManager[None]:
         """Make the proxies hold back the data sent over these links."""
-        self.cluster.links.block(links)
-        try:
-            yield
-        finally:
-            self.cluster.links.block([])
+        return _applied(self.cluster.links.block, links, [])
 
-    @contextmanager
-    def degrade_network(self) -> Iterator[None]:
+    def degrade_network(self) -> AbstractContextManager[None]:
         """Add delay to every link."""
         slower = {}
         for link in permutations(self.names, 2):
             delay, jitter, loss = self._shapes.get(link, Shape())
             slower[link] = Shape(delay + _DELAY_SECONDS, jitter + _JITTER_SECONDS, loss)
-        self.cluster.links.shape(slower)
-        try:
-            yield
-        finally:
-            self.cluster.links.shape(self._shapes)
+        return _applied(self.cluster.links.shape, slower, self._shapes)
 
     def throttle_disk(self, name: str) -> AbstractContextManager[None]:
         """Fail, because this fault needs a lab.
@@ -170,21 +135,17 @@ class LocalInjector:
             next_step="labtool etcd drill LAB throttle-disks",
         )
 
-    @contextmanager
-    def limit_quota(self, quota: int) -> Iterator[None]:
+    def limit_quota(self, quota: int) -> AbstractContextManager[None]:
         """Restart all members with another quota. If a flag is repeated, etcd uses the last."""
         flag = f"--quota-backend-bytes={quota}"
-        for member in self.cluster.members:
+
+        def restart(change: Callable[[list[str], str], None], member: LocalMember) -> None:
             member.stop()
-            member.flags.append(flag)
+            change(member.flags, flag)
             member.start()
-        try:
-            yield
-        finally:
-            for member in self.cluster.members:
-                member.stop()
-                member.flags.remove(flag)
-                member.start()
+
+        add, remove = (partial(restart, change) for change in (list.append, list.remove))
+        return self._on_members(self.names, add, remove)
 
     @contextmanager
     def wipe(self, name: str) -> Iterator[None]:
@@ -205,47 +166,51 @@ class LocalInjector:
         member = self.member(name)
         member.kill()
         database = member.data / "member" / "snap" / "db"
-        original = database.read_bytes()
-        database.write_bytes(original[:_META_BYTES] + os.urandom(len(original) - _META_BYTES))
+        original = database.rename(member.directory / "original.db")
+        database.touch(mode=0o600)
+        with original.open("rb") as source, database.open("wb") as damaged:
+            damaged.write(source.read(_META_BYTES))
+            while chunk := source.read(MIB):
+                damaged.write(os.urandom(len(chunk)))
         member.start()
         try:
             yield
         finally:
             member.kill()
-            database.write_bytes(original)
+            original.replace(database)
             member.start()
 
     def restore(self, snapshot: Path) -> None:
         """Stop all members, rebuild each one's data with etcdutl, and start them again."""
-        members, token = self.cluster.members, f"restored-{time.time_ns()}"
-        peers = ",".join(f"{m.name}={m.peer_url}" for m in members)
-        etcdutl = etcdutl_for(members[0].binary)
-        for member in members:
-            member.stop()
-        for member in members:
-            shutil.rmtree(member.data)
-            arguments = ["snapshot", "restore", str(snapshot), f"--data-dir={member.data}",
-                     f"--name={member.name}", f"--initial-cluster={peers}",
-                     f"--initial-advertise-peer-urls={member.peer_url}",
-                     f"--initial-cluster-token={token}",
-                     f"--bump-revision={BUMP}", "--mark-compacted"]  # fmt: skip
-            run([etcdutl, *arguments])
-        for member in members:
-            member.start()
+        token = f"--initial-cluster-token=restored-{time.time_ns()}"
+        with self._on_members(self.names, LocalMember.stop, LocalMember.start):
+            self.cluster.install(snapshot, token, f"--bump-revision={BUMP}", "--mark-compacted")
         self.cluster.wait()
 
     def renew(self) -> None:
         """Issue new server and peer certificates for every member."""
         for member in self.cluster.members:
-            for use in ("server", "peer"):
-                write_certificate(
-                    member.directory / use, self.cluster.authority, member_cert_spec(use)
-                )
+            issue_certificates(member, self.cluster.authority)
 
     def member(self, name: str) -> LocalMember:
         """Return the member with this name."""
-        (member,) = self._members([name])
-        return member
+        return self.cluster.members[self.names.index(name)]
 
-    def _members(self, names: Sequence[str]) -> list[LocalMember]:
-        return [m for m in self.cluster.members if m.name in names]
+    def _on_members(
+        self, names: Sequence[str], inject: _Action, revert: _Action
+    ) -> AbstractContextManager[None]:
+        def apply(action: _Action) -> None:
+            for name in names:
+                action(self.member(name))
+
+        return _applied(apply, inject, revert)
+
+
+@contextmanager
+def _applied(apply: Callable[[_T], None], faulty: _T, normal: _T) -> Iterator[None]:
+    """Apply one setting for the duration of a `with` block, and another afterwards."""
+    apply(faulty)
+    try:
+        yield
+    finally:
+        apply(normal)

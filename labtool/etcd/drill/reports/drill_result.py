@@ -15,6 +15,7 @@ from labtool.etcd.drill.checkers.history import Operation
 from labtool.etcd.drill.checkers.linearizability import Verdict
 from labtool.etcd.drill.checkers.violations import Guarantee, Violation
 from labtool.etcd.drill.failover import FAULT_TOLERANT_SIZE
+from labtool.etcd.drill.injectors.local import Restore
 from labtool.etcd.drill.settings.deployment import Deployment
 from labtool.etcd.drill.timing import Timing
 from labtool.etcd.drill.workloads.leadership import LeaderTerm
@@ -23,6 +24,7 @@ from labtool.etcd.known_bugs import Bug, UnsafeFlag
 
 # A headline counts the faults if there are more.
 _MAX_NAMES = 5
+_PROCEDURES = {"X2": "restart", "X7": "restart_all", "X10": "replace", "X9": "defragment"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +74,8 @@ class FaultResult:
         probes, tests_durability: as in Fault.
         data_loss: what the fault lost, if anything.
         no_effect: why the fault did not take effect; empty if it did.
+        downtime: the seconds from reverting the fault until all members were ready. For X9, it is
+            the longest defragmentation of a member. For X10, it starts with the empty member.
     """
 
     fault: str
@@ -89,6 +93,7 @@ class FaultResult:
     tests_durability: bool = False
     data_loss: DataLossError | None = None
     no_effect: str = ""
+    downtime: float | None = None
     name: str = field(kw_only=True)
 
     @property
@@ -111,6 +116,7 @@ class FaultResult:
             "without_leader": self.without_leader,
             "error": self.error,
             "no_effect": self.no_effect,
+            "downtime": self.downtime,
             "elections": self.elections,
             "limit": self.limits.get("etcd"),
             "limits": dict(self.limits),
@@ -137,6 +143,7 @@ class DrillResult:
         unforced_elections: the number of leaders elected during the baseline.
         versions: the etcd versions that the members reported.
         extended_load: how much the extended load recorded, by kind; empty if it did not run.
+        restore: how the members were restored from the user's snapshot; None if they were empty.
     """
 
     name: str
@@ -158,6 +165,16 @@ class DrillResult:
     versions: tuple[str, ...] = ()
     unsafe_flags: tuple[UnsafeFlag, ...] = ()
     extended_load: Mapping[str, int] = field(default_factory=dict)
+    restore: Restore | None = None
+
+    @property
+    def runbook(self) -> dict[str, float]:
+        """The seconds that each procedure took, if the drill ran it. The keys are for JSON."""
+        seconds = {"restore": self.restore.seconds} if self.restore else {}
+        for window in self.windows:
+            if (key := _PROCEDURES.get(window.fault)) and window.downtime and window.recovered:
+                seconds[key] = max(window.downtime, seconds.get(key, 0))
+        return seconds
 
     @property
     def watch_problems(self) -> list[str]:
@@ -204,7 +221,8 @@ class DrillResult:
         ineffective = [
             f"{w.fault} had no effect: {w.no_effect}" for w in self.windows if w.no_effect
         ]
-        return [*([] if self.durability_tested else [untested]), *unsafe, *ineffective]
+        changes = self.restore.changes if self.restore else ()
+        return [*([] if self.durability_tested else [untested]), *unsafe, *ineffective, *changes]
 
     def outcome(self, window: FaultResult) -> str:
         """Return a fault's result, including the violations that it is designed to find."""
@@ -274,7 +292,7 @@ class DrillResult:
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain data for JSON, without the history."""
-        loss = self.data_loss
+        loss, seed = self.data_loss, self.restore and self.restore.seed
         return {
             "name": self.name,
             "verdict": self.verdict_text,
@@ -298,6 +316,8 @@ class DrillResult:
             },
             "unsafe_flags": [str(flag) for flag in self.unsafe_flags],
             "caveats": self.caveats,
+            "snapshot": seed and {"source": seed.source, **asdict(seed.status)},
+            "runbook": self.runbook,
             "extended_load": dict(self.extended_load),
             "summary": self._headline(lambda faults: ", ".join(w.fault for w in faults)),
             "settings": {

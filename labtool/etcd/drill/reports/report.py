@@ -11,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from labtool.etcd import reporting
 from labtool.etcd.drill.checkers.history import Operation
@@ -40,6 +41,13 @@ _CASE_NAMES = {
     "X12": "a snapshot restored on all members, without clients",
     "X13": "server and peer certificates issued anew",
     "X14": "a follower's disk slow, then the leader's",
+}
+_RUNBOOK = {
+    "restore": ("Restore all members", "until all serve, of which etcdutl took {etcdutl}"),
+    "restart": ("Restart a member", "until it serves, after a crash"),
+    "restart_all": ("Restart all members", "until all serve, after a crash"),
+    "replace": ("Replace a member", "until the empty member votes and serves"),
+    "defragment": ("Defragment a member", "in which it serves nothing"),
 }
 _DURABILITY_CASE = "acknowledged writes survive a power loss"
 # The width of one bar on the timeline.
@@ -94,9 +102,13 @@ def history(result: DrillResult) -> str:
 
 def html(series: DrillSeries) -> str:
     """Return the report as a self-contained HTML page."""
+    return reporting.html("drill/reports/drill.html.j2", **page_values(series))
+
+
+def page_values(series: DrillSeries) -> dict[str, Any]:
+    """Return the variables of drill_body.html.j2."""
     result = series.runs[0]
-    return reporting.html(
-        "drill/reports/drill.html.j2",
+    return dict(  # noqa: C408 - the keys are variable names
         drill=result,
         runs=series.runs,
         good=result.verdict is Verdict.YES,
@@ -136,6 +148,8 @@ def rows(result: DrillResult) -> Iterator[tuple[str, ...]]:
 def facts(series: DrillSeries) -> Iterator[tuple[str, str]]:
     """Yield the labeled results that follow the table of faults."""
     result = series.runs[0]
+    yield "etcd", " and ".join(result.versions)
+    yield from runbook(result) if result.restore else ()
     yield "Write p99", f"{_write_p99(result)} without faults"
     # An unforced election is one that happened before any fault was injected.
     yield "Unforced elections", f"{result.unforced_elections} in {result.baseline_seconds:.0f} s"
@@ -156,6 +170,15 @@ def facts(series: DrillSeries) -> Iterator[tuple[str, str]]:
     )
     if result.extended_load:
         yield "Extended load", ", ".join(f"{n} {kind}" for kind, n in result.extended_load.items())
+
+
+def runbook(result: DrillResult) -> Iterator[tuple[str, str]]:
+    """Yield the data that the members held, and the time that each procedure took with it."""
+    yield "Data", str(result.restore.seed) if result.restore else "an empty database"
+    etcdutl = format_timing(result.restore.etcdutl_seconds) if result.restore else ""
+    for key, seconds in result.runbook.items():
+        label, meaning = _RUNBOOK[key]
+        yield label, f"{format_timing(seconds)} {meaning.format(etcdutl=etcdutl)}"
 
 
 def _write_p99(result: DrillResult) -> str:
@@ -241,11 +264,17 @@ def list_known_bugs(result: DrillResult) -> list[tuple[str, list[str]]]:
 
 
 def junit(result: DrillResult) -> str:
-    """Return JUnit XML with a test case for each fault, for each key and for the data.
+    """Return the results as JUnit XML."""
+    seconds = result.ended - result.began
+    return render(suite(f"labtool etcd drill {result.name}", cases(result), seconds))
+
+
+def cases(result: DrillResult) -> list[Case]:
+    """Return a test case for each fault, for each key and for the data.
 
     CI tools track a test case across runs by its class and name, so those must not change.
     """
-    cases: list[tuple[str, str, float, str]] = [
+    outcomes: list[tuple[str, str, float, str]] = [
         ("fault", f"{w.fault}: {_CASE_NAMES.get(w.fault, w.title)}", w.seconds, w.error)
         for w in result.windows
         if w.error or not w.no_effect
@@ -253,26 +282,26 @@ def junit(result: DrillResult) -> str:
     problems = dict([*list_problems(result), *list_known_bugs(result)])
     for key, search in result.consistency.keys.items():
         failure = "" if search.verdict is Verdict.YES else search.verdict.value
-        cases.append(("history", f"{key} is linearizable", 0.0, failure))
+        outcomes.append(("history", f"{key} is linearizable", 0.0, failure))
     contradicted = "\n".join(c.what for c in result.consistency.contradictions)
-    cases.append(("history", "etcd's revisions contradict nothing", 0.0, contradicted))
-    cases.append(
+    outcomes.append(("history", "etcd's revisions contradict nothing", 0.0, contradicted))
+    outcomes.append(
         ("watch", "a watch was told everything in order", 0.0, "\n".join(result.watch_problems))
     )
     different = "" if result.members_agree else "the members have different data"
-    cases.append(("data", "all members have the same data", 0.0, different))
+    outcomes.append(("data", "all members have the same data", 0.0, different))
     for guarantee in Guarantee if result.extended_load else ():
         violated = [v for v in result.violations if v.guarantee is guarantee]
         messages = (f"{v.what} (likely {v.bug})" if v.bug else v.what for v in violated)
-        cases.append(("guarantee", guarantee.value, 0.0, "\n".join(messages)))
+        outcomes.append(("guarantee", guarantee.value, 0.0, "\n".join(messages)))
     if result.durability_tested:
-        cases.append(
+        outcomes.append(
             ("data", _DURABILITY_CASE, 0.0, result.data_loss.what if result.data_loss else "")
         )
     detail = "\n".join(line for lines in problems.values() for line in lines)
     reported = [
         Case(f"labtool.etcd.drill.{kind}", name, error, error and detail, seconds=seconds)
-        for kind, name, seconds, error in cases
+        for kind, name, seconds, error in outcomes
     ]
     reported += [
         Case("labtool.etcd.drill.fault", f"{w.fault}: {w.title}", skipped=w.no_effect)
@@ -282,7 +311,7 @@ def junit(result: DrillResult) -> str:
     if not result.durability_tested:
         reason = "; ".join(result.caveats)
         reported.append(Case("labtool.etcd.drill.data", _DURABILITY_CASE, skipped=reason))
-    return render(suite(f"labtool etcd drill {result.name}", reported, result.ended - result.began))
+    return reported
 
 
 def _lane(result: DrillResult, client_kind: str, operations: Sequence[Operation]) -> Lane:

@@ -56,11 +56,19 @@ def load(path: Path, etcd: Path) -> Deployment:
         SpecError: the file is invalid.
     """
     try:
-        source = settings_file.read(path)
-        flags = source.flags
-        reproduced = Timing.of(flags).flags
+        return reproduce(str(path), settings_file.read(path), etcd)
     except ValueError as error:
         raise SpecError(str(path), [str(error)], "docs/etcd/drills.md") from error
+
+
+def reproduce(name: str, source: settings_file.Source, etcd: Path) -> Deployment:
+    """Keep the settings that are safe to copy, and that this etcd binary accepts.
+
+    Raises:
+        ValueError: the timeouts are invalid.
+    """
+    flags = source.flags
+    reproduced = Timing.of(flags).flags
     etcd_version = version(etcd)
     omitted: dict[str, list[str]] = {}
     for flag, value in flags.items():
@@ -75,7 +83,7 @@ def load(path: Path, etcd: Path) -> Deployment:
     member_names = {
         peer.partition("=")[0] for peer in settings.split(flags.get("initial-cluster", ""))
     }
-    return Deployment(str(path), reproduced, omitted, len(member_names) or source.services)
+    return Deployment(name, reproduced, omitted, len(member_names) or source.services)
 
 
 def with_frequent_snapshots(original: Deployment, etcd: Path) -> Deployment:

@@ -122,7 +122,7 @@ def _document(content: Mapping[Any, Any], directory: Path) -> Source:
     services = content.get("services", content)
     if isinstance(services, dict) and (source := _compose(services, directory)):
         return source
-    return Source(_config(content))
+    return Source(config_flags(content))
 
 
 def _manifest(pod: Mapping[str, Any]) -> Source:
@@ -141,7 +141,7 @@ def _present(container: Mapping[str, Any], keys: Iterable[str]) -> dict[str, lis
     return {"container settings": [key for key in keys if container.get(key)]}
 
 
-def _config(content: Mapping[str, Any]) -> dict[str, str]:
+def config_flags(content: Mapping[str, Any]) -> dict[str, str]:
     """Return a config file's flags. Its durations, except the raft timeouts, are nanoseconds."""
     flags = settings.from_config(content)
     for flag, value in flags.items():

@@ -24,8 +24,8 @@ from labtool.etcd.drill.workloads.background import Background
 from labtool.etcd.drill.workloads.store_client import StoreClient, unique_value
 from labtool.etcd.drill.workloads.watching import record_watch
 
-# A watch from this far ahead must stay silent for a whole drill.
-FAR_FUTURE = 10**8
+# A watch from this revision must stay silent, even if the drill starts from restored data.
+FAR_FUTURE = 10**15
 _CLIENTS, _KEYS, _REQUESTS_PER_MEMBER = 2, 4, 20
 _PAUSE_SECONDS, _ERROR_PAUSE_SECONDS = 0.05, 0.2
 _COMPACT_SECONDS = 3.0
@@ -52,7 +52,9 @@ class StoreWorkload(Background):
         for member in cluster.members:
             with self._target.client(member.client_url) as client:
                 self._channels[member.name] = client.channel()
-        self._recent = deque([1], maxlen=_RECENT)
+                revision = client.status().revision
+        # A watch from an earlier revision would make etcd read the history of the user's data.
+        self._recent = deque([revision], maxlen=_RECENT)
         self._compacting = threading.Lock()
         # By member: when its metrics were last read, its start time and its number of snapshots.
         self._snapshot_counts = {m.name: (time.monotonic(), 0.0, 0.0) for m in cluster.members}

@@ -10,11 +10,10 @@ from __future__ import annotations
 import hashlib
 import shutil
 import struct
-import tempfile
 from pathlib import Path
 
 from labtool.errors import UsageError
-from labtool.operations.etcd.backup import snapshot_check
+from labtool.operations.etcd.backup import scratch, snapshot_check
 from labtool.operations.etcd.backup.snapshot_check import WrongSnapshotError
 from labtool.operations.etcd.executables import Binaries
 
@@ -84,8 +83,8 @@ def examine(binaries: Binaries, file: Path) -> str:
         WrongSnapshotError: the database is corrupt.
     """
     # etcdutl would wait for the lock of an etcd that still has the original open.
-    with tempfile.TemporaryDirectory(prefix="labtool-") as directory:
-        private_copy = shutil.copyfile(file, Path(directory) / "db")
+    with scratch.directory() as directory:
+        private_copy = shutil.copyfile(file, directory / "db")
         try:
             status = snapshot_check.file_status(binaries, private_copy)
         except WrongSnapshotError as error:

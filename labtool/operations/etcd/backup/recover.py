@@ -14,7 +14,6 @@ so does --force-new-cluster (etcd, server/etcdserver/bootstrap.go, bootstrapRaft
 
 from __future__ import annotations
 
-import tempfile
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
@@ -30,7 +29,7 @@ from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup import restore_state as plans
-from labtool.operations.etcd.backup import snapshot
+from labtool.operations.etcd.backup import scratch, snapshot_check
 from labtool.operations.etcd.backup.restore import (
     COMPATIBLE_OPERATIONS,
     RestoreResult,
@@ -222,7 +221,7 @@ def _snapshot_survivor(etcd: Target, cluster: ClusterStatus, console: Console) -
     file = plans.snapshot_path(etcd.topology)
     if survivor := _best_survivor(cluster):
         with console.step(f"Take a snapshot of {survivor.name}"):
-            snapshot.take(etcd, survivor, file)
+            snapshot_check.save(etcd, survivor, file)
         return file
     steps = RestoreSteps(etcd.topology, etcd.provider)
     with console.step("Stop the control plane and etcd"):
@@ -243,11 +242,7 @@ def _snapshot_newest_data(steps: RestoreSteps, file: Path) -> str:
     best: tuple[tuple[int, int], Node] | None = None
     with ExitStack() as stack:
         for node in steps.topology.etcd_members:
-            directory = Path(
-                stack.enter_context(
-                    tempfile.TemporaryDirectory(prefix="labtool-", ignore_cleanup_errors=True)
-                )
-            )
+            directory = stack.enter_context(scratch.directory())
             if not steps.fetch_data(node, directory):
                 continue
             with standalone.serving(

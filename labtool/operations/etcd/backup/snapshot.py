@@ -5,7 +5,6 @@ The snapshot is verified by restoring it into a temporary etcd and comparing has
 
 from __future__ import annotations
 
-import os
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -82,7 +81,7 @@ def save(target: Target, file: Path, console: Console) -> SavedSnapshot:
     partial = file.with_name(f".{file.name}.partial")
     try:
         with console.step(f"Take a snapshot of {member.name}") as step:
-            sha256 = take(target, member, partial)
+            sha256 = snapshot_check.save(target, member, partial)
             step.update(format_size(partial.stat().st_size))
         saved = _verify(target, member, partial, sha256, console)
         if target.topology and target.provider:
@@ -96,16 +95,6 @@ def save(target: Target, file: Path, console: Console) -> SavedSnapshot:
     finally:
         partial.unlink(missing_ok=True)
     return saved
-
-
-def take(target: Target, member: MemberStatus, file: Path) -> str:
-    """Write a member's snapshot to a new file with mode 0600, and return its SHA-256.
-
-    A snapshot contains every Secret, so other users must not be able to read it.
-    """
-    file.unlink(missing_ok=True)
-    os.close(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
-    return snapshot_check.save(target, member, file)
 
 
 def _choose_source(cluster: ClusterStatus, console: Console) -> MemberStatus:

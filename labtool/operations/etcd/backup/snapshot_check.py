@@ -7,8 +7,7 @@ snapshot`, `restore` and `check` use this.
 from __future__ import annotations
 
 import json
-import shutil
-import tempfile
+import os
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -25,6 +24,7 @@ from labtool.clients.etcd.responses import Hash
 from labtool.clients.etcd.target import Target
 from labtool.errors import CommandError, LabtoolError
 from labtool.operations.etcd import executables
+from labtool.operations.etcd.backup import scratch
 from labtool.operations.etcd.executables import Binaries
 from labtool.operations.etcd.quantities import format_size
 from labtool.provision.artifacts.binaries import local_etcd
@@ -47,6 +47,13 @@ _HOST_ERRORS = (
     "cannot allocate memory",
     "too many open files",
 )
+# What etcd and etcdutl print about an unusable snapshot, and what that means.
+_DATA_ERRORS = {
+    "expected sha256": "the snapshot does not match its checksum",
+    "invalid database": "the file has no valid database header",
+    "integrity check failed": "the database's pages are inconsistent",
+    '" is not supported': "a newer etcd wrote the data",
+}
 
 
 class WrongSnapshotError(LabtoolError):
@@ -55,12 +62,16 @@ class WrongSnapshotError(LabtoolError):
 
 @dataclass(frozen=True, slots=True)
 class FileStatus:
-    """The output of `etcdutl snapshot status`. `size` is the database size in bytes."""
+    """The output of `etcdutl snapshot status`.
+
+    `size` is in bytes. `version` is the storage version, which is empty before etcd 3.6.
+    """
 
     hash: str
     revision: int
     keys: int
     size: int
+    version: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,28 +134,34 @@ def trial_restore(cluster: ClusterStatus) -> TrialRestore:
         binaries = executables.find(cluster.target.topology)
     except LabtoolError as error:
         return TrialRestore(f"{error.what} ({error.next_step})")
-    with tempfile.TemporaryDirectory(prefix="labtool-") as directory:
-        file = Path(directory) / "snapshot.db"
+    with scratch.directory() as directory:
         try:
-            save(cluster.target, member, file)
+            save(cluster.target, member, directory / "snapshot.db")
         except LabtoolError as error:
             return TrialRestore(f"failed to download a snapshot: {error.what}")
-        try:
-            comparison = compare(binaries, cluster.target, member, file)
-        except LabtoolError as error:
-            reason = inconclusive_reason(error, member, binaries)
-            return (
-                TrialRestore(skipped=f"{reason}: {error.what}")
-                if reason
-                else TrialRestore(
-                    skipped="", error=" ".join(str(error).split()), member=member.name
-                )
-            )
-        return (
-            TrialRestore(skipped="", member=member.name, compared=comparison)
-            if comparison.comparable
-            else TrialRestore(skipped=SOURCE_COMPACTED)
-        )
+        return restore_download(binaries, cluster.target, member, directory / "snapshot.db")
+
+
+def restore_download(
+    binaries: Binaries, target: Target, member: MemberStatus, file: Path
+) -> TrialRestore:
+    """Restore a snapshot that was just taken, and return a result that is safe to report."""
+    try:
+        comparison = compare(binaries, target, member, file)
+    except LabtoolError as error:
+        if reason := inconclusive_reason(error, member, binaries):
+            return TrialRestore(f"{reason}: {error.what}")
+        return TrialRestore("", f"{error.what}: {safe_reason(error.cause)}", member.name)
+    if not comparison.comparable:
+        return TrialRestore(SOURCE_COMPACTED)
+    return TrialRestore("", member=member.name, compared=comparison)
+
+
+def safe_reason(output: str) -> str:
+    """Explain a failure of etcd or etcdutl without quoting its output, which can contain data."""
+    known = {text: text for text in _HOST_ERRORS} | _DATA_ERRORS
+    withheld = "etcd's output is withheld, because it can contain keys and values"
+    return next((reason for text, reason in known.items() if text in output.lower()), withheld)
 
 
 def choose_source(cluster: ClusterStatus) -> MemberStatus | None:
@@ -159,12 +176,16 @@ def choose_source(cluster: ClusterStatus) -> MemberStatus | None:
 
 
 def save(target: Target, member: MemberStatus, file: Path) -> str:
-    """Write a member's snapshot to a file, and return the SHA-256 of its database.
+    """Write a member's snapshot to a new file, and return the SHA-256 of its database.
+
+    A snapshot contains every Secret, so the file has mode 0600.
 
     Raises:
         EtcdError: the download was interrupted.
     """
-    with target.client(member.url) as client, file.open("wb") as stream:
+    file.unlink(missing_ok=True)
+    descriptor = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    with os.fdopen(descriptor, "wb") as stream, target.client(member.url) as client:
         return client.snapshot(stream)
 
 
@@ -233,6 +254,7 @@ def file_status(binaries: Binaries, file: Path) -> FileStatus:
         int(status["revision"]),
         int(status["totalKey"]),
         int(status["totalSize"]),
+        status.get("version", ""),
     )
 
 
@@ -252,18 +274,16 @@ def serve_snapshot(
         WrongSnapshotError: the snapshot cannot be restored, or etcd exits on the restored data.
         LabtoolError: the test could not run on this host.
     """
-    directory = Path(tempfile.mkdtemp(prefix="labtool-"))
-    data = directory / "data"
-    bump_flags = [f"--bump-revision={bump}", "--mark-compacted"] if bump else []
-    argv = [
-        *(str(binaries.etcdutl), "snapshot", "restore", str(file), *bump_flags),
-        f"--data-dir={data}",
-        f"--name={local_etcd.NAME}",
-        f"--initial-advertise-peer-urls={local_etcd.PEER_URL}",
-        f"--initial-cluster={local_etcd.NAME}={local_etcd.PEER_URL}",
-    ]
-    with ExitStack() as stack:
-        stack.callback(shutil.rmtree, directory, ignore_errors=True)
+    with scratch.directory() as directory, ExitStack() as stack:
+        data = directory / "data"
+        argv = [
+            *(str(binaries.etcdutl), "snapshot", "restore", str(file)),
+            *([f"--bump-revision={bump}", "--mark-compacted"] if bump else []),
+            f"--data-dir={data}",
+            f"--name={local_etcd.NAME}",
+            f"--initial-advertise-peer-urls={local_etcd.PEER_URL}",
+            f"--initial-cluster={local_etcd.NAME}={local_etcd.PEER_URL}",
+        ]
         try:
             process.run(argv, timeout=600)
             server = standalone.serving(binaries.etcd, directory, data, login=login)

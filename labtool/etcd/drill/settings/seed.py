@@ -1,0 +1,125 @@
+"""Prepares the user's snapshot, the seed from which the members of a local drill are restored.
+
+Only its size, key count and revision may be reported. The output of etcd and etcdutl can quote keys
+and values, so errors pass through `snapshot_check.safe_reason`.
+"""
+
+from __future__ import annotations
+
+import re
+import shutil
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from packaging.version import Version
+
+from labtool.console import Console, counted
+from labtool.errors import LabtoolError, PreflightError, UsageError
+from labtool.etcd import known_bugs
+from labtool.etcd.drill.settings.deployment import Deployment, version
+from labtool.operations.etcd import executables
+from labtool.operations.etcd.backup import database_copy, snapshot_check
+from labtool.operations.etcd.backup.snapshot_check import FileStatus, WrongSnapshotError
+from labtool.operations.etcd.quantities import MIB, format_size
+
+# What a member needs besides its database: two preallocated WAL segments, and its heap.
+_MEMBER_BYTES = 128 * MIB
+_DEFAULT_QUOTA, _ROOM_FOR_CLIENTS = 2048 * MIB, 16 * MIB
+# The magic numbers of gzip, zip, xz, Zstandard and bzip2.
+_COMPRESSED = (b"\x1f\x8b", b"PK\x03\x04", b"\xfd7zXZ", b"\x28\xb5\x2f\xfd", b"BZh")
+
+
+@dataclass(frozen=True, slots=True)
+class Seed:
+    """A private copy of a snapshot. `source` is what reports call it."""
+
+    source: str
+    file: Path
+    status: FileStatus
+
+    def __str__(self) -> str:
+        size, keys = format_size(self.status.size), counted(self.status.keys, "key")
+        return f"{self.source} ({size}, {keys})"
+
+    def fit(self, settings: Deployment) -> Deployment:
+        """Raise the quota if the data leaves no room for the drill's writes."""
+        flag = "quota-backend-bytes"
+        quota = int(settings.flags.get(flag, "0"), 0) or _DEFAULT_QUOTA
+        needed = self.status.size + _ROOM_FOR_CLIENTS
+        if not 0 < quota < needed:  # a negative quota is unlimited
+            return settings
+        reason = f"the data leaves no room in a quota of {format_size(quota)}; raise yours too"
+        flags = {**settings.flags, flag: str(2 * needed)}
+        return replace(settings, flags=flags, omitted={**settings.omitted, reason: [flag]})
+
+
+def check_format(file: Path) -> None:
+    """Reject a file that is evidently not a complete snapshot or database, without reading it all.
+
+    Raises:
+        LabtoolError: it is empty, compressed, truncated, or not a regular file.
+    """
+    if not (file.is_file() and file.stat().st_size):
+        problem = "empty" if file.is_file() else "not a regular file"
+        raise UsageError(f"{file} is {problem}", next_step="labtool etcd snapshot --help")
+    with file.open("rb") as stream:
+        if stream.read(8).startswith(_COMPRESSED):
+            raise UsageError(f"{file} is compressed", next_step="decompress it, and pass that file")
+    database_copy.is_copy(file)
+
+
+def require_resources(size: int, members: int, directory: Path) -> None:
+    """Check that this host can run the members with a database of `size` bytes.
+
+    Raises:
+        PreflightError: there is too little disk space or memory.
+    """
+    memory = members * (size + _MEMBER_BYTES)
+    # The seed is one more copy, and a defragmentation writes another.
+    disk, free = memory + 2 * size, shutil.disk_usage(directory).free
+    meminfo = re.search(r"MemAvailable:\s+(\d+)", Path("/proc/meminfo").read_text(encoding="ascii"))
+    for resource, needed, available, fix in (
+        (f"disk space in {directory.parent}", disk, free, "set TMPDIR to a larger disk"),
+        ("memory", memory, int(meminfo[1]) * 1024 if meminfo else memory, "use a larger host"),
+    ):
+        if available < needed:
+            raise PreflightError(
+                f"a drill with {counted(members, 'member')} and {format_size(size)} of data needs "
+                f"{format_size(needed)} of {resource}, but {format_size(available)} is available",
+                next_step=f"{fix}, or run labtool etcd drill --local --size 1 --from FILE",
+            )
+
+
+def copy(file: Path, directory: Path, etcd: Path, members: int, console: Console) -> Seed:
+    """Copy the user's file, which is only read, into a private directory and examine it."""
+    check_format(file)
+    require_resources(file.stat().st_size, members, directory)
+    with console.step(f"Copy and check {file}"):
+        database_copy.to_snapshot(file, directory / "seed.db")
+        return examine(directory / "seed.db", str(file), etcd)
+
+
+def examine(file: Path, source: str, etcd: Path) -> Seed:
+    """Check the structure of a private snapshot, and that this etcd can open it.
+
+    Raises:
+        LabtoolError: it is damaged, or a newer etcd wrote it.
+    """
+    try:
+        status = snapshot_check.file_status(executables.beside(etcd), file)
+    except LabtoolError as error:
+        damaged = isinstance(error, WrongSnapshotError)
+        raise LabtoolError(
+            f"{source} is damaged, or is not an etcd snapshot"
+            if damaged
+            else f"cannot read {source}",
+            cause=snapshot_check.safe_reason(error.cause),
+            next_step="for the details, run etcdutl snapshot status on the snapshot",
+        ) from None
+    local = known_bugs.release(version(etcd))
+    if local and status.version and Version(status.version) > local:
+        raise UsageError(
+            f"{source} has storage version {status.version}, which etcd {local} cannot open",
+            next_step="pass your cluster's etcd binary to --etcd",
+        )
+    return Seed(source, file, status)

@@ -1,0 +1,241 @@
+"""Implements `labtool etcd check --drill`, which adds a local drill to the health checks.
+
+The drill copies the cluster's member count and settings and, on request, its data. Only the health
+checks and the download connect to the cluster.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from labtool.clients.etcd.quorum import describe
+from labtool.console import Console, counted
+from labtool.errors import LabtoolError
+from labtool.etcd import known_bugs
+from labtool.etcd.drill import faults
+from labtool.etcd.drill.checkers.linearizability import Verdict
+from labtool.etcd.drill.clusters import LocalClusters
+from labtool.etcd.drill.comparison import DrillPlan, DrillSeries
+from labtool.etcd.drill.failover import FAULT_TOLERANT_SIZE
+from labtool.etcd.drill.reports import report as drill_report
+from labtool.etcd.drill.reports.drill_result import DrillResult
+from labtool.etcd.drill.runner import Options
+from labtool.etcd.drill.settings import deployment, seed, settings_file, sites
+from labtool.etcd.health.check_report import Report
+from labtool.etcd.health.evidence import Evidence
+from labtool.etcd.health.finding import HealthCheck, Level
+from labtool.junit import Case
+from labtool.model.flags import parse_flags
+from labtool.operations.etcd import executables
+from labtool.operations.etcd.backup import scratch, snapshot_check
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """The options of the drill. None selects what is closest to the cluster.
+
+    Attributes:
+        file, download: the user's snapshot, or whether to download one.
+        settings: a file that replaces the settings that the cluster reports.
+    """
+
+    file: Path | None = None
+    download: bool = False
+    etcd: Path | None = None
+    settings: Path | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Validation:
+    """The health checks and the drill. If `series` is None, `error` is why no drill ran."""
+
+    evidence: Evidence
+    report: Report
+    series: DrillSeries | None
+    error: str = ""
+
+    @property
+    def drill(self) -> DrillResult | None:
+        """The result of the drill."""
+        return self.series.runs[0] if self.series else None
+
+    @property
+    def passed(self) -> bool:
+        """Whether the checks and the drill passed."""
+        return self.report.passed and bool(self.drill and self.drill.verdict is Verdict.YES)
+
+    @property
+    def headline(self) -> str:
+        """The outcome of both parts, and the version that the drill ran."""
+        drill = "did not run"
+        if self.drill:
+            outcome = "passed" if self.drill.verdict is Verdict.YES else "failed"
+            drill = f"{outcome} on etcd {' and '.join(self.drill.versions)}"
+        checks = self.report.verdict.lower().replace(": ", " (")
+        return f"{'Passed' if self.passed else 'Failed'}: the checks {checks}); the drill {drill}"
+
+    @property
+    def warning(self) -> str:
+        """Why the drill's results are missing or may not apply; empty if they do."""
+        theirs = _versions(self.evidence)
+        if self.drill is None or {*map(_release, self.drill.versions)} == {*map(_release, theirs)}:
+            return self.error
+        return (
+            f"The drill ran etcd {' and '.join(self.drill.versions)}, but your cluster runs "
+            f"{' and '.join(theirs)}. To test your version, pass its binary to --etcd"
+        )
+
+    @property
+    def sections(self) -> dict[str, tuple[str, list[str]]]:
+        """The title and the lines of each part of the verdict, by its JSON key."""
+        return {
+            "survives": ("What it survives", [*self._survives()]),
+            "outages": ("How long outages last", [*self._outages()] or ["Not measured"]),
+            "change": ("What to change", [*self._changes()] or ["Nothing"]),
+            "not_tested": ("What was not tested", [*self._not_tested()]),
+        }
+
+    def _survives(self) -> Iterator[str]:
+        yield f"Now, {describe(self.evidence.cluster)[0]}"
+        zones = (f for r in self.report.results if r.check.name == "zones" for f in r.findings)
+        yield from (f"Zones: {f.what}" for f in zones if f.level is not Level.SKIPPED)
+        if self.drill:
+            yield f"Drill with {counted(self.drill.members, 'member')}: {self.drill.headline}"
+
+    def _outages(self) -> Iterator[str]:
+        if self.drill is None:
+            return
+        for window in self.drill.windows:
+            if window.limits and self.drill.members >= FAULT_TOLERANT_SIZE:
+                seconds = window.seen["etcd"].without_writes
+                yield f"{window.title.capitalize()}: {seconds:.1f} s without writes"
+        yield from (f"{label}: {text}" for label, text in drill_report.runbook(self.drill))
+
+    def _changes(self) -> Iterator[str]:
+        """Yield the drill's problems, then each fix once, with the first finding that needs it."""
+        if self.drill:
+            yield from (f"Drill: {what}" for what, _ in drill_report.list_problems(self.drill))
+        problems: dict[str, list[str]] = {}
+        for level in (Level.FAILED, Level.WARNING):
+            for finding in (f for r in self.report.results for f in r.findings if f.level is level):
+                problems.setdefault(finding.advice or finding.what, []).append(finding.what)
+        for fix, (first, *more) in problems.items():
+            others = f" (and {len(more)} more)" if more else ""
+            yield f"{first}{others}" + ("" if fix == first else f". Fix: {fix}")
+
+    def _not_tested(self) -> Iterator[str]:
+        if self.drill:
+            yield "Your disks, network and workload: all members ran on this host, so times differ"
+            if self.drill.restore is None:
+                yield "Your data: the database was empty. Pass --snapshot or --from FILE"
+            yield from self.drill.caveats
+            for reason, names in self.drill.deployment.omitted.items():
+                yield f"Settings: {', '.join(names)} ({reason})"
+        if skipped := [r.check.name for r in self.report.results if r.level is Level.SKIPPED]:
+            yield f"Checks that were skipped: {', '.join(skipped)}"
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return the JSON of `etcd check`, with the verdict and the JSON of `etcd drill`."""
+        verdict = {"summary": self.headline, "warning": self.warning}
+        return {
+            "verdict": verdict | {key: lines for key, (_, lines) in self.sections.items()},
+            **self.report.as_dict(),
+            "passed": self.passed,
+            "versions": _versions(self.evidence),
+            "drill": self.series and self.series.as_dict(),
+        }
+
+    def write(self, directory: Path) -> tuple[Path, ...]:
+        """Write the report files of `etcd check`, with the verdict and the drill."""
+        lines = (f"{title}: {line}" for title, lines in self.sections.values() for line in lines)
+        detail = "\n".join([self.headline, self.warning, *lines])
+        cases = [Case("labtool.etcd.drill", "the drill ran", self.error, detail)]
+        cases += drill_report.cases(self.drill) if self.drill else []
+        values = drill_report.page_values(self.series) if self.series else {}
+        return self.report.write(directory, self.as_dict(), cases, validation=self, **values)
+
+
+def run(
+    evidence: Evidence, checks: Sequence[HealthCheck], request: Request, console: Console
+) -> Validation:
+    """Run the drill. If it cannot run, the result still has the health checks."""
+    series, error = None, ""
+    if request.download:
+        evidence = replace(evidence, trial=snapshot_check.TrialRestore("nothing was downloaded"))
+    try:
+        size = min(sum(not m.learner for m in evidence.cluster.members), sites.MAX_MEMBERS)
+        if not size:
+            raise LabtoolError("no member responded", next_step=evidence.target.command("status"))
+        etcd = request.etcd or _closest_binary(_versions(evidence)[0])
+        settings = _settings(evidence, request.settings, etcd)
+        with scratch.directory() as directory:
+            data = seed.copy(request.file, directory, etcd, size, console) if request.file else None
+            if request.download:
+                evidence, data = _download(evidence, directory / "seed.db", etcd, size, console)
+            members = [f"n{number + 1}" for number in range(size)]
+            clusters = LocalClusters(etcd, members, Options(), console, seed=data)
+            selected = [faults.BY_ID[fault] for fault in faults.runbook(size)]
+            plan = DrillPlan(clusters, selected, Options(), console)
+            series = plan.run_series([data.fit(settings) if data else settings])
+    except LabtoolError as failure:
+        error = f"The drill did not run: {'; '.join(map(str.strip, str(failure).splitlines()))}"
+    return Validation(evidence, Report.of(evidence, checks), series, error)
+
+
+def _versions(evidence: Evidence) -> list[str]:
+    return sorted({status.version for status in evidence.cluster.statuses})
+
+
+def _release(version: str) -> tuple[int, ...]:
+    release = known_bugs.release(version)
+    return release.release if release else ()
+
+
+def _closest_binary(version: str) -> Path:
+    """Return an etcd of this version, or else of its minor version, or else the default one."""
+    available = {_release(deployment.version(path)): path for path in executables.all_servers()}
+    wanted = _release(version)
+    same_minor = (path for release, path in available.items() if release[:2] == wanted[:2])
+    return available.get(wanted) or next(same_minor, None) or executables.find().etcd
+
+
+def _settings(evidence: Evidence, file: Path | None, etcd: Path) -> deployment.Deployment:
+    """Return the settings of the file, or of one member. S16 reports if the others differ."""
+    if file:
+        return deployment.load(file, etcd)
+    on_nodes = {m.name: settings_file.config_flags(m.etcd) for m in evidence.machines if m.etcd}
+    reported = {name: parse_flags(arguments) for name, arguments in evidence.command_lines.items()}
+    name, flags = next(iter((on_nodes or reported).items()), ("your cluster", {}))
+    # With a configuration file, etcd ignores its other flags.
+    flags = {} if "config-file" in flags else flags
+    if quota := next((s.quota for s in evidence.cluster.responding if s.quota), 0):
+        flags["quota-backend-bytes"] = str(quota)
+    unread = [] if on_nodes else ["ETCD_* variables", "configuration files"]
+    unread += [] if on_nodes or reported else ["flags"]
+    omitted = {"they cannot be read with --endpoints; pass --settings FILE": unread}
+    try:
+        source = settings_file.Source(flags, omitted=omitted)
+        return deployment.reproduce(f"the settings of {name}", source, etcd)
+    except ValueError as error:
+        raise LabtoolError(f"{name}: {error}", next_step="pass --settings FILE") from error
+
+
+def _download(
+    evidence: Evidence, file: Path, etcd: Path, size: int, console: Console
+) -> tuple[Evidence, seed.Seed]:
+    """Download one snapshot for both the drill and the check snapshot-restore."""
+    target, member = evidence.target, snapshot_check.choose_source(evidence.cluster)
+    if member is None or member.status is None:
+        raise LabtoolError(
+            "no member with a quorum can provide a snapshot", next_step="--from FILE"
+        )
+    binaries = executables.beside(etcd)
+    seed.require_resources(member.status.size, size, file.parent)
+    with console.step(f"Download and verify a snapshot of {member.name}"):
+        snapshot_check.save(target, member, file)
+        trial = snapshot_check.restore_download(binaries, target, member, file)
+        data = seed.examine(file, f"a snapshot of {member.name}", etcd)
+    return replace(evidence, trial=trial), data

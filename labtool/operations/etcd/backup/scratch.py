@@ -1,0 +1,42 @@
+"""Provides private temporary directories for copies of etcd's data, which contain Secrets."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import shutil
+import tempfile
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+
+_PREFIX = "labtool-scratch-"
+
+
+@contextmanager
+def directory() -> Iterator[Path]:
+    """Yield a directory with mode 0700, and remove it afterwards.
+
+    Its owner locks it before writing to it. A directory that has contents but no lock was therefore
+    left by a process that was killed, and is removed too.
+    """
+    for other in Path(tempfile.gettempdir()).glob(f"{_PREFIX}????????"):
+        with suppress(OSError):
+            if other.lstat().st_uid == os.getuid() and any(other.iterdir()):
+                with _locked(other, fcntl.LOCK_NB):
+                    shutil.rmtree(other)
+    path = Path(tempfile.mkdtemp(prefix=_PREFIX))
+    with _locked(path), ExitStack() as stack:
+        for _ in range(2):  # Ctrl-C can interrupt the first attempt
+            stack.callback(shutil.rmtree, path, ignore_errors=True)
+        yield path
+
+
+@contextmanager
+def _locked(path: Path, options: int = 0) -> Iterator[None]:
+    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | options)
+        yield
+    finally:
+        os.close(descriptor)
