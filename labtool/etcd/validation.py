@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from labtool.clients.etcd.quorum import describe
-from labtool.console import Console, counted
+from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.etcd import known_bugs
 from labtool.etcd.drill import faults
@@ -25,6 +25,7 @@ from labtool.etcd.drill.reports.drill_result import DrillResult
 from labtool.etcd.drill.runner import Options
 from labtool.etcd.drill.settings import deployment, seed, settings_file, sites
 from labtool.etcd.health.check_report import Report
+from labtool.etcd.health.checks import AUDIT, CHECKS
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import HealthCheck, Level
 from labtool.junit import Case
@@ -35,17 +36,12 @@ from labtool.operations.etcd.backup import scratch, snapshot_check
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """The options of the drill. None selects what is closest to the cluster.
+    """The options of the drill: a snapshot or whether to download one, a binary and settings."""
 
-    Attributes:
-        file, download: the user's snapshot, or whether to download one.
-        settings: a file that replaces the settings that the cluster reports.
-    """
-
-    file: Path | None = None
-    download: bool = False
-    etcd: Path | None = None
-    settings: Path | None = None
+    file: Path | None
+    download: bool
+    etcd: Path | None
+    settings: Path | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,8 +98,15 @@ class Validation:
         yield f"Now, {describe(self.evidence.cluster)[0]}"
         zones = (f for r in self.report.results if r.check.name == "zones" for f in r.findings)
         yield from (f"Zones: {f.what}" for f in zones if f.level is not Level.SKIPPED)
-        if self.drill:
-            yield f"Drill with {counted(self.drill.members, 'member')}: {self.drill.headline}"
+        if self.drill is None:
+            return
+        tolerant = self.drill.members >= FAULT_TOLERANT_SIZE
+        if self.drill.verdict is not Verdict.YES or not tolerant:
+            yield f"In the drill: {self.drill.headline}"
+            return
+        for label, limited in (("Writes continue after", True), ("It recovers from", False)):
+            names = (w.name for w in self.drill.windows if bool(w.limits) is limited)
+            yield f"{label} {', '.join(names)}, with consistent data"
 
     def _outages(self) -> Iterator[str]:
         if self.drill is None:
@@ -129,13 +132,18 @@ class Validation:
     def _not_tested(self) -> Iterator[str]:
         if self.drill:
             yield "Your disks, network and workload: all members ran on this host, so times differ"
-            if self.drill.restore is None:
+            if self.drill.seed is None:
                 yield "Your data: the database was empty. Pass --snapshot or --from FILE"
             yield from self.drill.caveats
             for reason, names in self.drill.deployment.omitted.items():
-                yield f"Settings: {', '.join(names)} ({reason})"
-        if skipped := [r.check.name for r in self.report.results if r.level is Level.SKIPPED]:
-            yield f"Checks that were skipped: {', '.join(skipped)}"
+                if reason != deployment.OWN_IDENTITY:
+                    yield f"Settings: {', '.join(names)} ({reason})"
+        ran = {r.check for r in self.report.results if r.level is not Level.SKIPPED}
+        audit = self.evidence.target.nodes
+        if skipped := [c.name for c in (*CHECKS, *(AUDIT if audit else ())) if c not in ran]:
+            yield f"Checks: {', '.join(skipped)}"
+        if not audit:
+            yield "Single points of failure on the nodes: audit them with --inventory"
 
     def as_dict(self) -> dict[str, Any]:
         """Return the JSON of `etcd check`, with the verdict and the JSON of `etcd drill`."""
@@ -165,10 +173,11 @@ def run(
     series, error = None, ""
     if request.download:
         evidence = replace(evidence, trial=snapshot_check.TrialRestore("nothing was downloaded"))
+    size = min(sum(not m.learner for m in evidence.cluster.members), sites.MAX_MEMBERS)
+    if not size:
+        error = "The drill did not run: no member returned the member list"
+        return Validation(evidence, Report.of(evidence, checks), None, error)
     try:
-        size = min(sum(not m.learner for m in evidence.cluster.members), sites.MAX_MEMBERS)
-        if not size:
-            raise LabtoolError("no member responded", next_step=evidence.target.command("status"))
         etcd = request.etcd or _closest_binary(_versions(evidence)[0])
         settings = _settings(evidence, request.settings, etcd)
         with scratch.directory() as directory:

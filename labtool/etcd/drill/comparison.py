@@ -50,13 +50,11 @@ class DrillSeries:
     def as_dict(self) -> dict[str, Any]:
         """Return plain data for JSON."""
         first, *others = (run.as_dict() for run in self.runs)
-        advice = None
-        if recommendation := self.recommendation:
-            advice = {
-                "flags": recommendation.timing.flags,
-                "confirmed": recommendation.confirmed,
-                "evidence": recommendation.evidence,
-            }
+        advice = self.recommendation and {
+            "flags": self.recommendation.timing.flags,
+            "confirmed": self.recommendation.confirmed,
+            "evidence": self.recommendation.evidence,
+        }
         return {**first, "other_runs": others, "recommendation": advice}
 
 

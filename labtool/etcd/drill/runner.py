@@ -10,7 +10,7 @@ import math
 import statistics
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
+from contextlib import ExitStack, nullcontext, suppress
 from dataclasses import dataclass
 
 from labtool.clients.etcd.cluster_status import inspect_cluster
@@ -30,8 +30,6 @@ from labtool.etcd.drill.injectors.injector import (
     slowdown,
     wait_until_ready,
 )
-from labtool.etcd.drill.injectors.local import Restore
-from labtool.etcd.drill.injectors.local_injector import LocalInjector
 from labtool.etcd.drill.reports import drill_result
 from labtool.etcd.drill.reports.drill_result import ClientStats, DrillResult, FaultResult, RoundTrip
 from labtool.etcd.drill.settings.sites import Sites
@@ -86,14 +84,14 @@ def run(
         LabtoolError: the cluster did not accept writes before the first fault.
         UsageError: a fault needs disposable members, and the cluster is not a local one.
     """
-    store = disposable(injector).store if any(f.local_only for f in faults) else None
+    _extended_load(injector, faults)  # fails before any change if the members are not disposable
     for flag in _unsafe_flags(injector):
         console.warn(f"etcd runs with {flag}: {flag.risk}")
     workloads = _workloads(injector, options.clients)
     for workload in workloads.values():
         retry(workload.clear, SETTLE_SECONDS * injector.target.patience, every=CALM_SECONDS)
     try:
-        return _run(injector, faults, _Load(workloads, store), console, options)
+        return _run(injector, faults, workloads, console, options)
     except BaseException:
         # Clean up after any failure. If that fails too, the next drill cleans up.
         with suppress(LabtoolError):
@@ -103,22 +101,18 @@ def run(
         raise
 
 
+def _extended_load(injector: FaultInjector, faults: Sequence[Fault]) -> StoreWorkload | None:
+    return disposable(injector).store if any(f.local_only for f in faults) else None
+
+
 def _unsafe_flags(injector: FaultInjector) -> tuple[known_bugs.UnsafeFlag, ...]:
     return tuple(dict.fromkeys(f for own in injector.flags for f in known_bugs.unsafe_flags(own)))
-
-
-@dataclass(frozen=True, slots=True)
-class _Load:
-    """The registers' workloads by kind of client, and the extended load if the drill has one."""
-
-    workloads: Mapping[str, Workload]
-    store: StoreWorkload | None
 
 
 def _run(
     injector: FaultInjector,
     faults: Sequence[Fault],
-    load: _Load,
+    workloads: Mapping[str, Workload],
     console: Console,
     options: Options,
 ) -> DrillResult:
@@ -129,24 +123,21 @@ def _run(
     history is checked last.
     """
     start_time, patience = time.monotonic(), injector.target.patience
-    workloads, initial = load.workloads, inspect_cluster(injector.target)
+    store, initial = _extended_load(injector, faults), inspect_cluster(injector.target)
     with leadership.LeaderMonitor(injector.target) as monitor:
         with Watcher(injector.target, injector.names, key_prefix("etcd")) as watcher:
             under_load = [f for f in faults if not f.pauses_clients]
             with ExitStack() as stack:
-                for clients in filter(None, (*workloads.values(), load.store)):
+                for clients in filter(None, (*workloads.values(), store)):
                     stack.enter_context(clients)
                 baseline_span, round_trips = _baseline(injector, console, options)
-                results = _run_faults(
-                    injector,
-                    under_load,
-                    _Observers(workloads, monitor, load.store),
-                    console,
-                    options,
-                )
+                observers = _Observers(workloads, monitor, store)
+                results = _run_faults(injector, under_load, observers, console, options)
             recovered = all(w.recovered for w in results)
             retry_seconds = CATCH_UP_SECONDS * patience if recovered else 0.0
-            with _suppress_unless_recovered(recovered=recovered):
+            # A cluster that did not recover may have no quorum.
+            tolerant = nullcontext() if recovered else suppress(LabtoolError)
+            with tolerant:
                 for workload in workloads.values():
                     retry(workload.final_reads, retry_seconds, every=CALM_SECONDS)
             last_revision = max(
@@ -155,11 +146,11 @@ def _run(
             # A lost revision never arrives.
             data_lost = any(w.data_loss for w in results)
             watcher.finish(last_revision, 0 if data_lost else CATCH_UP_SECONDS * patience)
-        if load.store:
-            load.store.record_snapshots()
+        if store:
+            store.record_snapshots()
         final = inspect_cluster(injector.target)
         member_hashes = set(hashes(final).values())
-        with _suppress_unless_recovered(recovered=recovered):
+        with tolerant:
             for workload in workloads.values():
                 retry(workload.clear, retry_seconds, every=CALM_SECONDS)
         if recovered:
@@ -172,18 +163,13 @@ def _run(
     with console.step(f"Check {len(history)} operations for linearizability") as step:
         consistency = check_history(history, HISTORY_CHECK_SECONDS)
         step.update(consistency.verdict.value)
-    observed = load.store.observed if load.store else Observations()
+    observed = store.observed if store else Observations()
     registers = Observations(
         workloads["etcd"].operations, watcher.watches, snapshots=observed.snapshots
     )
-    with console.step("Check the watches, transactions and leases", summary=bool(load.store)):
-        violated = violations.condense(
-            [
-                *watch_checks.check(registers),
-                *watch_checks.check(observed),
-                *store_checks.check(observed),
-            ]
-        )
+    with console.step("Check the watches, transactions and leases", summary=bool(store)):
+        watches = (*watch_checks.check(registers), *watch_checks.check(observed))
+        violated = violations.condense([*watches, *store_checks.check(observed)])
     statuses = (s.status for s in (*initial.endpoints, *final.endpoints) if s.status)
     terms = leadership.leader_terms(
         monitor.samples, start_time, end_time, len(injector.names), patience
@@ -202,27 +188,15 @@ def _run(
         ),
         members=len(injector.names),
         timing=injector.timing,
-        baseline={
-            client_kind: _client_stats(workload, *baseline_span)
-            for client_kind, workload in workloads.items()
-        },
+        baseline=_stats(workloads, *baseline_span),
         baseline_seconds=baseline_span[1] - baseline_span[0],
         unforced_elections=leadership.elections(monitor.samples, *baseline_span),
         round_trips=round_trips,
         versions=tuple(dict.fromkeys(status.version for status in statuses)),
         unsafe_flags=_unsafe_flags(injector),
-        extended_load=observed.totals() if load.store else {},
-        restore=_restore(injector),
+        extended_load=observed.totals() if store else {},
+        seed=injector.seed,
     )
-
-
-def _restore(injector: FaultInjector) -> Restore | None:
-    return injector.cluster.restored if isinstance(injector, LocalInjector) else None
-
-
-def _suppress_unless_recovered(*, recovered: bool) -> AbstractContextManager[object]:
-    """Suppress errors if the cluster did not recover, since it may have no quorum."""
-    return nullcontext() if recovered else suppress(LabtoolError)
 
 
 @dataclass(frozen=True, slots=True)
@@ -295,8 +269,7 @@ def _run_fault(
     """Inject one fault, wait for the cluster to recover, and measure the effect on clients."""
     timing, patience = injector.timing, injector.target.patience
     settle_seconds = SETTLE_SECONDS * patience + 2 * timing.round_seconds
-    if restore := _restore(injector):
-        settle_seconds += transfer_seconds(restore.seed.status.size)
+    settle_seconds += transfer_seconds(injector.seed.status.size) if injector.seed else 0
     start_time, error, recovered = time.monotonic(), "", True
     data_loss, no_effect, downtime = None, "", None
     try:
@@ -324,10 +297,7 @@ def _run_fault(
         observers.monitor.samples, start_time, end_time, len(injector.names), patience
     )
     write_times = [at for workload in observers.workloads.values() for at in workload.acknowledged]
-    stats = {
-        client_kind: _client_stats(workload, start_time, end_time)
-        for client_kind, workload in observers.workloads.items()
-    }
+    stats = _stats(observers.workloads, start_time, end_time)
     limits = _outage_limits(injector, fault, options)
     return FaultResult(
         fault.id,
@@ -381,14 +351,14 @@ def _wait_for_writes(workloads: Mapping[str, Workload], seconds: float) -> None:
     """
     counts = {kind: len(workload.acknowledged) for kind, workload in workloads.items()}
     for _ in poll(seconds, every=CALM_SECONDS / 20):
-        stalled = [
-            kind
-            for kind, workload in workloads.items()
-            if len(workload.acknowledged) == counts[kind]
-        ]
+        stalled = [kind for kind in counts if len(workloads[kind].acknowledged) == counts[kind]]
         if not stalled:
             return
     raise LabtoolError(f"{' and '.join(stalled)} writes did not resume within {seconds:.0f} s")
+
+
+def _stats(workloads: Mapping[str, Workload], began: float, ended: float) -> dict[str, ClientStats]:
+    return {kind: _client_stats(workload, began, ended) for kind, workload in workloads.items()}
 
 
 def _client_stats(workload: Workload, began: float, ended: float) -> ClientStats:

@@ -16,6 +16,7 @@ from typing import TypeVar
 from cryptography import x509
 
 from labtool import parallel
+from labtool.clients.etcd.client import Client
 from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
 from labtool.clients.etcd.responses import Hash
 from labtool.clients.etcd.target import Target
@@ -112,7 +113,7 @@ def gather(
             trial.result() if trial else TrialRestore(_OPT_IN),
             before,
             window,
-            {} if pending_facts or audited else _command_lines(cluster),
+            {} if pending_facts or audited else _query_each(cluster, Client.command_line),
         )
 
 
@@ -127,18 +128,6 @@ def _probe_ports(cluster: ClusterStatus) -> tuple[dict[str, PortProbe], dict[str
     probes = parallel.each(lambda row: cluster.target.inspect(row[1]), [*clients, *peers])
     by_name = [(row[0], probe) for row, probe in zip([*clients, *peers], probes, strict=True)]
     return dict(by_name[: len(clients)]), dict(by_name[len(clients) :])
-
-
-def _command_lines(cluster: ClusterStatus) -> dict[str, Sequence[str]]:
-    """Return the arguments of each member that reports them. A gRPC-only port does not."""
-
-    def read(member: MemberStatus) -> Sequence[str] | None:
-        with cluster.target.client(member.url) as client, suppress(LabtoolError):
-            return client.command_line()
-        return None
-
-    reported = _for_each_responding(cluster, read)
-    return {name: arguments for name, arguments in reported.items() if arguments is not None}
 
 
 def hashes(cluster: ClusterStatus) -> dict[str, Hash | str]:
@@ -176,19 +165,19 @@ def _apply_lag(cluster: ClusterStatus) -> dict[str, int]:
         if all(lag <= 0 for lag in behind.values()):
             break
         time.sleep(_RETRY_SECONDS)
-        applied = _for_each_responding(cluster, lambda s: _applied_index(cluster.target, s))
-        behind = {name: committed - index for name, index in applied.items()}
+        statuses = _query_each(cluster, Client.status)
+        behind |= {name: committed - status.applied for name, status in statuses.items()}
     return {name: max(lag, 0) for name, lag in behind.items()}
 
 
-def _applied_index(target: Target, member: MemberStatus) -> int:
-    with target.client(member.url) as client, suppress(LabtoolError):
-        return client.status().applied
-    return member.status.applied if member.status else 0
+def _query_each(cluster: ClusterStatus, request: Callable[[Client], _T]) -> dict[str, _T]:
+    """Send a request to all responding members, and return the results of those that serve it."""
 
+    def query(member: MemberStatus) -> dict[str, _T]:
+        with cluster.target.client(member.url) as client, suppress(LabtoolError):
+            return {member.name: request(client)}
+        return {}
 
-def _for_each_responding(
-    cluster: ClusterStatus, action: Callable[[MemberStatus], _T]
-) -> dict[str, _T]:
-    names = [s.name for s in cluster.responding]
-    return dict(zip(names, parallel.each(action, cluster.responding), strict=True))
+    return dict(
+        item for result in parallel.each(query, cluster.responding) for item in result.items()
+    )

@@ -36,9 +36,7 @@ from labtool.provision.providers.remote.layout import MissingRoleError
 class Nodes(NodeRelay):
     """An HTTP transport that sends each request from a node, so client keys stay on the nodes.
 
-    Args:
-        machines: the facts about each node.
-        pythons: for each node name, a function that runs Python source on that node.
+    `pythons` has, for each node name, a function that runs Python source on that node.
     """
 
     def __init__(self, machines: tuple[NodeFacts, ...], pythons: Mapping[str, Python]) -> None:
@@ -84,11 +82,7 @@ def connect(
 ) -> Iterator[Target]:
     """Inspect the inventory's nodes, and keep their SSH connections open for the block.
 
-    Args:
-        inventory: the inventory's path.
-        mapping: the user's roles for groups and hosts.
-        warn: receives the messages about hosts that are not inspected.
-        accept_new: accept the keys of unknown hosts.
+    `mapping` has the user's roles for groups and hosts. `warn` reports those that are left out.
 
     Raises:
         UsageError: the inventory is invalid.

@@ -13,6 +13,8 @@ from labtool.operations.etcd.quantities import format_size, format_timing
 
 # The role of an endpoint that is not part of the cluster with the highest revision.
 FOREIGN_ROLE = "another cluster"
+_LATENCIES = ("read", "fsync", "commit", "round trips")
+COLUMNS = ("member", "role", "size", "in use", "quota", "index", "applied", *_LATENCIES)
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,19 +105,15 @@ def title(cluster: ClusterStatus) -> str:
     statuses = cluster.statuses
     if not statuses:
         return f"{cluster.target.name}: no etcd member could be queried"
-    versions = {s.version for s in statuses}
-    cluster_ids = {s.cluster for s in statuses}
-    terms = {str(s.term) for s in statuses}
+    versions, cluster_ids, terms = (
+        " and ".join(sorted({str(getattr(status, name)) for status in statuses}))
+        for name in ("version", "cluster", "term")
+    )
     return (
-        f"etcd {_join_values(versions)} of {cluster.target.name}: "
-        f"cluster {_join_values(cluster_ids)}, "
-        f"leader {cluster.leader.name if cluster.leader else 'none'}, term {_join_values(terms)}, "
+        f"etcd {versions} of {cluster.target.name}: cluster {cluster_ids}, "
+        f"leader {cluster.leader.name if cluster.leader else 'none'}, term {terms}, "
         f"revision {max(s.revision for s in statuses)}"
     )
-
-
-def _join_values(values: set[str]) -> str:
-    return " and ".join(sorted(values))
 
 
 def footnotes(cluster: ClusterStatus) -> list[str]:

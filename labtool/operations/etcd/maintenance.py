@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import time
-from dataclasses import asdict, dataclass
-from typing import Any
+from dataclasses import dataclass
 
 from labtool.clients.etcd import quorum
 from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
@@ -35,10 +34,6 @@ class DefragResult:
     after: int
     seconds: float
 
-    def as_dict(self) -> dict[str, Any]:
-        """Return plain data for JSON."""
-        return asdict(self)
-
 
 def defrag(target: Target, console: Console, *, compact: bool = False) -> list[DefragResult]:
     """Defragment the members one at a time, the leader last.
@@ -47,11 +42,7 @@ def defrag(target: Target, console: Console, *, compact: bool = False) -> list[D
     before the next starts (https://etcd.io/docs/v3.6/op-guide/maintenance/#defragmentation).
     Learners are skipped because they reject the request (etcd, v3rpc/interceptor.go).
 
-    Args:
-        target: the cluster.
-        console: receives progress output.
-        compact: whether to compact all earlier revisions first. Watches from those revisions then
-            get an error.
+    `compact` first discards all earlier revisions. Watches from those then get an error.
 
     Raises:
         LabtoolError: a member does not respond, or did not come back.
@@ -137,11 +128,7 @@ def raised_by(name: str, alarm: Alarm) -> str:
 def disarm(target: Target, console: Console, *, corrupt: bool = False) -> list[tuple[str, Alarm]]:
     """Disarm the alarms if their causes are gone, and verify that a write succeeds.
 
-    Args:
-        target: the cluster.
-        console: receives progress output.
-        corrupt: whether to disarm CORRUPT too. Only a user who has compared the members knows that
-            its cause is gone.
+    CORRUPT requires `corrupt`: only a user who has compared the members knows that it is repaired.
 
     Returns:
         The alarms that were disarmed.

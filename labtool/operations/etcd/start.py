@@ -25,19 +25,11 @@ def stopped_members(topology: Topology, provider: Provider, nodes: Sequence[Node
 
 
 def together(
-    topology: Topology,
-    provider: Provider,
-    nodes: Sequence[Node],
-    start: Callable[[Node], object],
+    topology: Topology, provider: Provider, nodes: Sequence[Node], start: Callable[[Node], object]
 ) -> None:
     """Start stopped members in parallel, and wait until they are ready.
 
-    Args:
-        topology: the lab.
-        provider: the provider of the lab's nodes.
-        nodes: the nodes of the stopped members. The other members are either running already or
-            will not return.
-        start: starts the member on one node.
+    `start` starts the member on one node. The other members must be running, or never return.
     """
     from labtool.clients.kube import readiness  # noqa: PLC0415 - the Kubernetes client is slow to import
 

@@ -490,7 +490,7 @@ def test_etcd_recover_rebuilds_all_members_from_a_survivor(
         path.write_bytes(b"abc")
 
     world.before = LOST
-    monkeypatch.setattr(recover.snapshot, "take", take)
+    monkeypatch.setattr(recover.snapshot_check, "save", take)
     result = run_recovery(world)
     assert result
     source = "the data of m1"

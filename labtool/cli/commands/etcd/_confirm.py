@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labtool.console import Console
 from labtool.model.plan.topology import Topology
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup import database_copy
-
-if TYPE_CHECKING:
-    from labtool.operations.etcd.backup.restore import RestoreResult
+from labtool.operations.etcd.backup.restore import RestoreResult
 
 
 def warn_if_database_copy(console: Console, topology: Topology, file: Path | None) -> None:
@@ -20,16 +17,12 @@ def warn_if_database_copy(console: Console, topology: Topology, file: Path | Non
         console.warn(database_copy.examine(executables.find(topology), file))
 
 
-def confirm_restore(console: Console, lab: str, source: str, *, yes: bool) -> None:
-    """Ask for confirmation before etcd's data is replaced.
-
-    Raises:
-        UsageError: there is no terminal, and `yes` is not set.
-    """
+def ask(console: Console, lab: str, source: str, *, yes: bool) -> None:
+    """Ask for confirmation before etcd's data is replaced."""
     console.confirm(f"Replace the etcd data of lab {lab} with {source}?", yes=yes)
 
 
-def report_restore(console: Console, lab: str, restored: RestoreResult) -> None:
+def report(console: Console, lab: str, restored: RestoreResult) -> None:
     """Print the result of a restore."""
     # `plan` is the record of the restore, with the snapshot's source and contents.
     plan = restored.plan

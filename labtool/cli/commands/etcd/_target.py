@@ -1,4 +1,4 @@
-"""Selects the etcd cluster: a lab, or etcdctl's connection options and ETCDCTL_* variables."""
+"""Defines the options that the etcd commands share. Most select the cluster, as etcdctl's do."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from labtool.cli.commands import _labs
 from labtool.cli.commands._lab_argument import split_lab
 from labtool.clients.etcd.credentials import ClientTLS, LoginState
 from labtool.clients.etcd.target import Target, of_endpoints, of_lab
-from labtool.console import Console
+from labtool.console import Console, table
 from labtool.errors import ProviderError, UsageError
 from labtool.etcd import settings
 from labtool.model.state import lab
@@ -104,3 +104,18 @@ def _external(options: dict[str, Any]) -> Target:
         password = click.prompt("Password", hide_input=True, err=True)
     metrics = settings.split(options.get("metrics_urls") or "")
     return of_endpoints(value("endpoints").split(","), tls, LoginState(user, password), metrics)
+
+
+def show_list(console: Console, noun: str, rows: list[dict[str, Any]], *, as_json: bool) -> None:
+    """Print checks or faults as a table or as JSON."""
+    if as_json:
+        console.data(rows)
+        return
+    cells = ((r["name"], r["id"], r["title"], ", ".join(r["requires"])) for r in rows)
+    console.show(table((noun, "ID", "description", "requires"), cells))
+
+
+def report_option(files: str) -> Callable[[_Command], _Command]:
+    """Return the `--report` option of a command that writes these files."""
+    kind = click.Path(file_okay=False, path_type=Path)
+    return click.option("--report", type=kind, metavar="DIR", help=f"Write {files} to DIR.")

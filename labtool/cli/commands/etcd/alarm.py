@@ -7,8 +7,10 @@ from typing import Any
 import click
 
 from labtool.cli.commands.etcd._target import connection_options, target_and_args
+from labtool.clients.etcd import alarms
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.operations.etcd import maintenance
 
 
 @click.command(
@@ -27,9 +29,6 @@ def command(
 
     Listing exits with code 1 if an alarm is active.
     """
-    from labtool.clients.etcd import alarms  # noqa: PLC0415 - as above
-    from labtool.operations.etcd import maintenance  # noqa: PLC0415 - httpx is slow to import
-
     cluster, rest = target_and_args(args, options, "labtool etcd alarm LAB disarm")
     if rest not in {(), ("disarm",)}:
         raise UsageError(f"unexpected argument {' '.join(rest)!r}: expected a lab name or `disarm`")

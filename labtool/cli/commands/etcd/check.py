@@ -13,14 +13,8 @@ from rich.console import Group, RenderableType
 from rich.text import Text
 
 from labtool.cli.commands._group_option import group_option
-from labtool.cli.commands.etcd._listing import show_list
-from labtool.cli.commands.etcd._target import (
-    BINARY,
-    CONNECTION_OPTIONS,
-    FILE,
-    connection_options,
-    target,
-)
+from labtool.cli.commands.etcd import _target
+from labtool.cli.commands.etcd._target import BINARY, FILE
 from labtool.clients.etcd import quorum
 from labtool.clients.etcd.target import Target
 from labtool.console import Console, table
@@ -48,7 +42,7 @@ Examples:
 Exit code: 0 passed (warnings are allowed), 1 failed or inconclusive.""",
 )
 @click.argument("name", metavar="[LAB]", required=False)
-@connection_options
+@_target.connection_options
 @click.option(
     "-i",
     "--inventory",
@@ -77,12 +71,7 @@ Exit code: 0 passed (warnings are allowed), 1 failed or inconclusive.""",
     metavar="SECONDS",
     help="Measure latency, elections and failed proposals over this period instead of the uptime.",
 )
-@click.option(
-    "--report",
-    type=click.Path(file_okay=False, path_type=Path),
-    metavar="DIR",
-    help="Write check.html, check.xml (JUnit) and check.json to DIR.",
-)
+@_target.report_option("check.html, check.xml (JUnit) and check.json")
 @click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.option("--list", "only_list", is_flag=True, help="List the checks without running them.")
 @click.pass_obj
@@ -94,7 +83,7 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
     docs/etcd/checks.md for the limits.
     """
     if options["only_list"]:
-        show_list(console, "check", checks.listing(), as_json=options["as_json"])
+        _target.show_list(console, "check", checks.listing(), as_json=options["as_json"])
         return 0
     selected = checks.select(options["only"], options["skip"], audit=bool(options["inventory"]))
     names = {check.name for check in selected}
@@ -125,10 +114,7 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
     if options["as_json"]:
         console.data(result.as_dict())
     else:
-        if isinstance(result, Report):
-            console.show(Group(*_render(result, everything=options["everything"])))
-        else:
-            console.show(Group(*_render_validation(result, everything=options["everything"])))
+        console.show(Group(*_render(result, everything=options["everything"])))
         if not quorum.quorum(evidence.cluster).established or evidence.cluster.diverged:
             console.show(Text("\n".join(quorum.describe(evidence.cluster)), style="red"))
     return 0 if result.passed else 1
@@ -154,10 +140,9 @@ def _connection(
             raise UsageError("--accept-new requires --inventory")
         if options["groups"]:
             raise UsageError("--group requires --inventory")
-        return nullcontext(target(name, options))
-    conflicting = [
-        f"--{o.replace('_', '-')}" for o in (*CONNECTION_OPTIONS, "snapshot") if options[o]
-    ]
+        return nullcontext(_target.target(name, options))
+    exclusive = (*_target.CONNECTION_OPTIONS, "snapshot")
+    conflicting = [f"--{option.replace('_', '-')}" for option in exclusive if options[option]]
     if name or conflicting:
         raise UsageError(
             f"--inventory cannot be combined with {', '.join(conflicting) or 'a lab name'}",
@@ -168,19 +153,16 @@ def _connection(
     )
 
 
-def _render_validation(
-    result: validation.Validation, *, everything: bool
+def _render(
+    report: Report | validation.Validation, *, everything: bool
 ) -> Iterator[RenderableType]:
-    yield Text(result.headline, style="bold green" if result.passed else "bold red")
-    if result.warning:
-        yield Text(result.warning, style="yellow")
-    for title, lines in result.sections.values():
-        yield Text.assemble((f"\n{title}", "bold"), *(f"\n- {line}" for line in lines))
-    if everything:
-        yield from ("", *_render(result.report, everything=True))
-
-
-def _render(report: Report, *, everything: bool) -> Iterator[RenderableType]:
+    if not isinstance(report, Report):
+        yield Text(report.headline, style="bold green" if report.passed else "bold red")
+        yield from [Text(report.warning, style="yellow")] if report.warning else []
+        for title, lines in report.sections.values():
+            yield Text.assemble((f"\n{title}", "bold"), *(f"\n- {line}" for line in lines))
+        yield from ["", *_render(report.report, everything=True)] if everything else []
+        return
     rows = []
     for result in report.results:
         first, *more = result.worst

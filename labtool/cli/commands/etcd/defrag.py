@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import asdict
 from typing import Any
 
 import click
 
 from labtool.cli.commands.etcd._target import connection_options, target
 from labtool.console import Console
+from labtool.operations.etcd import maintenance
 
 
 @click.command(
@@ -26,9 +28,7 @@ def command(
 
     Each member is unavailable while it is being defragmented.
     """
-    from labtool.operations.etcd import maintenance  # noqa: PLC0415 - httpx is slow to import
-
     results = maintenance.defrag(target(name, options), console, compact=compact)
     if as_json:
-        console.data([result.as_dict() for result in results])
+        console.data([asdict(result) for result in results])
     return 0

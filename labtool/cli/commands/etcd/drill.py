@@ -16,8 +16,9 @@ from rich.text import Text
 
 from labtool.cli.commands import _labs
 from labtool.cli.commands._renamed_option import RenamedOption
-from labtool.cli.commands.etcd._listing import show_list
+from labtool.cli.commands.etcd import _target
 from labtool.cli.commands.etcd._target import BINARY, FILE
+from labtool.cli.commands.etcd.judge import EXIT_CODES
 from labtool.console import Console, table
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import names, reporting
@@ -35,7 +36,6 @@ from labtool.model.state import lab
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup import scratch
 
-_EXIT_CODES = {Verdict.YES: 0, Verdict.NO: 1, Verdict.UNKNOWN: 4}
 _KNOWN_BUGS_EXIT_CODE = 5
 # The seconds in each unit of a duration. None stands for a number without a unit.
 _UNITS = {None: 1, "ms": 0.001, "s": 1, "m": 60}
@@ -74,11 +74,7 @@ Exit code: 0 passed, 1 failed, 4 the linearizability check timed out,
 @click.option(
     "--size", type=click.IntRange(min=1), help="Start this many members with --local.  [default: 3]"
 )
-@click.option(
-    "--etcd",
-    type=BINARY,
-    help="Run this etcd binary with --local.",
-)
+@click.option("--etcd", type=BINARY, help="Run this etcd binary with --local.")
 @click.option("--from", "file", type=FILE, help="With --local, start from a copy of this snapshot.")
 @click.option("--upgrade-to", type=BINARY, help="Upgrade to this etcd binary under load.")
 @click.option(
@@ -119,12 +115,7 @@ Exit code: 0 passed, 1 failed, 4 the linearizability check timed out,
     type=click.Path(dir_okay=False, path_type=Path),
     help="Write the client history for `labtool etcd judge`.",
 )
-@click.option(
-    "--report",
-    type=click.Path(file_okay=False, path_type=Path),
-    metavar="DIR",
-    help="Write drill.html, drill.xml (JUnit), drill.json and history.jsonl to DIR.",
-)
+@_target.report_option("drill.html, drill.xml (JUnit), drill.json and history.jsonl")
 @click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.option("--list", "only_list", is_flag=True, help="List the faults without injecting them.")
 @click.pass_obj
@@ -138,7 +129,7 @@ def command(console: Console, /, args: tuple[str, ...], **options: Any) -> int:
     interrupted or killed. See docs/etcd/drills.md for the faults and file formats.
     """
     if options["only_list"]:
-        show_list(console, "fault", faults.listing(), as_json=options["as_json"])
+        _target.show_list(console, "fault", faults.listing(), as_json=options["as_json"])
         return 0
     history = options["history"]
     for directory in filter(None, (options["report"], history and history.parent)):
@@ -159,7 +150,7 @@ def command(console: Console, /, args: tuple[str, ...], **options: Any) -> int:
     else:
         _show(console, series)
     first = series.runs[0]
-    return _KNOWN_BUGS_EXIT_CODE if first.only_known_bugs else _EXIT_CODES[first.verdict]
+    return _KNOWN_BUGS_EXIT_CODE if first.only_known_bugs else EXIT_CODES[first.verdict]
 
 
 def _plan_local(

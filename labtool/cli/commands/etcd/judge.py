@@ -16,8 +16,7 @@ from labtool.etcd.drill.checkers import history
 from labtool.etcd.drill.checkers.consistency import Consistency, check_history
 from labtool.etcd.drill.checkers.linearizability import Verdict
 
-EXIT_NOT_LINEARIZABLE = 1
-EXIT_UNKNOWN = 4
+EXIT_CODES = {Verdict.YES: 0, Verdict.NO: 1, Verdict.UNKNOWN: 4}
 _MAX_CONTRADICTIONS = 10
 
 
@@ -45,8 +44,7 @@ def command(console: Console, file: Path, seconds: float, as_json: bool) -> None
         consistency = check_history(operations, seconds)
     sys.stdout.write(json.dumps(as_data(consistency), indent=1) if as_json else text(consistency))
     sys.stdout.write("\n")
-    codes = {Verdict.YES: 0, Verdict.NO: EXIT_NOT_LINEARIZABLE, Verdict.UNKNOWN: EXIT_UNKNOWN}
-    sys.exit(codes[consistency.verdict])
+    sys.exit(EXIT_CODES[consistency.verdict])
 
 
 def as_data(consistency: Consistency) -> dict[str, object]:

@@ -7,12 +7,10 @@ from pathlib import Path
 import click
 
 from labtool.cli.commands import _labs
-from labtool.cli.commands.etcd._confirm import (
-    confirm_restore,
-    report_restore,
-    warn_if_database_copy,
-)
+from labtool.cli.commands.etcd import _confirm
+from labtool.cli.commands.etcd._target import FILE
 from labtool.console import Console
+from labtool.operations.etcd.backup import recover
 
 
 @click.command(
@@ -24,11 +22,7 @@ Examples:
 )
 @click.argument("name", metavar="[LAB]", required=False)
 @click.option(
-    "--from",
-    "file",
-    type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    metavar="FILE",
-    help="Recover from a snapshot instead of a surviving member.",
+    "--from", "file", type=FILE, help="Recover from a snapshot instead of a surviving member."
 )
 @click.option("--keep", is_flag=True, help="Keep the old data on the nodes.")
 @click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
@@ -41,16 +35,14 @@ def command(
     Stopped nodes are started first. If that restores quorum, no data is lost. Otherwise, all
     members are recreated from the most recent surviving data, or from FILE.
     """
-    from labtool.operations.etcd.backup import recover  # noqa: PLC0415 - httpx is slow to import
-
     topology, provider = _labs.find(name)
-    warn_if_database_copy(console, topology, file)
+    _confirm.warn_if_database_copy(console, topology, file)
     request = recover.RecoveryOptions(
-        file, keep, lambda source: confirm_restore(console, topology.name, source, yes=yes)
+        file, keep, lambda source: _confirm.ask(console, topology.name, source, yes=yes)
     )
     restored = recover.recover(topology, provider, console, request)
     if restored is None:
         console.info("The cluster has quorum; no data was replaced.")
     else:
-        report_restore(console, topology.name, restored)
+        _confirm.report(console, topology.name, restored)
     return 0

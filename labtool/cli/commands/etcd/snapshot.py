@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ import click
 from labtool.cli.commands.etcd._target import connection_options, target_and_args
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.operations.etcd.backup import snapshot
 
 
 @click.command(
@@ -34,8 +36,6 @@ def command(console: Console, /, args: tuple[str, ...], *, as_json: bool, **opti
     The snapshot is restored into a private temporary directory and compared with its source
     member. It contains every Secret, so the file has mode 0600.
     """
-    from labtool.operations.etcd.backup import snapshot  # noqa: PLC0415 - httpx is slow to import
-
     cluster, rest = target_and_args(args, options, "labtool etcd snapshot LAB FILE")
     if len(rest) > 1:
         raise UsageError(f"expected one FILE, got {len(rest)}: {' '.join(rest)}")
@@ -43,7 +43,7 @@ def command(console: Console, /, args: tuple[str, ...], *, as_json: bool, **opti
     name = cluster.topology.name if cluster.topology else "etcd"
     saved = snapshot.save(cluster, Path(rest[0] if rest else f"{name}-{stamp}.db"), console)
     if as_json:
-        console.data(saved.as_dict())
+        console.data(asdict(saved))
     else:
         console.show("\n".join(saved.lines()))
     return 0

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from contextlib import suppress
 from dataclasses import asdict
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 from rich.console import Group, RenderableType
@@ -14,29 +14,16 @@ from rich.text import Text
 
 from labtool.cli.commands import _causes
 from labtool.cli.commands.etcd._target import connection_options, target
+from labtool.clients.etcd import quorum
+from labtool.clients.etcd.cluster_status import ClusterStatus, inspect_cluster
+from labtool.clients.etcd.target import Target
 from labtool.console import Console, table
 from labtool.diagnosis.root_cause.model import ETCD, Confidence
+from labtool.etcd.health import overview
 from labtool.operations import lookup
-
-if TYPE_CHECKING:
-    from labtool.clients.etcd.cluster_status import ClusterStatus
-    from labtool.clients.etcd.target import Target
 
 _REFRESH_SECONDS = 2.0
 _SUPPORTED = {Confidence.CONFIRMED, Confidence.LIKELY}
-_COLUMNS = (
-    "member",
-    "role",
-    "size",
-    "in use",
-    "quota",
-    "index",
-    "applied",
-    "read",
-    "fsync",
-    "commit",
-    "round trips",
-)
 
 
 @click.command(
@@ -70,9 +57,6 @@ def command(
 
 
 def _show_once(console: Console, cluster: Target, *, as_json: bool, explain: bool = False) -> int:
-    from labtool.clients.etcd.cluster_status import inspect_cluster  # noqa: PLC0415 - as above
-    from labtool.etcd.health import overview  # noqa: PLC0415 - httpx is slow to import
-
     status = inspect_cluster(cluster)
     is_healthy, lab = overview.healthy(status), cluster.topology
     causes = (
@@ -91,8 +75,6 @@ def _show_once(console: Console, cluster: Target, *, as_json: bool, explain: boo
 
 def _watch(console: Console, cluster: Target, *, as_json: bool) -> None:
     """Print the status repeatedly; on a terminal, redraw it in place."""
-    from labtool.clients.etcd.cluster_status import inspect_cluster  # noqa: PLC0415 - as above
-
     if as_json or not console.interactive:
         while True:
             _show_once(console, cluster, as_json=as_json)
@@ -105,9 +87,6 @@ def _watch(console: Console, cluster: Target, *, as_json: bool) -> None:
 
 def render(status: ClusterStatus, *, advise: bool = True) -> RenderableType:
     """Render the member table and the quorum summary."""
-    from labtool.clients.etcd import quorum  # noqa: PLC0415 - as above
-    from labtool.etcd.health import overview  # noqa: PLC0415 - as above
-
     rows = []
     for row in overview.rows(status):
         faulty = row.error or row.role == overview.FOREIGN_ROLE
@@ -119,7 +98,7 @@ def render(status: ClusterStatus, *, advise: bool = True) -> RenderableType:
     lines = [Text(line, style="red" if degraded else "") for line in described]
     return Group(
         Text(overview.title(status)),
-        table(_COLUMNS, rows),
+        table(overview.COLUMNS, rows),
         *lines,
         *map(Text, overview.footnotes(status)),
     )

@@ -42,6 +42,8 @@ from labtool.model.spec.quorum import quorum_size
 from labtool.operations.etcd import maintenance
 from labtool.wait import poll
 
+_Inject = Callable[[FaultInjector, float], AbstractContextManager[float | None]]
+
 
 @dataclass(frozen=True, slots=True)
 class Fault:
@@ -67,9 +69,7 @@ class Fault:
     id: str
     name: str
     title: str
-    inject: Callable[[FaultInjector, float], AbstractContextManager[float | None]] = field(
-        repr=False
-    )
+    inject: _Inject = field(repr=False)
     pauses_clients: bool = False
     rounds: int = 0
     needs_nodes: bool = False
@@ -84,40 +84,25 @@ class Fault:
 _SETTLE_SECONDS = 60
 
 
-def _follower_killed(injector: FaultInjector, seconds: float) -> FaultContext:
-    return hold(injector.kill(followers_of(injector)[:1]), seconds)
+def _held(inject: Callable[[FaultInjector], FaultContext]) -> _Inject:
+    """Return a fault that lasts for the drill's duration."""
+    return lambda injector, seconds: hold(inject(injector), seconds)
 
 
-def _leader_killed(injector: FaultInjector, seconds: float) -> FaultContext:
-    return on_leader(injector, lambda name: injector.kill([name]), seconds)
+def _at_leader(inject: Callable[[FaultInjector, str], FaultContext]) -> _Inject:
+    """Return a fault of the leader, which must then acknowledge nothing, even after it resumes."""
+    return lambda injector, seconds: on_leader(injector, partial(inject, injector), seconds)
 
 
-def _leader_frozen(injector: FaultInjector, seconds: float) -> FaultContext:
-    """Pause the leader. On resuming it still believes that it leads, but must not act on that."""
-    return on_leader(injector, lambda name: injector.pause([name]), seconds)
+def _block_incoming(injector: FaultInjector, leader: str) -> FaultContext:
+    """Block the traffic to the leader. It keeps sending, so stepping down takes another round."""
+    return injector.block([(name, leader) for name in injector.names if name != leader])
 
 
-def _leader_isolated(injector: FaultInjector, seconds: float) -> FaultContext:
-    """Isolate the leader. It still receives requests, but must not acknowledge any."""
-    return on_leader(injector, injector.partition, seconds)
-
-
-def _one_way_partition(injector: FaultInjector, seconds: float) -> FaultContext:
-    """Block all traffic to the leader, but not from it.
-
-    Its heartbeats still arrive, so it must step down first, which takes an extra round.
-    """
-
-    def block_incoming(leader: str) -> FaultContext:
-        return injector.block([(name, leader) for name in injector.names if name != leader])
-
-    return on_leader(injector, block_incoming, seconds)
-
-
-def _link_broken(injector: FaultInjector, seconds: float) -> FaultContext:
+def _break_link(injector: FaultInjector) -> FaultContext:
     leader = leader_of(injector)
     other = next(name for name in reversed(injector.names) if name != leader)
-    return hold(injector.block([(leader, other), (other, leader)]), seconds)
+    return injector.block([(leader, other), (other, leader)])
 
 
 def _site_lost(
@@ -144,19 +129,9 @@ def move_leader(injector: FaultInjector, members: Sequence[str]) -> None:
     raise LabtoolError(f"failed to move the leadership to {', '.join(members)}")
 
 
-def _network_degraded(injector: FaultInjector, seconds: float) -> FaultContext:
-    return hold(injector.degrade_network(), seconds)
-
-
-def _quorum_killed(injector: FaultInjector, seconds: float) -> FaultContext:
-    leader = leader_of(injector)
-    others = [name for name in injector.names if name != leader]
-    majority = [leader, *others][: quorum_size(len(injector.names))]
-    return hold(injector.kill(majority), seconds)
-
-
-def _all_killed(injector: FaultInjector, seconds: float) -> FaultContext:
-    return hold(injector.kill(injector.names), seconds)
+def _kill_majority(injector: FaultInjector) -> FaultContext:
+    leader_first = sorted(injector.names, key=leader_of(injector).__ne__)
+    return injector.kill(leader_first[: quorum_size(len(leader_first))])
 
 
 @contextmanager
@@ -169,8 +144,7 @@ def _disk_slow(injector: FaultInjector, seconds: float) -> Iterator[None]:
 
 
 @contextmanager
-def _defragmented(injector: FaultInjector, seconds: float) -> Iterator[float]:
-    del seconds  # the fault lasts until the operation finishes
+def _defragmented(injector: FaultInjector, _seconds: float) -> Iterator[float]:
     results = maintenance.defrag(injector.target, Console(quiet=True), compact=True)
     yield max(result.seconds for result in results)
 
@@ -181,13 +155,16 @@ _local = partial(Fault, local_only=True)
 _on_vm = partial(_failover, needs_vms=True)
 
 FAULTS = (
-    _failover("X1", "kill-follower", "kill a follower", _follower_killed),
-    _failover("X2", "kill-leader", "kill the leader", _leader_killed),
-    _failover("X3", "freeze-leader", "freeze the leader", _leader_frozen),
-    _failover("X4", "isolate-leader", "isolate the leader", _leader_isolated),
-    _failover("X5", "degrade-network", "degrade the peer network", _network_degraded),
-    Fault("X6", "kill-majority", "kill a majority", _quorum_killed),
-    Fault("X7", "kill-all", "kill all members", _all_killed),
+    _failover("X1", "kill-follower", "kill a follower",
+              _held(lambda i: i.kill(followers_of(i)[:1]))),
+    _failover("X2", "kill-leader", "kill the leader", _at_leader(lambda i, m: i.kill([m]))),
+    _failover("X3", "freeze-leader", "freeze the leader", _at_leader(lambda i, m: i.pause([m]))),
+    _failover("X4", "isolate-leader", "isolate the leader",
+              _at_leader(lambda i, m: i.partition(m))),
+    _failover("X5", "degrade-network", "degrade the peer network",
+              _held(lambda i: i.degrade_network())),
+    Fault("X6", "kill-majority", "kill a majority", _held(_kill_majority)),
+    Fault("X7", "kill-all", "kill all members", _held(lambda i: i.kill(i.names))),
     Fault("X8", "exceed-quota", "exceed the space quota", out_of_space),
     Fault("X9", "defragment", "compact and defragment", _defragmented),
     Fault("X10", "replace-member", "replace a member", replace_member),
@@ -196,8 +173,8 @@ FAULTS = (
     Fault("X13", "renew-certificates", "renew the certificates", renew_certificates),
     _failover("X14", "throttle-disks", "throttle the disks", _disk_slow, needs_nodes=True),
     Fault("X15", "lose-site", "lose site", _site_lost),
-    _failover("X16", "break-link", "break one link", _link_broken),
-    Fault("X17", "partition-one-way", "partition the leader one way", _one_way_partition,
+    _failover("X16", "break-link", "break one link", _held(_break_link)),
+    Fault("X17", "partition-one-way", "partition the leader one way", _at_leader(_block_incoming),
           rounds=FAILOVER_ROUNDS + 1),
     _local("X18", "compact-at-deletion", "compact at a deletion", local_faults.compact_at_deletion,
            probes=(Guarantee.WATCH_COMPLETE, Guarantee.WATCH_PROGRESS)),

@@ -52,7 +52,7 @@ _LOG_MARGIN = 200
 _KEEPS_LOG_SECONDS = 31
 _SNAPSHOT_ATTEMPTS = 3
 # How long a lease is observed beyond its TTL, and after the stall.
-_LEASE_MARGIN_SECONDS = 3
+_LEASE_MARGIN_SECONDS = 2
 _KEEPALIVE_SECONDS = 1.0
 
 _T = TypeVar("_T")
@@ -73,9 +73,8 @@ def disposable(injector: FaultInjector) -> LocalInjector:
 
 
 @contextmanager
-def compact_at_deletion(injector: FaultInjector, seconds: float) -> Iterator[None]:
+def compact_at_deletion(injector: FaultInjector, _seconds: float) -> Iterator[None]:
     """Delete a key, compact at that revision, and watch from it on every member."""
-    del seconds  # the fault lasts until the watches have caught up
     store = disposable(injector).store
 
     def delete_and_compact() -> tuple[int, int]:
@@ -86,7 +85,7 @@ def compact_at_deletion(injector: FaultInjector, seconds: float) -> Iterator[Non
             client.compact(deleted)
         return deleted, written
 
-    with store.without_compaction():
+    with store.no_compaction:
         deleted, written = _retry(delete_and_compact)
         for member in store.cluster.members:
             _retry(partial(_watch_range, store, member, deleted, written))
@@ -101,13 +100,12 @@ def _watch_range(store: StoreWorkload, member: LocalMember, first: int, last: in
 
 
 @contextmanager
-def isolate_until_snapshot(injector: FaultInjector, seconds: float) -> Iterator[None]:
+def isolate_until_snapshot(injector: FaultInjector, _seconds: float) -> Iterator[None]:
     """Isolate a watched follower until the others have dropped the log entries that it lacks.
 
     Raises:
         NoEffectError: the follower always caught up without a snapshot.
     """
-    del seconds  # the fault lasts until the follower needs a snapshot
     local = disposable(injector)
     snapshots = local.store.observed.snapshots
     for _ in range(_SNAPSHOT_ATTEMPTS):
@@ -130,7 +128,7 @@ def _isolate(local: LocalInjector, follower: LocalMember) -> None:
     flags = {name.removeprefix("experimental-"): value for name, value in local.flags[0].items()}
     log_length = sum(int(flags.get(name, default)) for name, default in _LOG_LENGTHS.items())
     # A compaction would cancel the watches instead of letting them catch up.
-    with store.without_compaction():
+    with store.no_compaction:
         current = Watch(follower.name, _retry(partial(_write, store, follower)))
         with _watching(store, follower, [current, Watch(follower.name, FAR_FUTURE)]):
             # The first write may arrive as history, and the second arrives as it happens.
@@ -214,14 +212,16 @@ def stall_leader(injector: FaultInjector, seconds: float) -> Iterator[None]:
     lease_id, lease = _retry(grant)
     renewals = Background([keep_alive])
     with renewals:
-        start, duration = time.monotonic(), max(seconds, ttl + _LEASE_MARGIN_SECONDS)
+        start = time.monotonic()
         try:
-            with failover(local, [leader.name], disk_stall.stalled(leader.disk_gate), duration):
-                pass
+            with failover(local, [leader.name], disk_stall.stalled(leader.disk_gate), 0):
+                # Count from the takeover, however late it is. If the lease expires just as the
+                # stall ends, even a fixed etcd can revoke it (etcdserver/server.go, isActive).
+                time.sleep(max(start + seconds - time.monotonic(), ttl + _LEASE_MARGIN_SECONDS))
         finally:
             store.observed.stalls.append(Incident(leader.name, start, time.monotonic()))
         wait_until_ready(local.target, _TIMEOUT_SECONDS)
-        time.sleep(_LEASE_MARGIN_SECONDS)
+        time.sleep(_LEASE_MARGIN_SECONDS + 1)
     yield
 
 
@@ -252,12 +252,11 @@ def upgrade(injector: FaultInjector, seconds: float) -> Iterator[None]:
 
 
 @contextmanager
-def reject_transaction(injector: FaultInjector, seconds: float) -> Iterator[None]:
+def reject_transaction(injector: FaultInjector, _seconds: float) -> Iterator[None]:
     """Send a transaction that writes a key and reads a compacted revision, then read the key.
 
     If only some members reject it, they have different data from then on.
     """
-    del seconds  # the fault lasts until the operation finishes
     store = disposable(injector).store
     receiver = store.cluster.members[0]
 

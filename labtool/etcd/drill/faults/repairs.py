@@ -144,13 +144,12 @@ def corrupt_follower(injector: FaultInjector, seconds: float) -> Iterator[None]:
 
 
 @contextmanager
-def restore_snapshot(injector: FaultInjector, seconds: float) -> Iterator[None]:
+def restore_snapshot(injector: FaultInjector, _seconds: float) -> Iterator[None]:
     """Restore a snapshot on all members. Earlier revisions must be reported as compacted.
 
     Raises:
         LabtoolError: the restored cluster does not match the snapshot.
     """
-    del seconds  # the fault lasts until the operation finishes
     target = injector.target
     _call_leader(target, "kv/put", put_request(_BEFORE, 1))
     cluster = inspect_cluster(target)
@@ -194,13 +193,12 @@ def _restore_problems(target: Target, old_ids: set[str], last_revision: int) -> 
 
 
 @contextmanager
-def renew_certificates(injector: FaultInjector, seconds: float) -> Iterator[None]:
+def renew_certificates(injector: FaultInjector, _seconds: float) -> Iterator[None]:
     """Renew the server and peer certificates. etcd must serve them without a restart.
 
     Raises:
         LabtoolError: an old certificate is still served.
     """
-    del seconds  # the fault lasts until the operation finishes
     before = _serials(injector.target)
     injector.renew()
     if unchanged := {

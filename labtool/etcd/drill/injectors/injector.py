@@ -13,6 +13,7 @@ from typing import Protocol
 from labtool.clients.etcd.cluster_status import ClusterStatus, inspect_cluster
 from labtool.clients.etcd.target import Target
 from labtool.errors import WaitTimeoutError
+from labtool.etcd.drill.settings.seed import Seed
 from labtool.etcd.drill.settings.sites import Link
 from labtool.etcd.drill.timing import Timing
 from labtool.etcd.drill.workloads.registers import Connector
@@ -27,6 +28,8 @@ _MAX_SLOWDOWN = 30
 
 class FaultInjector(Protocol):
     """Injects faults into members, given by name. Each context manager reverts on exit."""
+
+    seed: Seed | None  # the user's snapshot, if the members were restored from one
 
     @property
     def target(self) -> Target:

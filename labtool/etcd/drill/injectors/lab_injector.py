@@ -20,6 +20,7 @@ from labtool.errors import WaitTimeoutError
 from labtool.etcd.drill.failover import MAX_ROUNDS
 from labtool.etcd.drill.injectors import lab_network
 from labtool.etcd.drill.injectors.injector import wait_until_ready
+from labtool.etcd.drill.settings.seed import Seed
 from labtool.etcd.drill.settings.sites import Link
 from labtool.etcd.drill.timing import Timing
 from labtool.etcd.drill.workloads.registers import Connector, api_connectors, etcd_connectors
@@ -188,12 +189,8 @@ echo "$disk $on" >"$file"
 class LabInjector:
     """A FaultInjector for the etcd members of a lab.
 
-    Args:
-        topology: the lab.
-        provider: the provider of the lab's nodes.
-        seconds: how long a fault should last. A fault reverts itself MARGIN_SECONDS after that, or
-            REPAIR_SECONDS after that if it involves waiting for members to return. Both
-            are multiplied by `patience`.
+    A fault should last for `seconds`. It reverts itself MARGIN_SECONDS after that, or
+    REPAIR_SECONDS after that if it waits for members to return. Both are multiplied by `patience`.
     """
 
     def __init__(self, topology: Topology, provider: Provider, seconds: float) -> None:
@@ -201,6 +198,7 @@ class LabInjector:
         self._provider = provider
         self.seconds = seconds
         self.timing = Timing()
+        self.seed: Seed | None = None
         self.flags: list[Mapping[str, str]] = []
         self.target = target.of_lab(topology, provider)
         self._kill_fault = _UNIT_KILLED if topology.etcd_external else _POD_KILLED
@@ -231,12 +229,8 @@ class LabInjector:
         failover = self.timing.outage_limit(MAX_ROUNDS, self.target.patience)
         self.seconds = max(seconds or self.timing.fault_seconds, failover)
         missing = {
-            name: [
-                f"--{flag}={value}"
-                for flag, value in flags.items()
-                if member_flags.get(flag) != value
-            ]
-            for name, member_flags in running.items()
+            name: [f"--{flag}={value}" for flag, value in flags.items() if own.get(flag) != value]
+            for name, own in running.items()
         }
         return {name: arguments for name, arguments in missing.items() if arguments}
 
@@ -270,11 +264,8 @@ class LabInjector:
         def measure(link: Link) -> list[float]:
             source, destination = map(self._topology.node, link)
             python = remote_call.on_lab(self._topology, self._provider, source)
-            return [
-                *remote_call.call(
-                    python, shaper.round_trips, destination.address, PEER_PORT, seconds
-                )
-            ]
+            arguments = (destination.address, PEER_PORT, seconds)
+            return list(remote_call.call(python, shaper.round_trips, *arguments))
 
         return parallel.each(measure, links)
 

@@ -148,22 +148,6 @@ class LocalMember:
 
 
 @dataclass(frozen=True, slots=True)
-class Restore:
-    """How the members were restored from the user's snapshot.
-
-    Attributes:
-        seconds: the time from starting etcdutl until every member had applied a request.
-        etcdutl_seconds: the part of that time in which etcdutl ran, for all members at once.
-        changes: sentences that state what the drill had to change in its copy of the data.
-    """
-
-    seed: Seed
-    seconds: float
-    etcdutl_seconds: float
-    changes: tuple[str, ...] = ()
-
-
-@dataclass(frozen=True, slots=True)
 class LocalCluster:
     """A local cluster: its members, its credentials and the links between the members.
 
@@ -176,7 +160,6 @@ class LocalCluster:
     authority: Authority
     links: Links
     seed: Seed | None = None
-    restored: Restore | None = None
 
     @property
     def target(self) -> Target:
@@ -206,11 +189,7 @@ class LocalCluster:
         raise WaitTimeoutError(f"{unready[0].name} did not become ready within {seconds:.0f} s")
 
     def install(self, snapshot: Path, *flags: str) -> None:
-        """Replace the data of the stopped members. etcdutl runs for all at once, as on real hosts.
-
-        Raises:
-            LabtoolError: etcdutl failed.
-        """
+        """Replace the data of the stopped members, all at once as on separate hosts."""
         etcdutl = executables.tool(self.members[0].binary, "etcdutl")
         for member in self.members:
             shutil.rmtree(member.data, ignore_errors=True)
@@ -236,7 +215,7 @@ class LocalCluster:
         )
 
 
-def _start_from(seed: Seed, local: LocalCluster) -> Restore:
+def _start_from(seed: Seed, local: LocalCluster) -> Seed:
     """Restore and start the members, then remove what would keep the drill's clients out."""
     start_time, changes = time.monotonic(), []
     local.install(seed.file)
@@ -254,10 +233,11 @@ def _start_from(seed: Seed, local: LocalCluster) -> Restore:
             etcdctl = executables.tool(first.binary, "etcdctl")
             run([etcdctl, f"--endpoints={first.client_url}", *options, "auth", "disable"])
             changes.append("Authentication was not tested: the drill disabled it in its copy")
-        for alarm in client.alarms():
+        for alarm in (alarms := client.alarms()):
             client.disarm(alarm)
-            changes.append(f"The snapshot has a {alarm.kind} alarm, which a restore must disarm")
-    return Restore(seed, seconds, installed, tuple(dict.fromkeys(changes)))
+    if kinds := " and ".join(sorted({alarm.kind for alarm in alarms})):
+        changes.append(f"The drill disarmed {kinds} in its copy; do so after a real restore too")
+    return replace(seed, seconds=seconds, etcdutl_seconds=installed, changes=tuple(changes))
 
 
 @contextmanager
@@ -274,13 +254,8 @@ def cluster(  # noqa: PLR0913 - each describes the cluster
 
     The peer URLs point to proxies, which can break the links between members.
 
-    Args:
-        binary: the etcd binary.
-        directory: the directory for all files. It is made private.
-        size: the number of members, or their names.
-        flags: additional flags for every member.
-        stallable: whether the members' disks can be stalled.
-        seed: the snapshot to restore the members from.
+    `size` is the number of members, or their names. All files are in `directory`, which is made
+    private.
     """
     authority = self_signed("etcd-ca", new_key("ecdsa"))
     private_dir(directory)
@@ -320,7 +295,7 @@ def cluster(  # noqa: PLR0913 - each describes the cluster
         for member in members:
             member.start()
         local_cluster.wait()
-        yield replace(local_cluster, restored=restored)
+        yield replace(local_cluster, seed=restored)
 
 
 def issue_certificates(member: LocalMember, authority: Authority) -> None:

@@ -16,11 +16,7 @@ from typing import TypeVar
 
 from labtool.clients.etcd.target import Target
 from labtool.errors import UsageError
-from labtool.etcd.drill.injectors.local import (
-    LocalCluster,
-    LocalMember,
-    issue_certificates,
-)
+from labtool.etcd.drill.injectors.local import LocalCluster, LocalMember, issue_certificates
 from labtool.etcd.drill.settings.sites import Link
 from labtool.etcd.drill.timing import Timing
 from labtool.etcd.drill.workloads.registers import Connector, etcd_connectors
@@ -63,7 +59,7 @@ class LocalInjector:
         shapes: Mapping[Link, Shape] | None = None,
         upgrade: Upgrade | None = None,
     ) -> None:
-        self.cluster, self.upgrade = cluster, upgrade
+        self.cluster, self.upgrade, self.seed = cluster, upgrade, cluster.seed
         self.timing = Timing.of(self.flags[0])
         self._shapes = shapes or {}
         cluster.links.shape(self._shapes)
@@ -124,12 +120,7 @@ class LocalInjector:
         return _applied(self.cluster.links.shape, slower, self._shapes)
 
     def throttle_disk(self, name: str) -> AbstractContextManager[None]:
-        """Fail, because this fault needs a lab.
-
-        Raises:
-            UsageError: always. Local members share this host's disk. The error suggests running
-                this fault, whose ID is X14, on a lab.
-        """
+        """Fail, because local members share this host's disk."""
         raise UsageError(
             f"cannot throttle the disk of the local member {name}",
             next_step="labtool etcd drill LAB throttle-disks",

@@ -15,8 +15,8 @@ from labtool.etcd.drill.checkers.history import Operation
 from labtool.etcd.drill.checkers.linearizability import Verdict
 from labtool.etcd.drill.checkers.violations import Guarantee, Violation
 from labtool.etcd.drill.failover import FAULT_TOLERANT_SIZE
-from labtool.etcd.drill.injectors.local import Restore
 from labtool.etcd.drill.settings.deployment import Deployment
+from labtool.etcd.drill.settings.seed import Seed
 from labtool.etcd.drill.timing import Timing
 from labtool.etcd.drill.workloads.leadership import LeaderTerm
 from labtool.etcd.drill.workloads.ledger import DataLossError
@@ -108,19 +108,11 @@ class FaultResult:
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain data for JSON."""
+        names = ("fault", "name", "title", "seconds", "without_leader", "error", "no_effect")
         return {
-            "fault": self.fault,
-            "name": self.name,
-            "title": self.title,
-            "seconds": self.seconds,
-            "without_leader": self.without_leader,
-            "error": self.error,
-            "no_effect": self.no_effect,
-            "downtime": self.downtime,
-            "elections": self.elections,
+            **{name: getattr(self, name) for name in (*names, "downtime", "elections", "site")},
             "limit": self.limits.get("etcd"),
             "limits": dict(self.limits),
-            "site": self.site,
             "seen": {client_kind: asdict(stats) for client_kind, stats in self.seen.items()},
         }
 
@@ -143,7 +135,7 @@ class DrillResult:
         unforced_elections: the number of leaders elected during the baseline.
         versions: the etcd versions that the members reported.
         extended_load: how much the extended load recorded, by kind; empty if it did not run.
-        restore: how the members were restored from the user's snapshot; None if they were empty.
+        seed: the user's snapshot that the members were restored from; None if they started empty.
     """
 
     name: str
@@ -165,12 +157,12 @@ class DrillResult:
     versions: tuple[str, ...] = ()
     unsafe_flags: tuple[UnsafeFlag, ...] = ()
     extended_load: Mapping[str, int] = field(default_factory=dict)
-    restore: Restore | None = None
+    seed: Seed | None = None
 
     @property
     def runbook(self) -> dict[str, float]:
         """The seconds that each procedure took, if the drill ran it. The keys are for JSON."""
-        seconds = {"restore": self.restore.seconds} if self.restore else {}
+        seconds = {"restore": self.seed.seconds} if self.seed else {}
         for window in self.windows:
             if (key := _PROCEDURES.get(window.fault)) and window.downtime and window.recovered:
                 seconds[key] = max(window.downtime, seconds.get(key, 0))
@@ -221,7 +213,7 @@ class DrillResult:
         ineffective = [
             f"{w.fault} had no effect: {w.no_effect}" for w in self.windows if w.no_effect
         ]
-        changes = self.restore.changes if self.restore else ()
+        changes = self.seed.changes if self.seed else ()
         return [*([] if self.durability_tested else [untested]), *unsafe, *ineffective, *changes]
 
     def outcome(self, window: FaultResult) -> str:
@@ -292,7 +284,7 @@ class DrillResult:
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain data for JSON, without the history."""
-        loss, seed = self.data_loss, self.restore and self.restore.seed
+        loss, seed = self.data_loss, self.seed
         return {
             "name": self.name,
             "verdict": self.verdict_text,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -49,6 +49,7 @@ _RUNBOOK = {
     "replace": ("Replace a member", "until the empty member votes and serves"),
     "defragment": ("Defragment a member", "in which it serves nothing"),
 }
+_CLASS = "labtool.etcd.drill"
 _DURABILITY_CASE = "acknowledged writes survive a power loss"
 # The width of one bar on the timeline.
 BIN_SECONDS = 0.5
@@ -71,16 +72,6 @@ class Bin:
     at: float
     answered: int
     unknown: int
-    slowest: float
-
-
-@dataclass(frozen=True, slots=True)
-class Lane:
-    """One row of the timeline. `way` is the kind of client; `most` and `slowest` are maxima."""
-
-    way: str
-    bins: tuple[Bin, ...]
-    most: int
     slowest: float
 
 
@@ -118,7 +109,7 @@ def page_values(series: DrillSeries) -> dict[str, Any]:
         outages=outages(series),
         comparison=comparison(series),
         span=max(result.ended - result.began, BIN_SECONDS),
-        lanes=[_lane(result, client_kind, ops) for client_kind, ops in result.histories.items()],
+        lanes={kind: _bins(result, operations) for kind, operations in result.histories.items()},
         leaders=sorted({r.leader for r in result.reigns if r.leader}),
         bin=BIN_SECONDS,
         complaints=list_problems(result),
@@ -149,7 +140,7 @@ def facts(series: DrillSeries) -> Iterator[tuple[str, str]]:
     """Yield the labeled results that follow the table of faults."""
     result = series.runs[0]
     yield "etcd", " and ".join(result.versions)
-    yield from runbook(result) if result.restore else ()
+    yield from runbook(result) if result.seed else ()
     yield "Write p99", f"{_write_p99(result)} without faults"
     # An unforced election is one that happened before any fault was injected.
     yield "Unforced elections", f"{result.unforced_elections} in {result.baseline_seconds:.0f} s"
@@ -174,8 +165,8 @@ def facts(series: DrillSeries) -> Iterator[tuple[str, str]]:
 
 def runbook(result: DrillResult) -> Iterator[tuple[str, str]]:
     """Yield the data that the members held, and the time that each procedure took with it."""
-    yield "Data", str(result.restore.seed) if result.restore else "an empty database"
-    etcdutl = format_timing(result.restore.etcdutl_seconds) if result.restore else ""
+    yield "Data", str(result.seed) if result.seed else "an empty database"
+    etcdutl = format_timing(result.seed.etcdutl_seconds) if result.seed else ""
     for key, seconds in result.runbook.items():
         label, meaning = _RUNBOOK[key]
         yield label, f"{format_timing(seconds)} {meaning.format(etcdutl=etcdutl)}"
@@ -274,47 +265,43 @@ def cases(result: DrillResult) -> list[Case]:
 
     CI tools track a test case across runs by its class and name, so those must not change.
     """
-    outcomes: list[tuple[str, str, float, str]] = [
-        ("fault", f"{w.fault}: {_CASE_NAMES.get(w.fault, w.title)}", w.seconds, w.error)
+    problems = dict([*list_problems(result), *list_known_bugs(result)])
+    detail = "\n".join(line for lines in problems.values() for line in lines)
+
+    def case(kind: str, name: str, errors: Iterable[str], seconds: float = 0.0) -> Case:
+        error = "\n".join(errors)
+        return Case(f"{_CLASS}.{kind}", name, error, error and detail, seconds=seconds)
+
+    reported = [
+        case("fault", f"{w.fault}: {_CASE_NAMES.get(w.fault, w.title)}", [w.error], w.seconds)
         for w in result.windows
         if w.error or not w.no_effect
     ]
-    problems = dict([*list_problems(result), *list_known_bugs(result)])
     for key, search in result.consistency.keys.items():
         failure = "" if search.verdict is Verdict.YES else search.verdict.value
-        outcomes.append(("history", f"{key} is linearizable", 0.0, failure))
-    contradicted = "\n".join(c.what for c in result.consistency.contradictions)
-    outcomes.append(("history", "etcd's revisions contradict nothing", 0.0, contradicted))
-    outcomes.append(
-        ("watch", "a watch was told everything in order", 0.0, "\n".join(result.watch_problems))
-    )
+        reported.append(case("history", f"{key} is linearizable", [failure]))
+    contradicted = (c.what for c in result.consistency.contradictions)
     different = "" if result.members_agree else "the members have different data"
-    outcomes.append(("data", "all members have the same data", 0.0, different))
+    reported += [
+        case("history", "etcd's revisions contradict nothing", contradicted),
+        case("watch", "a watch was told everything in order", result.watch_problems),
+        case("data", "all members have the same data", [different]),
+    ]
     for guarantee in Guarantee if result.extended_load else ():
         violated = [v for v in result.violations if v.guarantee is guarantee]
         messages = (f"{v.what} (likely {v.bug})" if v.bug else v.what for v in violated)
-        outcomes.append(("guarantee", guarantee.value, 0.0, "\n".join(messages)))
-    if result.durability_tested:
-        outcomes.append(
-            ("data", _DURABILITY_CASE, 0.0, result.data_loss.what if result.data_loss else "")
-        )
-    detail = "\n".join(line for lines in problems.values() for line in lines)
-    reported = [
-        Case(f"labtool.etcd.drill.{kind}", name, error, error and detail, seconds=seconds)
-        for kind, name, seconds, error in outcomes
-    ]
+        reported.append(case("guarantee", guarantee.value, messages))
     reported += [
-        Case("labtool.etcd.drill.fault", f"{w.fault}: {w.title}", skipped=w.no_effect)
+        Case(f"{_CLASS}.fault", f"{w.fault}: {w.title}", skipped=w.no_effect)
         for w in result.windows
         if w.no_effect and not w.error
     ]
-    if not result.durability_tested:
-        reason = "; ".join(result.caveats)
-        reported.append(Case("labtool.etcd.drill.data", _DURABILITY_CASE, skipped=reason))
-    return reported
+    durability = case("data", _DURABILITY_CASE, [result.data_loss.what] if result.data_loss else [])
+    untested = Case(f"{_CLASS}.data", _DURABILITY_CASE, skipped="; ".join(result.caveats))
+    return [*reported, durability if result.durability_tested else untested]
 
 
-def _lane(result: DrillResult, client_kind: str, operations: Sequence[Operation]) -> Lane:
+def _bins(result: DrillResult, operations: Sequence[Operation]) -> list[Bin]:
     """Group one kind of client's requests into the bars of the timeline."""
     latencies: defaultdict[int, list[float]] = defaultdict(list)
     unknown: defaultdict[int, int] = defaultdict(int)
@@ -323,10 +310,7 @@ def _lane(result: DrillResult, client_kind: str, operations: Sequence[Operation]
             unknown[int((o.start - result.began) / BIN_SECONDS)] += 1
         else:
             latencies[int((o.end - result.began) / BIN_SECONDS)].append(o.end - o.start)
-    bins = tuple(
+    return [
         Bin(n * BIN_SECONDS, len(latencies[n]), unknown[n], max(latencies[n], default=0.0))
         for n in range(int((result.ended - result.began) / BIN_SECONDS) + 1)
-    )
-    return Lane(
-        client_kind, bins, max(b.answered for b in bins) or 1, max(b.slowest for b in bins) or 1.0
-    )
+    ]

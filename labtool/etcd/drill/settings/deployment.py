@@ -23,6 +23,7 @@ _GATES = {
 }
 # With these, a member needs a snapshot after missing a thousand writes, not up to 105,000.
 _FREQUENT_SNAPSHOTS = {"snapshot-count": "500", "snapshot-catchup-entries": "500"}
+OWN_IDENTITY = "the drill uses its own names, addresses, paths and certificates"
 # Values end up in manifests, units and shell scripts.
 _LITERAL = re.compile(r"[A-Za-z0-9.,=+-]+")
 
@@ -129,7 +130,7 @@ def _add_flag(reproduced: dict[str, str], flag: str, value: str, etcd: Path) -> 
     """Add a flag under the name that the binary knows it by, or return why it is omitted."""
     stable = flag.removeprefix("experimental-")
     if settings.is_per_member(flag) or flag.endswith("client-cert-auth"):
-        return "the drill uses its own names, addresses, paths and certificates"
+        return OWN_IDENTITY
     if not settings_file.TUNING.fullmatch(stable):
         return "not a known tuning flag"
     if not _LITERAL.fullmatch(value):

@@ -31,11 +31,21 @@ _COMPRESSED = (b"\x1f\x8b", b"PK\x03\x04", b"\xfd7zXZ", b"\x28\xb5\x2f\xfd", b"B
 
 @dataclass(frozen=True, slots=True)
 class Seed:
-    """A private copy of a snapshot. `source` is what reports call it."""
+    """A private copy of a snapshot and, once the members have started, how it was restored.
+
+    Attributes:
+        source: what reports call it.
+        seconds: the time from starting etcdutl until every member had applied a request.
+        etcdutl_seconds: the part of that time in which etcdutl ran, for all members at once.
+        changes: sentences that state what the drill had to change in its copy of the data.
+    """
 
     source: str
     file: Path
     status: FileStatus
+    seconds: float = 0.0
+    etcdutl_seconds: float = 0.0
+    changes: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         size, keys = format_size(self.status.size), counted(self.status.keys, "key")

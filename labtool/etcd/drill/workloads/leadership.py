@@ -85,13 +85,6 @@ def leader_terms(
 
     A member counts as the leader if a majority follows it and it reports itself as the leader. The
     second condition matters because followers keep naming a dead leader until they time out.
-
-    Args:
-        samples: the samples from all members.
-        start: the start of the interval.
-        end: the end of the interval.
-        members: the size of the cluster.
-        patience: the lab's timeout multiplier.
     """
     # Replay the samples in time order, keeping each member's latest. A new period begins whenever
     # the leader that those samples agree on changes.
@@ -140,13 +133,8 @@ def leaderless_seconds(
 ) -> float:
     """Return the seconds without a leader between `start` and `end`.
 
-    Args:
-        terms: the periods by leader.
-        start: the start of the interval.
-        end: the end of the interval.
-        write_times: the times of acknowledged writes, each of which proves that there was a leader.
-            A leader that shuts down gracefully stops responding but keeps leading for several
-            seconds.
+    Each of the acknowledged `write_times` proves that there was a leader. A leader that shuts down
+    gracefully stops responding but keeps leading for several seconds.
     """
     spans = ((max(r.start, start), min(r.end, end)) for r in terms if not r.leader)
     return sum(longest_gap(write_times, a, b) for a, b in spans if b > a)

@@ -102,8 +102,8 @@ class EtcdRegisters:
 
     def write(self, key: str, value: Value) -> WriteResult:
         """Write a key with a put request."""
-        body = {"key": encode(key), "value": encode(serialize(value))}
-        return self._write_result(self._client.call("kv/put", body), succeeded=True)
+        revision = self._client.put(key, serialize(value))
+        return WriteResult(succeeded=True, revision=revision, header=revision)
 
     def swap(self, key: str, known: ReadResult | None, value: Value) -> WriteResult:
         """Compare and swap in a transaction. An absent key has version 0."""
@@ -114,14 +114,11 @@ class EtcdRegisters:
             compare |= {"target": "VALUE", "value": encode(serialize(known.value))}
         put = {"request_put": {"key": encode(key), "value": encode(serialize(value))}}
         response = self._client.call("kv/txn", {"compare": [compare], "success": [put]})
-        return self._write_result(response, succeeded=bool(response.get("succeeded")))
+        succeeded, revision = bool(response.get("succeeded")), revision_of(response)
+        return WriteResult(succeeded, revision if succeeded else None, revision)
 
     def delete(self, key: str) -> None:
         self._client.delete(key)
-
-    def _write_result(self, response: Json, *, succeeded: bool) -> WriteResult:
-        revision = revision_of(response)
-        return WriteResult(succeeded, revision if succeeded else None, revision)
 
 
 def etcd_connectors(open_client: Callable[[str], Any], urls: tuple[str, ...]) -> list[Connector]:

@@ -55,7 +55,7 @@ class StoreWorkload(Background):
                 revision = client.status().revision
         # A watch from an earlier revision would make etcd read the history of the user's data.
         self._recent = deque([revision], maxlen=_RECENT)
-        self._compacting = threading.Lock()
+        self.no_compaction = threading.Lock()  # holding it suspends the periodic compaction
         # By member: when its metrics were last read, its start time and its number of snapshots.
         self._snapshot_counts = {m.name: (time.monotonic(), 0.0, 0.0) for m in cluster.members}
         watchers = (self._follow, self._watch_briefly, self._watch_future)
@@ -81,12 +81,6 @@ class StoreWorkload(Background):
         """Run and record a watch until `done` returns True, or its stream ends."""
         self.observed.watches.append(watch)
         record_watch(self._channels[member.name], self._prefix, watch, done)
-
-    @contextmanager
-    def without_compaction(self) -> Iterator[None]:
-        """Suspend the periodic compaction."""
-        with self._compacting:
-            yield
 
     def record_snapshots(self) -> None:
         """Record which members have received a snapshot since the previous call."""
@@ -146,7 +140,7 @@ class StoreWorkload(Background):
         for member in itertools.cycle(self.cluster.members):
             if self.stopping.wait(_COMPACT_SECONDS):
                 return
-            with self._compacting, suppress(LabtoolError), self.connect(member, "") as client:
+            with self.no_compaction, suppress(LabtoolError), self.connect(member, "") as client:
                 client.compact(self._recent[0])
 
     def _follow(self, member: LocalMember) -> None:

@@ -205,12 +205,8 @@ def _diagnosis_advice(evidence: Evidence, name: str) -> str:
 
 def _reconfiguration_advice(evidence: Evidence, manual_fix: str) -> str:
     """Advise rerunning `labtool create` for a lab, and `manual_fix` for any other cluster."""
-    topology = evidence.target.topology
-    return (
-        f"rerun labtool create {topology.name} with its original options"
-        if topology
-        else manual_fix
-    )
+    lab = evidence.target.topology
+    return f"rerun labtool create {lab.name} with its original options" if lab else manual_fix
 
 
 def _has_users(evidence: Evidence) -> bool:

@@ -207,10 +207,9 @@ def data_consistency(evidence: Evidence) -> Iterator[HealthFinding]:
 
 def alarms(evidence: Evidence) -> Iterator[HealthFinding]:
     """S7: no member has raised an alarm."""
-    raised = [
-        (s, name) for s in evidence.cluster.responding if s.status for name in s.status.alarms
-    ]
-    if evidence.cluster.responding and not raised:
+    members = evidence.cluster.responding
+    raised = [(s, name) for s in members if s.status for name in s.status.alarms]
+    if members and not raised:
         yield HealthFinding(Level.OK, "no alarms")
     for name in dict.fromkeys(name for _, name in raised):
         reporters = ", ".join(s.name for s, kind in raised if kind == name)

@@ -94,7 +94,9 @@ def recover(
         summary = [line for line in quorum.describe(cluster) if "labtool" not in line]
         console.info("\n".join(summary))
         # Without a snapshot file, recover from the member that has the newest data.
-        source = str(options.file) if options.file else _describe_survivor(cluster)
+        survivor = _best_survivor(cluster)
+        newest = survivor and f"the data of {survivor.name}"
+        source = str(options.file or newest or "the newest data directory on the nodes")
         options.confirm(source + _discarded_data_note(cluster))
         file = options.file or _snapshot_survivor(etcd, cluster, console)
         plan = prepare(
@@ -203,11 +205,6 @@ def _best_survivor(cluster: ClusterStatus) -> MemberStatus | None:
     return replace(
         cluster, endpoints=tuple(s for s in cluster.endpoints if not s.learner)
     ).most_recent
-
-
-def _describe_survivor(cluster: ClusterStatus) -> str:
-    survivor = _best_survivor(cluster)
-    return f"the data of {survivor.name}" if survivor else "the newest data directory on the nodes"
 
 
 def _snapshot_survivor(etcd: Target, cluster: ClusterStatus, console: Console) -> Path:

@@ -78,12 +78,7 @@ def restore(
 ) -> RestoreResult:
     """Restore a snapshot on all members, or resume a restore that was interrupted.
 
-    Args:
-        topology: the lab.
-        provider: the provider of the lab's nodes.
-        console: receives progress output.
-        file: the snapshot, or None to resume.
-        keep: whether to leave the old data on the nodes afterwards.
+    Without `file`, it only resumes. With `keep`, the old data stays on the nodes afterwards.
 
     Raises:
         UsageError: another restore is in progress, there is none to resume, or a node is not
@@ -266,9 +261,12 @@ def execute(etcd: Target, plan: RestoreState, console: Console) -> RestoreResult
         with console.step("Reapply this lab's objects and restart system pods") as step:
             _reapply_objects(topology, since, step.update)
     elif writable:
-        # Without a restart, these pods still refresh their caches, only later.
+        from labtool.clients.kube import restart_workloads  # noqa: PLC0415 - slow to import
+
+        # These pods cache API objects. They would list again on their own, but their backoff grows
+        # to 30 s or more while the API is down (client-go, reflector.go).
         with console.step("Restart kube-proxy, the pod network and CoreDNS") as step:
-            _restart_caching_pods(topology, step.update)
+            restart_workloads.restart(topology, step.update)
     steps.clean_up(plan)
     plans.clear(topology)
     snapshot_keys.key_file(plans.snapshot_path(topology)).unlink(missing_ok=True)
@@ -285,18 +283,6 @@ def _replace_data(steps: RestoreSteps, plan: RestoreState, console: Console) -> 
         steps.install(plan)
         steps.set_cluster_token(plan)
         step.update(f"old data moved to {ETCD_DATA}/{plan.old_dir}")
-
-
-def _restart_caching_pods(topology: Topology, progress: Callable[[str], None]) -> None:
-    """Restart the lab's own pods that serve from a cache of API objects.
-
-    They would list again on their own, but their backoff grows to 30 s or more while the API is
-    down (client-go, reflector.go). Until then, CoreDNS would not resolve new names.
-    """
-    # the Kubernetes client is slow to import
-    from labtool.clients.kube import restart_workloads  # noqa: PLC0415
-
-    restart_workloads.restart(topology, progress)
 
 
 def _start_control_plane(

@@ -28,7 +28,7 @@ def wait_for_quorum(etcd: Target, progress: Callable[[str], None]) -> ClusterSta
     Raises:
         WaitTimeoutError: some members did not become ready in time.
     """
-    patience = etcd.topology.patience if etcd.topology else 1
+    patience = etcd.patience
     for _ in poll(READY_SECONDS * patience, every=_POLL_SECONDS):
         cluster = inspect_cluster(etcd)
         # `linear` is the result of a test read that needs a quorum (a linearizable read).

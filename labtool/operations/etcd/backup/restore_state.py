@@ -83,10 +83,7 @@ class RestoreState:
 def revision_bump(topology: Topology, revision: int, current_revision: int) -> int:
     """Return the bump that puts a snapshot's revision above any that a client has seen.
 
-    Args:
-        topology: the lab.
-        revision: the snapshot's revision.
-        current_revision: the highest revision that a member reports now, or 0 if none responds.
+    `current_revision` is the highest revision that a member reports now, or 0 if none responds.
     """
     bumps = max(_bump_count(topology), current_revision // BUMP)
     return max(bumps - revision // BUMP + 1, 1) * BUMP

@@ -176,12 +176,7 @@ class RestoreSteps:
         self._on_each(self.topology.etcd_members, script)
 
     def fetch_data(self, node: Node, directory: Path) -> bool:
-        """Copy a stopped member's data to this host. Return whether it had any.
-
-        Args:
-            node: the member's node.
-            directory: a private directory, which receives `member`.
-        """
+        """Copy a stopped member's data into a private directory. Return whether it had any."""
         script = f"cd {ETCD_DATA} && [ -d member/wal ] && tar -c member || true"
         archive = directory / "member.tar"
         argv = ["sh", "-c", script]

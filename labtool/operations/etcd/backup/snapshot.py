@@ -5,9 +5,8 @@ The snapshot is verified by restoring it into a temporary etcd and comparing has
 
 from __future__ import annotations
 
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
 
 from labtool.clients.etcd import quorum
 from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
@@ -16,7 +15,7 @@ from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup import snapshot_check, snapshot_keys
-from labtool.operations.etcd.backup.snapshot_check import Comparison, WrongSnapshotError
+from labtool.operations.etcd.backup.snapshot_check import WrongSnapshotError
 from labtool.operations.etcd.quantities import format_size, format_timing
 from labtool.operations.manual_changes.keys import probe_control_plane, read_encryption_configs
 
@@ -43,10 +42,6 @@ class SavedSnapshot:
     keys: int = 0
     unproven: str = ""
     keys_file: str = ""
-
-    def as_dict(self) -> dict[str, Any]:
-        """Return plain data for JSON."""
-        return asdict(self)
 
     def lines(self) -> list[str]:
         """Return a human-readable summary, line by line."""
@@ -157,7 +152,11 @@ def _verify(
         with console.step("Test-restore the snapshot and compare hashes") as step:
             comparison = snapshot_check.compare(binaries, target, member, file)
             step.update(f"{comparison.status.keys} keys, {format_timing(comparison.seconds)}")
-        _require_same_hash(target, member, comparison)
+        if comparison.comparable and not comparison.same:
+            raise WrongSnapshotError(
+                f"the restored snapshot differs from its source {member.name}: {comparison.hashes}",
+                next_step=target.command("check"),
+            )
     except LabtoolError as error:
         if reason := snapshot_check.inconclusive_reason(error, member, binaries):
             return _mark_unverified(saved, f"{reason}: ", error, console)
@@ -167,14 +166,6 @@ def _verify(
     if not comparison.comparable:
         return _mark_unverified(saved, "", LabtoolError(snapshot_check.SOURCE_COMPACTED), console)
     return saved
-
-
-def _require_same_hash(target: Target, member: MemberStatus, comparison: Comparison) -> None:
-    if comparison.comparable and not comparison.same:
-        raise WrongSnapshotError(
-            f"the restored snapshot differs from its source {member.name}: {comparison.hashes}",
-            next_step=target.command("check"),
-        )
 
 
 def _mark_unverified(

@@ -264,11 +264,8 @@ def serve_snapshot(
 ) -> Iterator[Client]:
     """Serve a snapshot's data from a temporary etcd, and yield a client for it.
 
-    Args:
-        binaries: the etcd binaries.
-        file: the snapshot.
-        bump: how much to add to the revision. Earlier revisions are then marked as compacted.
-        login: the source's credentials, which the copy requires too.
+    `bump` is added to the revision, and marks the earlier ones as compacted. `login` has the
+    source's credentials, which the copy requires too.
 
     Raises:
         WrongSnapshotError: the snapshot cannot be restored, or etcd exits on the restored data.
