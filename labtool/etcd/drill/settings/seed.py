@@ -54,7 +54,8 @@ class Seed:
     def fit(self, settings: Deployment) -> Deployment:
         """Raise the quota if the data leaves no room for the drill's writes."""
         flag = "quota-backend-bytes"
-        quota = int(settings.flags.get(flag, "0"), 0) or _DEFAULT_QUOTA
+        text = re.sub(r"^0(?=\d)", "0o", settings.flags.get(flag, "0"))  # Go reads 010 as octal
+        quota = int(text, 0) or _DEFAULT_QUOTA
         needed = self.status.size + _ROOM_FOR_CLIENTS
         if not 0 < quota < needed:  # a negative quota is unlimited
             return settings

@@ -28,6 +28,7 @@ from labtool.clients.etcd.etcd_errors import EtcdError, UnreachableError
 from labtool.clients.etcd.responses import revision_of
 from labtool.clients.kube import api_client
 from labtool.etcd.drill.checkers.history import Value, serialize
+from labtool.etcd.drill.workloads.store_client import put_request
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
 
@@ -102,7 +103,7 @@ class EtcdRegisters:
 
     def write(self, key: str, value: Value) -> WriteResult:
         """Write a key with a put request."""
-        revision = self._client.put(key, serialize(value))
+        revision = revision_of(self._client.call("kv/put", put_request(key, value)))
         return WriteResult(succeeded=True, revision=revision, header=revision)
 
     def swap(self, key: str, known: ReadResult | None, value: Value) -> WriteResult:
@@ -112,7 +113,7 @@ class EtcdRegisters:
             compare |= {"target": "VERSION", "version": "0"}
         else:
             compare |= {"target": "VALUE", "value": encode(serialize(known.value))}
-        put = {"request_put": {"key": encode(key), "value": encode(serialize(value))}}
+        put = {"request_put": put_request(key, value)}
         response = self._client.call("kv/txn", {"compare": [compare], "success": [put]})
         succeeded, revision = bool(response.get("succeeded")), revision_of(response)
         return WriteResult(succeeded, revision if succeeded else None, revision)
