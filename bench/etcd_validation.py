@@ -25,6 +25,7 @@ from pathlib import Path
 from labtool.clients.etcd.client import LONG_SECONDS, encode
 from labtool.clients.etcd.cluster_status import inspect_cluster
 from labtool.etcd.drill.injectors import local
+from labtool.etcd.drill.injectors.link_proxy import HOST
 from labtool.etcd.drill.settings import seed
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup import scratch
@@ -54,8 +55,8 @@ def write_snapshot(directory: Path, size: int) -> Path:
 
 
 def restore_by_hand(file: Path) -> float:
-    """Time etcd's recovery guide: etcdutl for all members at once, then etcd until it is healthy."""
-    urls = [f"http://{local.HOST}:{port}" for port in local._free_ports(2 * MEMBERS)]  # noqa: SLF001
+    """Time etcdutl for all members at once, and then etcd until every member is healthy."""
+    urls = [f"http://{HOST}:{port}" for port in local._free_ports(2 * MEMBERS)]  # noqa: SLF001
     clients, peers = urls[:MEMBERS], urls[MEMBERS:]
     initial = "--initial-cluster=" + ",".join(f"m{i}={url}" for i, url in enumerate(peers))
     with scratch.directory() as directory, ExitStack() as stack:

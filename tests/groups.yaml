@@ -61,8 +61,8 @@ etcd:
 drill:
   tests: etcd fault drills under load
   labtool:
-    [cli/commands/etcd/drill, clients, etcd/drill, model/flags, node_scripts/port_probe, node_scripts/shaper,
-     operations/timed_faults]
+    [cli/commands/etcd/check, cli/commands/etcd/drill, clients, etcd/drill, etcd/validation, model/flags,
+     node_scripts/port_probe, node_scripts/shaper, operations/etcd/backup/scratch, operations/timed_faults]
 certs:
   tests: certificates and CAs
   labtool: [cli/commands/certs, model, operations/certs, operations/restart]

@@ -104,7 +104,9 @@ etcd drills:
   X2 to X4, X7, X9 and X15 to X22 with `--local`:
     tests: [test_local_drill, test_local_rehearsal, test_judge]
     limits: etcd 3.4 to 3.7
-  X10 to X14, which the default drill includes; X9 on a lab; X1, X5, X6 and X8 with `--local`: {}
+  "`--from`, `check --drill`, and X1, X8 and X10 to X12 with `--local`":
+    tests: [test_local_validation]
+  X9 to X14 on a lab; X5, X6 and X13 with `--local`; `check --drill` with a lab or `--inventory`: {}
 Runtimes, proxy modes:
   CRI-O on `3-master`, beside containerd and in a blank lab:
     tests: [test_real_cri_o]
@@ -235,6 +237,6 @@ Python API:
 Project:
   The HA, CKA and etcd tutorials:
     tests: [test_tutorials]
-    limits: "Not covered: the commands for your own etcd cluster"
+    limits: "Not covered: the etcd tutorial's `--inventory` command"
   The CI workflows in `.github/workflows/`:
     limits: Checked with actionlint. The Docker Desktop job's commands ran locally, without registry pulls

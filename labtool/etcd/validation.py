@@ -71,7 +71,7 @@ class Validation:
             outcome = "passed" if self.drill.verdict is Verdict.YES else "failed"
             drill = f"{outcome} on etcd {' and '.join(self.drill.versions)}"
         checks = self.report.verdict.lower().replace(": ", " (")
-        return f"{'Passed' if self.passed else 'Failed'}: the checks {checks}); the drill {drill}"
+        return f"{'Passed' if self.passed else 'Failed'}. Checks: {checks}). Drill: {drill}"
 
     @property
     def warning(self) -> str:
@@ -111,11 +111,13 @@ class Validation:
     def _outages(self) -> Iterator[str]:
         if self.drill is None:
             return
+        data, *procedures = (": ".join(row) for row in drill_report.runbook(self.drill))
+        yield data
         for window in self.drill.windows:
             if window.limits and self.drill.members >= FAULT_TOLERANT_SIZE:
                 seconds = window.seen["etcd"].without_writes
                 yield f"{window.title.capitalize()}: {seconds:.1f} s without writes"
-        yield from (f"{label}: {text}" for label, text in drill_report.runbook(self.drill))
+        yield from procedures
 
     def _changes(self) -> Iterator[str]:
         """Yield the drill's problems, then each fix once, with the first finding that needs it."""

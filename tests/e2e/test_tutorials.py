@@ -2,7 +2,7 @@
 
 Every command in an `sh` block must exit with 0, or with N after the comment `# exits with N`.
 Each line of a `text` block must appear in the preceding output, where `...` matches anything.
-A `console` block needs the reader's own cluster, and is not run.
+A `console` block needs the reader's own hosts, and is not run.
 """
 
 import os
@@ -13,22 +13,42 @@ from pathlib import Path
 import pytest
 from harness import ROOT, CommandLine, execute
 
+from labtool import paths
+from labtool.etcd.drill.injectors import local
+
 BLOCK = re.compile(r"(?ms)^```(sh|text)\n(.*?)^```$")
 COMMAND = re.compile(r"(?m)^.*<<'END'\n(?s:.*?)^END$|^.+$")
-GROUPS = {"ha": pytest.mark.ha, "cka": pytest.mark.learn, "etcd": pytest.mark.drill}
+GROUPS = {"ha": pytest.mark.ha, "cka": pytest.mark.learn}
+READERS_ETCD = "https://10.0.0.1:2379"
 
 
 @pytest.mark.e2e
-@pytest.mark.usefixtures("etcd_binaries")  # a local drill can run before any lab is created
 @pytest.mark.parametrize("page", [pytest.param(page, marks=mark) for page, mark in GROUPS.items()])
 def test_tutorial_commands_produce_the_documented_output(page, labs, tmp_path):
     name = labs.name(f"doc-{page}")
     cli = CommandLine(tmp_path / "home", labs.cli.cache)
-    env = cli.env | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     text = next((ROOT / "docs").rglob(f"tutorial-{page}.md")).read_text()
     # The lab gets a unique name, so that the test cannot touch a user's own 3-master lab.
     text = text.replace("3-master-", f"{name}-")
     text = text.replace("create 3-master", f"create 3-master --name {name}")
+    run_commands(text, cli, tmp_path)
+    assert not cli.state(name).exists()
+
+
+@pytest.mark.e2e
+@pytest.mark.drill
+def test_etcd_tutorial_validates_the_readers_cluster(etcd_binaries, tmp_path):
+    """Local processes stand in for that cluster, and write the TLS files that the page names."""
+    text = (ROOT / "docs/etcd/tutorial-etcd.md").read_text()
+    with local.cluster(etcd_binaries.etcd, tmp_path) as cluster:
+        text = text.replace(READERS_ETCD, cluster.members[0].client_url)
+        assert set(re.findall(r"--endpoints (\S+:\d+)", text)) == {cluster.members[0].client_url}
+        run_commands(text, CommandLine(tmp_path / "home", paths.cache_dir()), tmp_path)
+    assert "What to change" in (tmp_path / "report/check.html").read_text()
+
+
+def run_commands(text, cli, directory):
+    env = cli.env | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     output = ""
     for kind, block in BLOCK.findall(text):
         if kind == "text":
@@ -39,8 +59,7 @@ def test_tutorial_commands_produce_the_documented_output(page, labs, tmp_path):
         output = ""
         for command in COMMAND.findall(block):
             code = int(command.partition("# exits with ")[2] or 0)
-            result = execute("bash", "-c", command, code=code, env=env, cwd=tmp_path)
+            result = execute("bash", "-c", command, code=code, env=env, cwd=directory)
             sys.stdout.write(f"{result}\n")
             output += result.out + result.err
     assert output
-    assert not cli.state(name).exists()

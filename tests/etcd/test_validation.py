@@ -79,7 +79,7 @@ def test_report_keeps_the_checks_and_escapes_the_error_if_the_drill_cannot_run(e
     selected = checks.select(["alarms"], [], audit=False)
     result = validation.run(evidence(), selected, request, Console(quiet=True))
     assert result.report.passed
-    assert result.headline == "Failed: the checks passed (1 ok); the drill did not run"
+    assert result.headline == "Failed. Checks: passed (1 ok). Drill: did not run"
     assert result.as_dict()["passed"] is False
     assert "data-consistency" in " ".join(result.as_dict()["verdict"]["not_tested"])
     _, junit, html = (path.read_text() for path in result.write(tmp_path / "report"))
