@@ -129,7 +129,7 @@ class Validation:
                 problems.setdefault(finding.advice or finding.what, []).append(finding.what)
         for fix, (first, *more) in problems.items():
             others = f" (and {len(more)} more)" if more else ""
-            yield f"{first}{others}" + ("" if fix == first else f". Fix: {fix}")
+            yield f"{first}{others}" + ("" if fix == first else f". Next: {fix}")
 
     def _not_tested(self) -> Iterator[str]:
         if self.drill:
