@@ -23,6 +23,7 @@ _GATES = {
 }
 # With these, a member needs a snapshot after missing a thousand writes, not up to 105,000.
 _FREQUENT_SNAPSHOTS = {"snapshot-count": "500", "snapshot-catchup-entries": "500"}
+OWN_IDENTITY = "the drill uses its own names, addresses, paths and certificates"
 # Values end up in manifests, units and shell scripts.
 _LITERAL = re.compile(r"[A-Za-z0-9.,=+-]+")
 
@@ -56,11 +57,19 @@ def load(path: Path, etcd: Path) -> Deployment:
         SpecError: the file is invalid.
     """
     try:
-        source = settings_file.read(path)
-        flags = source.flags
-        reproduced = Timing.of(flags).flags
+        return reproduce(str(path), settings_file.read(path), etcd)
     except ValueError as error:
         raise SpecError(str(path), [str(error)], "docs/etcd/drills.md") from error
+
+
+def reproduce(name: str, source: settings_file.Source, etcd: Path) -> Deployment:
+    """Keep the settings that are safe to copy, and that this etcd binary accepts.
+
+    Raises:
+        ValueError: the timeouts are invalid.
+    """
+    flags = source.flags
+    reproduced = Timing.of(flags).flags
     etcd_version = version(etcd)
     omitted: dict[str, list[str]] = {}
     for flag, value in flags.items():
@@ -75,7 +84,7 @@ def load(path: Path, etcd: Path) -> Deployment:
     member_names = {
         peer.partition("=")[0] for peer in settings.split(flags.get("initial-cluster", ""))
     }
-    return Deployment(str(path), reproduced, omitted, len(member_names) or source.services)
+    return Deployment(name, reproduced, omitted, len(member_names) or source.services)
 
 
 def with_frequent_snapshots(original: Deployment, etcd: Path) -> Deployment:
@@ -121,7 +130,7 @@ def _add_flag(reproduced: dict[str, str], flag: str, value: str, etcd: Path) -> 
     """Add a flag under the name that the binary knows it by, or return why it is omitted."""
     stable = flag.removeprefix("experimental-")
     if settings.is_per_member(flag) or flag.endswith("client-cert-auth"):
-        return "the drill uses its own names, addresses, paths and certificates"
+        return OWN_IDENTITY
     if not settings_file.TUNING.fullmatch(stable):
         return "not a known tuning flag"
     if not _LITERAL.fullmatch(value):

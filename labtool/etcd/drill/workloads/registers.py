@@ -28,6 +28,7 @@ from labtool.clients.etcd.etcd_errors import EtcdError, UnreachableError
 from labtool.clients.etcd.responses import revision_of
 from labtool.clients.kube import api_client
 from labtool.etcd.drill.checkers.history import Value, serialize
+from labtool.etcd.drill.workloads.store_client import put_request
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
 
@@ -102,8 +103,8 @@ class EtcdRegisters:
 
     def write(self, key: str, value: Value) -> WriteResult:
         """Write a key with a put request."""
-        body = {"key": encode(key), "value": encode(serialize(value))}
-        return self._write_result(self._client.call("kv/put", body), succeeded=True)
+        revision = revision_of(self._client.call("kv/put", put_request(key, value)))
+        return WriteResult(succeeded=True, revision=revision, header=revision)
 
     def swap(self, key: str, known: ReadResult | None, value: Value) -> WriteResult:
         """Compare and swap in a transaction. An absent key has version 0."""
@@ -112,16 +113,13 @@ class EtcdRegisters:
             compare |= {"target": "VERSION", "version": "0"}
         else:
             compare |= {"target": "VALUE", "value": encode(serialize(known.value))}
-        put = {"request_put": {"key": encode(key), "value": encode(serialize(value))}}
+        put = {"request_put": put_request(key, value)}
         response = self._client.call("kv/txn", {"compare": [compare], "success": [put]})
-        return self._write_result(response, succeeded=bool(response.get("succeeded")))
+        succeeded, revision = bool(response.get("succeeded")), revision_of(response)
+        return WriteResult(succeeded, revision if succeeded else None, revision)
 
     def delete(self, key: str) -> None:
         self._client.delete(key)
-
-    def _write_result(self, response: Json, *, succeeded: bool) -> WriteResult:
-        revision = revision_of(response)
-        return WriteResult(succeeded, revision if succeeded else None, revision)
 
 
 def etcd_connectors(open_client: Callable[[str], Any], urls: tuple[str, ...]) -> list[Connector]:

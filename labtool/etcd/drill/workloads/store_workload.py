@@ -24,8 +24,8 @@ from labtool.etcd.drill.workloads.background import Background
 from labtool.etcd.drill.workloads.store_client import StoreClient, unique_value
 from labtool.etcd.drill.workloads.watching import record_watch
 
-# A watch from this far ahead must stay silent for a whole drill.
-FAR_FUTURE = 10**8
+# A watch from this revision must stay silent, even if the drill starts from restored data.
+FAR_FUTURE = 10**15
 _CLIENTS, _KEYS, _REQUESTS_PER_MEMBER = 2, 4, 20
 _PAUSE_SECONDS, _ERROR_PAUSE_SECONDS = 0.05, 0.2
 _COMPACT_SECONDS = 3.0
@@ -52,8 +52,10 @@ class StoreWorkload(Background):
         for member in cluster.members:
             with self._target.client(member.client_url) as client:
                 self._channels[member.name] = client.channel()
-        self._recent = deque([1], maxlen=_RECENT)
-        self._compacting = threading.Lock()
+                revision = client.status().revision
+        # A watch from an earlier revision would make etcd read the history of the user's data.
+        self._recent = deque([revision], maxlen=_RECENT)
+        self.no_compaction = threading.Lock()  # holding it suspends the periodic compaction
         # By member: when its metrics were last read, its start time and its number of snapshots.
         self._snapshot_counts = {m.name: (time.monotonic(), 0.0, 0.0) for m in cluster.members}
         watchers = (self._follow, self._watch_briefly, self._watch_future)
@@ -79,12 +81,6 @@ class StoreWorkload(Background):
         """Run and record a watch until `done` returns True, or its stream ends."""
         self.observed.watches.append(watch)
         record_watch(self._channels[member.name], self._prefix, watch, done)
-
-    @contextmanager
-    def without_compaction(self) -> Iterator[None]:
-        """Suspend the periodic compaction."""
-        with self._compacting:
-            yield
 
     def record_snapshots(self) -> None:
         """Record which members have received a snapshot since the previous call."""
@@ -144,7 +140,7 @@ class StoreWorkload(Background):
         for member in itertools.cycle(self.cluster.members):
             if self.stopping.wait(_COMPACT_SECONDS):
                 return
-            with self._compacting, suppress(LabtoolError), self.connect(member, "") as client:
+            with self.no_compaction, suppress(LabtoolError), self.connect(member, "") as client:
                 client.compact(self._recent[0])
 
     def _follow(self, member: LocalMember) -> None:

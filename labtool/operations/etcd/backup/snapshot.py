@@ -5,10 +5,8 @@ The snapshot is verified by restoring it into a temporary etcd and comparing has
 
 from __future__ import annotations
 
-import os
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
 
 from labtool.clients.etcd import quorum
 from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
@@ -17,7 +15,7 @@ from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup import snapshot_check, snapshot_keys
-from labtool.operations.etcd.backup.snapshot_check import Comparison, WrongSnapshotError
+from labtool.operations.etcd.backup.snapshot_check import WrongSnapshotError
 from labtool.operations.etcd.quantities import format_size, format_timing
 from labtool.operations.manual_changes.keys import probe_control_plane, read_encryption_configs
 
@@ -44,10 +42,6 @@ class SavedSnapshot:
     keys: int = 0
     unproven: str = ""
     keys_file: str = ""
-
-    def as_dict(self) -> dict[str, Any]:
-        """Return plain data for JSON."""
-        return asdict(self)
 
     def lines(self) -> list[str]:
         """Return a human-readable summary, line by line."""
@@ -82,7 +76,7 @@ def save(target: Target, file: Path, console: Console) -> SavedSnapshot:
     partial = file.with_name(f".{file.name}.partial")
     try:
         with console.step(f"Take a snapshot of {member.name}") as step:
-            sha256 = take(target, member, partial)
+            sha256 = snapshot_check.save(target, member, partial)
             step.update(format_size(partial.stat().st_size))
         saved = _verify(target, member, partial, sha256, console)
         if target.topology and target.provider:
@@ -96,16 +90,6 @@ def save(target: Target, file: Path, console: Console) -> SavedSnapshot:
     finally:
         partial.unlink(missing_ok=True)
     return saved
-
-
-def take(target: Target, member: MemberStatus, file: Path) -> str:
-    """Write a member's snapshot to a new file with mode 0600, and return its SHA-256.
-
-    A snapshot contains every Secret, so other users must not be able to read it.
-    """
-    file.unlink(missing_ok=True)
-    os.close(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
-    return snapshot_check.save(target, member, file)
 
 
 def _choose_source(cluster: ClusterStatus, console: Console) -> MemberStatus:
@@ -168,7 +152,11 @@ def _verify(
         with console.step("Test-restore the snapshot and compare hashes") as step:
             comparison = snapshot_check.compare(binaries, target, member, file)
             step.update(f"{comparison.status.keys} keys, {format_timing(comparison.seconds)}")
-        _require_same_hash(target, member, comparison)
+        if comparison.comparable and not comparison.same:
+            raise WrongSnapshotError(
+                f"the restored snapshot differs from its source {member.name}: {comparison.hashes}",
+                next_step=target.command("check"),
+            )
     except LabtoolError as error:
         if reason := snapshot_check.inconclusive_reason(error, member, binaries):
             return _mark_unverified(saved, f"{reason}: ", error, console)
@@ -178,14 +166,6 @@ def _verify(
     if not comparison.comparable:
         return _mark_unverified(saved, "", LabtoolError(snapshot_check.SOURCE_COMPACTED), console)
     return saved
-
-
-def _require_same_hash(target: Target, member: MemberStatus, comparison: Comparison) -> None:
-    if comparison.comparable and not comparison.same:
-        raise WrongSnapshotError(
-            f"the restored snapshot differs from its source {member.name}: {comparison.hashes}",
-            next_step=target.command("check"),
-        )
 
 
 def _mark_unverified(
