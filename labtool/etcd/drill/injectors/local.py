@@ -5,18 +5,15 @@ It needs no lab, containers or root.
 
 from __future__ import annotations
 
-import ctypes
 import os
 import shutil
 import signal
 import socket
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
-from functools import partial
 from pathlib import Path
 
 from labtool.clients.etcd.client import Client
@@ -43,6 +40,7 @@ from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup.snapshot_check import safe_reason
 from labtool.paths import private_dir, write_private
 from labtool.process import clean_environment, run
+from labtool.provision.artifacts.binaries.local_etcd import EXIT_WITH_PARENT
 from labtool.wait import poll
 
 # The first election can take twice the election timeout, which is at most 50 s.
@@ -51,12 +49,6 @@ _STOP_SECONDS = 15.0
 _POLL_SECONDS = 0.05
 # etcd's flags that etcdutl needs too, because they tie a data directory to a member.
 _IDENTITY = ("--name=", "--data-dir=", "--initial-cluster=", "--initial-advertise-peer-urls=")
-# Makes the kernel kill a child if labtool is killed (PR_SET_PDEATHSIG in prctl(2)).
-_EXIT_WITH_PARENT = (
-    partial(ctypes.CDLL(None).prctl, 1, ctypes.c_ulong(signal.SIGKILL))
-    if sys.platform == "linux"
-    else None
-)
 
 
 @dataclass(slots=True)
@@ -111,7 +103,7 @@ class LocalMember:
                 stderr=subprocess.STDOUT,
                 # Keep Ctrl-C from reaching etcd; the parent stops it in an orderly way.
                 start_new_session=True,
-                preexec_fn=_EXIT_WITH_PARENT,  # noqa: PLW1509 - one system call, without locks
+                preexec_fn=EXIT_WITH_PARENT,  # noqa: PLW1509 - one system call, without locks
             )
         self.pid_file.write_text(str(self.process.pid), encoding="ascii")
 

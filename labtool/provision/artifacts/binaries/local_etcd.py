@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import ctypes
+import signal
 import socket
 import subprocess
+import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 
 from labtool.errors import CommandError, WaitTimeoutError
@@ -20,6 +24,12 @@ _FAST_FLAGS = ("--heartbeat-interval=10", "--election-timeout=100", "--unsafe-no
 # etcd 3.6 requires a port, which becomes part of the file name. 3.7 does not need one.
 SOCKET, _PEER = "client.sock:0", "peer.sock:0"
 NAME, PEER_URL = "trial", f"unix://{_PEER}"
+# Makes the kernel kill a child if labtool is killed (PR_SET_PDEATHSIG in prctl(2)).
+EXIT_WITH_PARENT = (
+    partial(ctypes.CDLL(None).prctl, 1, ctypes.c_ulong(signal.SIGKILL))
+    if sys.platform == "linux"
+    else None
+)
 
 
 @contextmanager
@@ -42,6 +52,7 @@ def running(
         process = subprocess.Popen(
             argv, cwd=directory, env=clean_environment(), stdin=subprocess.DEVNULL,
             stdout=sink, stderr=subprocess.STDOUT,
+            preexec_fn=EXIT_WITH_PARENT,  # noqa: PLW1509 - one system call, without locks
         )  # fmt: skip
     try:
         for _ in poll(START_SECONDS, every=_POLL_SECONDS):
