@@ -102,7 +102,7 @@ restore_control_plane() {
     if [ "$path" = $MANIFESTS/etcd.yaml ]; then pod=etcd; else pod=${pod:-kube-apiserver}; fi
   done
   [ -z "$pod" ] || restart_pod $pod
-  api_ready 150
+  api_ready 240
 }
 
 # add_api_flags FLAG...: add flags to the API server's manifest, before the existing ones
