@@ -55,6 +55,12 @@ def test_ha_scenario_passes_its_self_test(ha_lab: Lab, name: str) -> None:
     self_test(ha_lab, name)
 
 
+@each_of(s for s in PLAIN if any("back_up_control_plane" in step.do for step in s.prepare))
+def test_control_plane_task_requires_the_change_on_every_node(ha_lab: Lab, name: str) -> None:
+    """Each of these tasks has a mistake that changes only one of several control-plane nodes."""
+    self_test(ha_lab, name)
+
+
 def test_every_scenario_declares_a_topology_that_these_tests_create():
     assert {scenario.topology for scenario in PLAIN} == {"1-node", "3-master"}
 
