@@ -25,24 +25,18 @@ requires:
 prepare:
   - where: masters
     do: |
-      install -d -m 700 "/var/lib/task-$NS"
-      cp -a $MANIFESTS/kube-apiserver.yaml "/var/lib/task-$NS"
+      back_up_control_plane /etc/kubernetes/audit/policy.yaml
       mkdir "/etc/kubernetes/$NS"
       if grep -q -- '- --audit-' $MANIFESTS/kube-apiserver.yaml; then
         edit $MANIFESTS/kube-apiserver.yaml '/- --audit-/d; /^#/d'
         restart_pod kube-apiserver
-        api_ready
+        api_ready 240
       fi
 cleanup:
   - where: masters
     undo: |
-      if [ -f "/var/lib/task-$NS/kube-apiserver.yaml" ]; then
-        cat "/var/lib/task-$NS/kube-apiserver.yaml" >$MANIFESTS/kube-apiserver.yaml
-        restart_pod kube-apiserver
-      fi
-      rm -rf "/etc/kubernetes/$NS" "/var/lib/task-$NS"
-      api_ready
-      rm -rf "/var/log/$NS-audit"
+      restore_control_plane
+      rm -rf "/etc/kubernetes/$NS" "/var/lib/task-$NS" "/var/log/$NS-audit"
 checks:
   - points: 2
     where: masters
@@ -102,13 +96,13 @@ checks:
   - points: 1
     where: masters
     claim:
-      en: Every API server keeps 3 old files for 14 days
-      ru: Каждый API-сервер хранит 3 старых файла 14 дней
+      en: Every API server uses the new policy, and keeps 3 old files for 14 days
+      ru: Каждый API-сервер использует новую политику и хранит 3 старых файла 14 дней
     look: |
-      pid=$(pidof -s kube-apiserver) || found "the API server is not running"
-      flag() { tr '\0' ' ' <"/proc/$pid/cmdline" | grep -oP -- " --$1[= ]\K\S+" | tail -1; }
-      [[ $(flag audit-log-maxbackup) = [1-3] ]] || found "the number of old files is not limited to 3"
-      [[ $(flag audit-log-maxage) =~ ^([1-9]|1[0-4])$ ]] || found "the age of old files is not limited to 14 days"
+      expect_api_file audit-policy-file "/etc/kubernetes/$NS"
+      [[ $(flag_of kube-apiserver audit-log-maxbackup) = [1-3] ]] || found "the number of old files is not limited to 3"
+      [[ $(flag_of kube-apiserver audit-log-maxage) =~ ^([1-9]|1[0-4])$ ]] ||
+        found "the age of old files is not limited to 14 days"
     advice:
       en: the flags of the running process
       ru: флаги работающего процесса
@@ -136,15 +130,12 @@ solutions:
             - {level: RequestResponse, namespaces: [$NS], resources: [{resources: [configmaps]}]}
             - {level: Metadata}
           END
-          retention=', --audit-log-maxbackup=3, --audit-log-maxage=14'
-          flags="--audit-policy-file=/etc/kubernetes/$NS/policy.yaml, --audit-log-path=/var/log/$NS-audit/audit.log"
-          edit $MANIFESTS/kube-apiserver.yaml "s|^    image: .*|&\n    args: [$flags${retention:-}]|" \
-            "s|^    volumeMounts:|&\n    - {name: log, mountPath: /var/log/$NS-audit}|" \
-            "s|^  volumes:|&\n  - {name: log, hostPath: {path: /var/log/$NS-audit, type: DirectoryOrCreate}}|" \
-            "s|^    volumeMounts:|&\n    - {name: task, mountPath: /etc/kubernetes/$NS, readOnly: true}|" \
-            "s|^  volumes:|&\n  - {name: task, hostPath: {path: /etc/kubernetes/$NS}}|"
+          add_api_flags "--audit-policy-file=/etc/kubernetes/$NS/policy.yaml" \
+            "--audit-log-path=/var/log/$NS-audit/audit.log" --audit-log-maxbackup=3 --audit-log-maxage=14
+          add_api_volume log "/var/log/$NS-audit"
+          add_api_volume task "/etc/kubernetes/$NS"
           restart_pod kube-apiserver
-          api_ready
+          api_ready 240
   - name:
       en: name the verbs in each rule
       ru: перечислить глаголы в каждом правиле
@@ -166,20 +157,18 @@ solutions:
           END
           retention=', --audit-log-maxbackup, "3", --audit-log-maxage, "14"'
           flags="--audit-policy-file=/etc/kubernetes/$NS/policy.yaml, --audit-log-path=/var/log/$NS-audit/audit.log"
-          edit $MANIFESTS/kube-apiserver.yaml "s|^    image: .*|&\n    args: [$flags${retention:-}]|" \
-            "s|^    volumeMounts:|&\n    - {name: log, mountPath: /var/log/$NS-audit}|" \
-            "s|^  volumes:|&\n  - {name: log, hostPath: {path: /var/log/$NS-audit, type: DirectoryOrCreate}}|" \
-            "s|^    volumeMounts:|&\n    - {name: task, mountPath: /etc/kubernetes/$NS, readOnly: true}|" \
-            "s|^  volumes:|&\n  - {name: task, hostPath: {path: /etc/kubernetes/$NS}}|"
+          edit $MANIFESTS/kube-apiserver.yaml "s|^    image: .*|&\n    args: [$flags$retention]|"
+          add_api_volume log "/var/log/$NS-audit"
+          add_api_volume task "/etc/kubernetes/$NS"
           restart_pod kube-apiserver
-          api_ready
+          api_ready 240
 mistakes:
   - name:
       en: put the rules in the wrong order, and keep old files forever
       ru: перепутать порядок правил и хранить старые файлы вечно
     fails: [1, 2, 3]
     steps:
-      - where: masters
+      - where: m1
         do: |
           cat >"/etc/kubernetes/$NS/policy.yaml" <<END
           apiVersion: audit.k8s.io/v1
@@ -191,14 +180,36 @@ mistakes:
             - {level: Metadata, resources: [{resources: [secrets]}]}
             - {level: Metadata}
           END
-          flags="--audit-policy-file=/etc/kubernetes/$NS/policy.yaml, --audit-log-path=/var/log/$NS-audit/audit.log"
-          edit $MANIFESTS/kube-apiserver.yaml "s|^    image: .*|&\n    args: [$flags${retention:-}]|" \
-            "s|^    volumeMounts:|&\n    - {name: log, mountPath: /var/log/$NS-audit}|" \
-            "s|^  volumes:|&\n  - {name: log, hostPath: {path: /var/log/$NS-audit, type: DirectoryOrCreate}}|" \
-            "s|^    volumeMounts:|&\n    - {name: task, mountPath: /etc/kubernetes/$NS, readOnly: true}|" \
-            "s|^  volumes:|&\n  - {name: task, hostPath: {path: /etc/kubernetes/$NS}}|"
+          add_api_flags "--audit-policy-file=/etc/kubernetes/$NS/policy.yaml" \
+            "--audit-log-path=/var/log/$NS-audit/audit.log"
+          add_api_volume log "/var/log/$NS-audit"
+          add_api_volume task "/etc/kubernetes/$NS"
           restart_pod kube-apiserver
-          api_ready
+          api_ready 240
+  - name:
+      en: change only one of several control-plane nodes
+      ru: изменить только один из нескольких управляющих узлов
+    fails: [1, 2, 3]
+    steps:
+      - where: m1
+        do: |
+          test "$MASTERS" != "$ADDRESS" || exit 0  # with a single node, this would be correct
+          cat >"/etc/kubernetes/$NS/policy.yaml" <<END
+          apiVersion: audit.k8s.io/v1
+          kind: Policy
+          omitStages: [RequestReceived]
+          rules:
+            - {level: Metadata, resources: [{resources: [secrets]}]}
+            - {level: None, verbs: [get, list, watch]}
+            - {level: RequestResponse, namespaces: [$NS], resources: [{resources: [configmaps]}]}
+            - {level: Metadata}
+          END
+          add_api_flags "--audit-policy-file=/etc/kubernetes/$NS/policy.yaml" \
+            "--audit-log-path=/var/log/$NS-audit/audit.log" --audit-log-maxbackup=3 --audit-log-maxage=14
+          add_api_volume log "/var/log/$NS-audit"
+          add_api_volume task "/etc/kubernetes/$NS"
+          restart_pod kube-apiserver
+          api_ready 240
 explanation:
   en: >
     Rules are evaluated in order, so exceptions come first. Any level above Metadata would copy the content of
