@@ -63,6 +63,8 @@ checks:
         .command + .args == ["bash", "/program/run.sh"]' "the command of web was changed"
       expect_json deployment/web 'any(.spec.template.spec.initContainers[]?; .name == "render")' \
         "there is no init container named render"
+      expect_json deployment/web '[.spec.template.spec | .initContainers[], .containers[] | .image] | unique |
+        length == 1' "the containers use different images"
       expect_json deployment/web 'any(.spec.template.spec | .. | objects | .configMap, .configMapRef, .configMapKeyRef;
         .name == "template")' "the pod does not use ConfigMap template"
       expect_rollout web

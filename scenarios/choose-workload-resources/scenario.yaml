@@ -40,6 +40,7 @@ checks:
       ru: agent работает на каждом узле, даже на управляющем узле с taint
     look: |
       expect_json daemonsets 'any(.items[]; .metadata.name == "agent")' "agent is not of a kind that follows the nodes"
+      expect_json daemonset/agent ".spec.template.spec.containers[0].image == \"$AGNHOST\"" "it has another image"
       expect_json daemonset/agent 'any(.spec.template.spec.tolerations[]?; (.effect | IN(null, "NoSchedule")) and
         (.key | IN(null, "node-role.kubernetes.io/control-plane")) and .value == null)' "the taint is not tolerated"
       expect_json daemonset/agent '.spec.template.spec | .nodeName == null and .affinity.nodeAffinity == null and
@@ -55,6 +56,7 @@ checks:
       ru: У store-0 и store-1 есть собственные постоянные тома
     look: |
       expect_json statefulsets 'any(.items[]; .metadata.name == "store")' "store is not of a kind with stable pod names"
+      expect_json statefulset/store ".spec.template.spec.containers[0].image == \"$AGNHOST\"" "it has another image"
       expect_json statefulset/store '.spec.replicas == 2 and .status.readyReplicas == 2' "store lacks two ready pods"
       claims=$(kc -n "$NS" get statefulset store -o json |
         jq -c '[.spec.volumeClaimTemplates[]? | select(.spec.resources.requests.storage == "50Mi").metadata.name]')
@@ -73,6 +75,7 @@ checks:
       ru: migrate выполнился один раз и завершился
     look: |
       expect_json jobs 'any(.items[]; .metadata.name == "migrate")' "migrate is not of a kind that runs to completion"
+      expect_json job/migrate ".spec.template.spec.containers[0].image == \"$AGNHOST\"" "it has another image"
       expect_json job/migrate '.status.succeeded == 1 and (.spec.completions // 1) == 1' "migrate did not complete"
       kc -n "$NS" logs -l job-name=migrate | grep -qx migrated || found "migrate did not print migrated"
     advice:

@@ -77,14 +77,8 @@ checks:
       }
       expect_json networkpolicies '.items | length == 3' "a NetworkPolicy was added or deleted"
       expect_json "namespace/$NS" ".metadata.annotations.policies == \"$(policies)\"" "a NetworkPolicy was changed"
-      address() {
-        kc -n "$NS" get pods -l "app=$1" -o json |
-          jq -r 'first(.items[] | select(.metadata.deletionTimestamp | not).status.podIP)'
-      }
       expect_rollout checkout
-      for name in stock payments; do
-        in_pod checkout nc -z -w 3 "$(address $name)" 8080 || found "checkout cannot reach $name"
-      done
+      expect_traffic yes "$NS/checkout" "$NS/stock:tcp" "$NS/payments:tcp"
     advice:
       en: the from rules and the ports of each policy
       ru: правила from и порты каждой политики
@@ -94,14 +88,10 @@ checks:
       en: checkout reaches stock, but not ledger
       ru: checkout подключается к stock, но не к ledger
     look: |
-      address() {
-        kc -n "$NS" get pods -l "app=$1" -o json |
-          jq -r 'first(.items[] | select(.metadata.deletionTimestamp | not).status.podIP)'
-      }
       expect_rollout checkout
       expect_rollout ledger 1
-      in_pod checkout nc -z -w 3 "$(address stock)" 8080 || found "checkout cannot reach stock"
-      in_pod checkout sh -c "! nc -z -w 2 $(address ledger) 8080" || found "checkout can reach ledger"
+      expect_traffic yes "$NS/checkout" "$NS/stock:tcp"
+      expect_traffic no "$NS/checkout" "$NS/ledger:tcp"
     advice:
       en: which labels the policy of ledger admits
       ru: какие метки пропускает политика ledger

@@ -48,7 +48,7 @@ checks:
       }
       denied() { grep -q 'ValidatingAdmissionPolicy.*denied request'; }
       for image in app:1 other.test/registry.k8s.io/app:1 registry.k8s.io.other.test/app:1 \
-        registry.books.test.other.test/app:1; do
+        registry.books.test.other.test/app:1 registry-books.test/app:1; do
         try "$NS" "$AGNHOST" $image | denied || found "a second container with image $image is not rejected"
       done
       INIT=other.test/app:1 try "$NS" "$AGNHOST" | denied || found "an untrusted init container is not rejected"
@@ -80,6 +80,8 @@ checks:
       }
       try "$NS" "$AGNHOST" registry.books.test/team/app:1 >/dev/null || found "a pod with trusted images is rejected"
       INIT=registry.books.test/app:1 try "$NS" "$AGNHOST" >/dev/null || found "a trusted init container is rejected"
+      kc -n "$NS" set image pod/queued queued=registry.books.test/app:1 --dry-run=server >/dev/null 2>&1 ||
+        found "an existing pod cannot switch to a trusted image"
       try default other.test/app:1 >/dev/null || found "the rule also applies to namespace default"
     advice:
       en: optional fields in the expression, and the namespace selector

@@ -74,6 +74,7 @@ checks:
       ru: Job report-now выполнил скрипт по шаблону CronJob
     look: |
       expect_json job/report-now '.status.succeeded >= 1' "report-now has not completed"
+      expect_json job/report-now ".spec.template.spec.containers[0].image == \"$AGNHOST\"" "it has another image"
       pod='.spec.template.spec | [.volumes, (.containers[] | .image, .command, .args, .env, .envFrom, .volumeMounts)]'
       template=$(kc -n "$NS" get cronjob report -o json | jq -c ".spec.jobTemplate | $pod")
       expect_json job/report-now "($pod) == $template" "report-now differs from the CronJob's current template"
