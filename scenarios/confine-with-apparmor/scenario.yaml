@@ -28,12 +28,12 @@ prepare:
     do: |
       mkdir -p "/srv/$NS"
       cat >"/srv/$NS/profile" <<END
-      profile $NS-read-only flags=(attach_disconnected,complain) {
-        file rmix,
+      profile $NS-read-only flags=(attach_disconnected) {
+        file,
         network,
         signal,
         unix,
-        /{dev,tmp}/** w,
+        deny /data/** w,
       }
       END
   - where: m1
@@ -95,8 +95,8 @@ checks:
 hints:
   - en: "`apparmor_parser --replace FILE` loads a profile, and `aa-status` shows its name and mode."
     ru: "`apparmor_parser --replace ФАЙЛ` загружает профиль, а `aa-status` показывает его имя и режим."
-  - en: The flag complain only logs violations. Set securityContext.appArmorProfile with the type Localhost.
-    ru: Флаг complain лишь записывает нарушения в журнал. Задайте securityContext.appArmorProfile с типом Localhost.
+  - en: Set securityContext.appArmorProfile with the type Localhost. A container's setting overrides the pod's.
+    ru: Настройка контейнера важнее настройки пода. Задайте securityContext.appArmorProfile с типом Localhost.
 solutions:
   - name:
       en: set the profile for the container
@@ -104,7 +104,7 @@ solutions:
     steps:
       - where: w1
         do: |
-          sed 's/,complain//' "/srv/$NS/profile" | apparmor_parser --replace
+          apparmor_parser --replace "/srv/$NS/profile"
       - where: m1
         do: |
           profile='"securityContext": {"appArmorProfile": {"type": "Localhost", "localhostProfile": "'$NS'-read-only"}}'
@@ -117,7 +117,7 @@ solutions:
     steps:
       - where: w1
         do: |
-          sed 's/,complain//' "/srv/$NS/profile" | apparmor_parser --replace
+          apparmor_parser --replace "/srv/$NS/profile"
       - where: m1
         do: |
           profile='"securityContext": {"appArmorProfile": {"type": "Localhost", "localhostProfile": "'$NS'-read-only"}}'
@@ -127,19 +127,13 @@ solutions:
           patch "$profile"', "containers": [{"name": "loader", '"$default"'}]'
 mistakes:
   - name:
-      en: leave the profile in complain mode
-      ru: оставить профиль в режиме complain
+      en: only load the profile
+      ru: только загрузить профиль
     fails: [1]
     steps:
       - where: w1
         do: |
           apparmor_parser --replace "/srv/$NS/profile"
-      - where: m1
-        do: |
-          profile='"securityContext": {"appArmorProfile": {"type": "Localhost", "localhostProfile": "'$NS'-read-only"}}'
-          patch() { kc -n "$NS" patch deployment reports -p '{"spec": {"template": {"spec": {'"$1"'}}}}'; \
-            await_rollout reports; }
-          patch '"containers": [{"name": "app", '"$profile"'}]'
   - name:
       en: confine the whole pod
       ru: ограничить весь под
@@ -147,7 +141,7 @@ mistakes:
     steps:
       - where: w1
         do: |
-          sed 's/,complain//' "/srv/$NS/profile" | apparmor_parser --replace
+          apparmor_parser --replace "/srv/$NS/profile"
       - where: m1
         do: |
           profile='"securityContext": {"appArmorProfile": {"type": "Localhost", "localhostProfile": "'$NS'-read-only"}}'
