@@ -102,7 +102,18 @@ def test_curriculum_is_consistent(exam):
 
 @each_exam
 def test_addon_set_of_an_exam_contains_what_its_scenarios_need(exam):
-    assert {name for s in library.for_exam(exam) for name in s.addons} <= set(PRESETS[exam])
+    on_containers = [s for s in library.for_exam(exam) if "vm" not in s.only]
+    assert {name for s in on_containers for name in s.addons} <= set(PRESETS[exam])
+
+
+@each_exam
+def test_exam_has_a_task_for_each_competency_and_enough_for_two_different_papers(exam):
+    outline, scenarios = curriculum.load(exam), library.for_exam(exam)
+    available = Counter(scenario.domain_in(exam) for scenario in scenarios)
+    assert (
+        not Counter(2 * list(Counter(outline.apportion(exams.FULL_LENGTH)).elements())) - available
+    )
+    assert not outline.no_task
 
 
 def test_domain_in_another_exam_follows_from_the_first_competency(tmp_path):

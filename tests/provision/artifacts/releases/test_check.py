@@ -62,8 +62,9 @@ def test_pinned_versions_have_download_digests_for_both_architectures() -> None:
             all(s.address in known for s in way) for way in sources.download_options(part, arch)
         )
     }
-    # The cloud-controller-manager is labtool's own, so it has no upstream release.
-    assert {entry for entry in lacking if entry[0] != "cloud-controller-manager"} == UNRECORDED
+    # The cloud-controller-manager is labtool's own, and gVisor's Go module is not a release.
+    always_built = {"cloud-controller-manager", "gvisor"}
+    assert {entry for entry in lacking if entry[0] not in always_built} == UNRECORDED
 
 
 def test_shipped_checksums_are_unique_complete_and_for_pinned_versions() -> None:
