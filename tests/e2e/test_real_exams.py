@@ -62,7 +62,6 @@ def test_whole_exam_earns_full_marks_in_the_browser(addons_lab, page, name):
     click(page, "Start exam")
     tasks = page.locator(".exam-tasks button")
     expect(tasks).to_have_count(exam.FULL_LENGTH, **patient)
-    print("seed", exam.require(addons_lab.name).seed)
     for index in range(exam.FULL_LENGTH):
         if index:
             click(page, "Next task")
