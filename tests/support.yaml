@@ -105,8 +105,8 @@ etcd drills:
     tests: [test_local_drill, test_local_rehearsal, test_judge]
     limits: etcd 3.4 to 3.7
   "`--from`, `check --drill`, and X1, X8 and X10 to X12 with `--local`":
-    tests: [test_local_validation]
-  X9 to X14 on a lab; X5, X6 and X13 with `--local`; `check --drill` with a lab or `--inventory`: {}
+    tests: [test_local_validation, test_validation_from_an_inventory]
+  X9 to X14 on a lab; X5, X6 and X13 with `--local`; `check --drill` with a lab: {}
 Runtimes, proxy modes:
   CRI-O on `3-master`, beside containerd and in a blank lab:
     tests: [test_real_cri_o]

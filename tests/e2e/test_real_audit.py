@@ -16,6 +16,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.etcd]
 
 PKI = "/etc/kubernetes/pki"
 API_SERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+QUOTA = "quota-backend-bytes"  # members report it even if it is the default
 SECRET = base64.b64encode(b"not-a-real-encryption-key-000001").decode()
 # Everything except logs and the state of running components.
 FILES = """
@@ -40,8 +41,7 @@ systemctl daemon-reload; systemctl restart etcd
 """
 
 
-def audit(lab, directory, groups, code=0):
-    """Run the audit and return its findings. Everything that SSH receives is recorded."""
+def write_inventory(lab, directory, groups):
     lines = [
         "[all:vars]",
         "ansible_user=root",
@@ -50,6 +50,11 @@ def audit(lab, directory, groups, code=0):
     for group, hosts in groups.items():
         lines += [f"[{group}]", *(f"{h} ansible_host={lab.addresses[h[:2]]}" for h in hosts)]
     (directory / "hosts.ini").write_text("\n".join(lines))
+
+
+def audit(lab, directory, groups, code=0):
+    """Run the audit and return its findings. Everything that SSH receives is recorded."""
+    write_inventory(lab, directory, groups)
     recorder = f'set -o pipefail; {shutil.which("ssh")} "$@" | tee -a {directory}/received'
     (directory / "ssh").write_text(f"#!/bin/bash\n{recorder}\n")
     (directory / "ssh").chmod(0o700)
@@ -195,3 +200,21 @@ def test_etcd_audit_reads_etcd_settings_from_environment_variables(etcd_lab, tmp
         failed = by_check(audit(etcd_lab, tmp_path, groups, code=1), "failed")
         assert failed["A1"] == "etcd is not running on e3\n"
         assert "A6" not in failed
+
+
+def test_validation_from_an_inventory_drills_the_nodes_settings_and_data(etcd_lab, tmp_path):
+    write_inventory(etcd_lab, tmp_path, {"etcd": ["e1", "e2", "e3"], "control_plane": ["m1"]})
+    etcd_lab.cli.run("etcd", "snapshot", etcd_lab.name, str(tmp_path / "backup.db"))
+    options = ("--inventory=hosts.ini", "--accept-new", "--skip=S10", "--drill", "--from=backup.db")
+    result = etcd_lab.cli.run(
+        "etcd", "check", *options, "--json", code=None, cwd=tmp_path, timeout=900
+    )
+    verdict, drill = result.data["verdict"], result.data["drill"]
+    assert "Drill: passed" in verdict["summary"], verdict
+    assert verdict["warning"] == ""
+    assert "A1" in {finding["check"] for finding in result.data["findings"]}
+    assert drill["snapshot"]["keys"] > 100
+    command_line = etcd_lab.script("e1", "tr '\\0' ' ' </proc/$(pidof etcd)/cmdline")
+    assert drill["settings"]["flags"]
+    assert all(f"--{name}" in command_line for name in {*drill["settings"]["flags"]} - {QUOTA})
+    assert "/registry/" not in result.out + result.err
