@@ -378,6 +378,9 @@ expect_api_file() {
     found "the file in --$1 is not from $2"
 }
 
+# expect_renewed NAME FILE: the kubelet keeps a file in a pod of this Deployment up to date, unlike with subPath
+expect_renewed() { [[ $(in_pod "$1" readlink -f "$2") = */..2* ]] || found "$2 is a copy that nothing renews"; }
+
 # expect_lines FILE LINES: a file has these lines, ignoring order, a BOM, blank lines and extra whitespace
 expect_lines() {
   local tidy='s/^\xef\xbb\xbf//; s/^\s*//; s/\s*$//; /^$/d'

@@ -78,10 +78,9 @@ checks:
     look: |
       expect_json deployment/reporter 'any(.spec.template.spec.volumes[]?.projected.sources[]?;
         .serviceAccountToken.audience == "archive")' "no volume renews a token for the audience archive"
-      expect_json deployment/reporter 'all(.spec.template.spec.containers[].volumeMounts[]?;
-        .mountPath != "/var/run/archive/token")' "a file that is mounted with subPath is never renewed"
       expect_rollout reporter
       token=$(in_pod reporter cat /var/run/archive/token) || found "/var/run/archive/token is not a readable file"
+      expect_renewed reporter /var/run/archive/token
       claims=$(cut -d . -f 2 <<<"$token" | tr _- /+ |
         jq -Rr '@base64d | fromjson | "\(.sub) \(.aud[]) \(.exp - .iat)"')
       test "$claims" = "system:serviceaccount:$NS:reporter archive 1800" || found "subject, audience, seconds: $claims"

@@ -77,7 +77,8 @@ checks:
       test "$user" = "system:serviceaccount:$NS:sync" || found "it is not a token of sync for the audience vault"
       claims=$(jq -R 'split(".")[1] | gsub("-"; "+") | gsub("_"; "/") | @base64d | fromjson' <<<"$token")
       jq -e '.exp - .iat <= 3600' <<<"$claims" >/dev/null || found "the token is valid for more than an hour"
-      jq -e '.["kubernetes.io"].pod' <<<"$claims" >/dev/null || found "the token is a copy that nothing renews"
+      jq -e '.["kubernetes.io"].pod' <<<"$claims" >/dev/null || found "the token is not bound to the pod"
+      expect_renewed sync /var/run/secrets/vault/token
     advice:
       en: the projected volume's audience, lifetime and path
       ru: аудиторию, срок действия и путь в томе projected
@@ -144,6 +145,17 @@ mistakes:
           kc -n "$NS" patch deployment sync -p 'spec: {template: {spec: {
             containers: [{name: sync, volumeMounts: [{name: vault, mountPath: /var/run/secrets/vault}]}],
             volumes: [{name: vault, projected: {sources: [{serviceAccountToken: {path: token}}]}}]}}}'
+          await_rollout sync
+  - name:
+      en: mount the token with subPath
+      ru: смонтировать токен через subPath
+    fails: [1, 2, 3, 4]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" patch deployment sync -p 'spec: {template: {spec: {containers: [{name: sync,
+            volumeMounts: [{name: vault, mountPath: /var/run/secrets/vault/token, subPath: token}]}],
+            volumes: [{name: vault, projected: {sources: [{serviceAccountToken: {audience: vault, path: token}}]}}]}}}'
           await_rollout sync
 explanation:
   en: >

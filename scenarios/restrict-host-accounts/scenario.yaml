@@ -57,7 +57,8 @@ checks:
     look: |
       runuser -u "$NS-ops" -- sudo -n /usr/bin/systemctl is-active kubelet 2>/dev/null | grep -q active ||
         found "the permitted command fails"
-      for command in /bin/bash /usr/bin/id '/usr/bin/systemctl stop kubelet' '/usr/bin/systemctl is-active ssh'; do
+      for command in /bin/bash /usr/bin/id '/usr/bin/systemctl stop kubelet' '/usr/bin/systemctl is-active ssh' \
+        '/usr/bin/systemctl is-active kubelet ssh' '-u nobody /usr/bin/systemctl is-active kubelet'; do
         ! sudo -l -U "$NS-ops" $command >/dev/null 2>&1 || found "sudo allows $command"
       done
     advice:

@@ -93,7 +93,9 @@ checks:
       ru: Deployment работает, и на него действует PodDisruptionBudget
     look: |
       expect_rollout web
+      expect_json pdb/web '.spec.selector == {matchLabels: {app: "web"}}' "the budget's selector has changed"
       expect_json deployment/web '.spec.template | .metadata.labels.app == "web" and
+        .spec.terminationGracePeriodSeconds == 1 and
         (.spec.containers[0] | .name == "web" and .args == ["netexec"])' "the pod template has changed"
       expect_json pdb/web '.spec.maxUnavailable == 1 and .status.expectedPods >= 1' \
         "the budget has another limit, or covers no pods"

@@ -53,9 +53,11 @@ checks:
         test "$(logged "$1")" = "$2 at ResponseComplete" || found "$3 is logged as $(logged "$1")"
       }
       kc get --raw "$api/default/secrets?trial=$id-read" >/dev/null
+      kc get --raw "$api/default/secrets?watch=1&timeoutSeconds=1&trial=$id-watch" >/dev/null
       send "$NS/secrets" write >/dev/null
       expect read Metadata "reading Secrets"
       expect write Metadata "creating a Secret"
+      [[ $(logged watch) = Metadata* ]] || found "watching Secrets is not logged at level Metadata"
     advice:
       en: the flags, both volumes, and the order of the rules
       ru: флаги, оба тома и порядок правил
@@ -77,6 +79,7 @@ checks:
         "$NS/pods?watch=1&timeoutSeconds=1&"; do
         kc get --raw "$api/${path}trial=$id-read" >/dev/null
       done
+      kc get --raw "/apis/apps/v1/deployments?trial=$id-read" >/dev/null
       send "$NS/configmaps" create >/dev/null
       kc delete --raw "$api/$NS/configmaps/kube-root-ca.crt?dryRun=All&trial=$id-delete" >/dev/null
       kc get --raw "$api/$NS/configmaps/kube-root-ca.crt" |
@@ -89,7 +92,7 @@ checks:
       done
       expect elsewhere Metadata "creating a ConfigMap in another namespace"
       expect other Metadata "creating a ServiceAccount"
-      test -z "$(logged read)" || found "reading pods or ConfigMaps is logged"
+      test -z "$(logged read)" || found "reading pods, ConfigMaps or Deployments is logged"
     advice:
       en: the order of the rules, and their verbs and namespaces
       ru: порядок правил, их глаголы и пространства имён
