@@ -4,8 +4,8 @@ title:
 story:
   en: >
     Every API server must respond with status 401 to anonymous requests, except that /livez, /readyz and /healthz
-    must stay open for probes, and the cluster-info ConfigMap may. Kubelets must not be able to set labels with the
-    prefix node-restriction.kubernetes.io/ on their nodes. In namespace $NS, remove what RBAC grants to
+    must stay open for probes. The cluster-info ConfigMap may stay open too. Kubelets must not be able to set labels
+    with the prefix node-restriction.kubernetes.io/ on their nodes. In namespace $NS, remove what RBAC grants to
     unauthenticated clients; ServiceAccount catalog must keep its access. Put any new files in /etc/kubernetes/$NS on
     the control-plane nodes.
   ru: >
