@@ -1,9 +1,16 @@
-"""Checks the tools add-on: helm, yq and Bash completion on each node."""
+"""Checks the add-ons that install programs on nodes, such as helm and Podman."""
 
 from __future__ import annotations
 
+import re
+from collections.abc import Mapping
+from typing import Any
+
 from labtool.clients.nodes.probe_job import command
 from labtool.diagnosis.root_cause.upstream_errors import command_kind
+from labtool.model.plan.addons.builder import BUILDER
+from labtool.model.plan.addons.gvisor import GVISOR
+from labtool.model.plan.addons.security_tools import SECURITY_TOOLS
 from labtool.model.plan.addons.tools import TOOLS
 from labtool.model.plan.topology import Topology
 from labtool.verify.check_registry import check
@@ -14,6 +21,17 @@ from labtool.verify.node.node_view import NodeView
 def _with_managed_bashrc(topology: Topology) -> tuple[str, ...]:
     """Select the nodes whose .bashrc labtool manages. SSH hosts keep their own."""
     return cluster(topology) if topology.owns_nodes else ()
+
+
+def _expect_output(result: Mapping[str, Any], pattern: str, problem: str, tried: str) -> None:
+    """Require a command to succeed, and its output to match a regular expression."""
+    expect(
+        result["code"] == 0 and bool(re.search(pattern, result["out"])),
+        problem,
+        tried=tried,
+        got=result["err"] or result["out"],
+        kind=command_kind(result),
+    )
 
 
 # Renders a minimal Helm chart in a temporary directory.
@@ -40,14 +58,8 @@ helm template rendered "$chart"
     probe_jobs={"tools:helm": command("sh", "-c", _CHART)},
 )
 def test_helm(node: NodeView) -> None:
-    result = node["tools:helm"]
-    expect(
-        result["code"] == 0 and "rendered-map" in result["out"],
-        f"helm on {node.name} failed to render a chart",
-        tried="helm template rendered DIR",
-        got=result["err"] or result["out"],
-        kind=command_kind(result),
-    )
+    problem = f"helm on {node.name} failed to render a chart"
+    _expect_output(node["tools:helm"], "rendered-map", problem, "helm template rendered DIR")
 
 
 @check(
@@ -58,14 +70,8 @@ def test_helm(node: NodeView) -> None:
     probe_jobs={"tools:yq": command("sh", "-c", "echo '{a: {b: 3}}' | yq .a.b")},
 )
 def test_yq(node: NodeView) -> None:
-    result = node["tools:yq"]
-    expect(
-        result["out"].strip() == "3",
-        f"yq on {node.name} failed to read a value",
-        tried="echo '{a: {b: 3}}' | yq .a.b",
-        got=result["err"] or result["out"],
-        kind=command_kind(result),
-    )
+    problem = f"yq on {node.name} failed to read a value"
+    _expect_output(node["tools:yq"], "^3$", problem, "echo '{a: {b: 3}}' | yq .a.b")
 
 
 # Simulates tab completion by calling the completion function that Bash would call. The sed
@@ -104,3 +110,56 @@ def test_tab(node: NodeView) -> None:
         tried="call the Bash completion functions",
         got="\n".join([result["out"], result["err"]]),
     )
+
+
+# Builds an image that contains only the node's BusyBox, runs it, and removes it.
+_BUILD = """
+set -e
+context=$(mktemp -d); image=localhost/labtool-verify
+trap 'rm -rf "$context"; podman rmi --ignore --force $image >/dev/null' EXIT
+cp /bin/busybox "$context"
+printf 'FROM scratch\\nCOPY busybox /\\n' > "$context/Containerfile"
+buildah build --quiet --tag $image "$context"
+podman run --rm --network=none $image /busybox echo container started
+"""
+
+
+@check(
+    "BUILDER-IMAGE",
+    "Buildah builds an image on the node, and Podman runs it",
+    component="kubelet",
+    on=with_add_on(BUILDER, cluster),
+    probe_jobs={"builder:image": command("sh", "-c", _BUILD)},
+)
+def test_image(node: NodeView) -> None:
+    problem = f"failed to build and run an image on {node.name}"
+    _expect_output(node["builder:image"], "container started", problem, "buildah build; podman run")
+
+
+_PROGRAMS = (*SECURITY_TOOLS.binaries, *SECURITY_TOOLS.packaged)
+_SANDBOX = "runsc --network=none --ignore-cgroups do dmesg"
+
+
+@check(
+    "SECURITY-TOOLS-START",
+    "the security tools start on the node",
+    component="kubelet",
+    on=with_add_on(SECURITY_TOOLS, cluster),
+    probe_jobs={f"security:{name}": command(name, "--help") for name in _PROGRAMS},
+)
+def test_start(node: NodeView) -> None:
+    for name in _PROGRAMS:
+        problem = f"{name} on {node.name} failed to start"
+        _expect_output(node[f"security:{name}"], name, problem, f"{name} --help")
+
+
+@check(
+    "GVISOR-SANDBOX",
+    "runsc runs a command in a sandbox on the node",
+    component="kubelet",
+    on=with_add_on(GVISOR, cluster),
+    probe_jobs={"gvisor:dmesg": command(*_SANDBOX.split())},
+)
+def test_sandbox(node: NodeView) -> None:
+    problem = f"runsc on {node.name} failed to start a sandbox"
+    _expect_output(node["gvisor:dmesg"], "Starting gVisor", problem, _SANDBOX)
