@@ -336,12 +336,19 @@ expect_access() {
 
 # expect_traffic yes|no FROM TO...: whether one Deployment of deploy_server reaches others, each as NAMESPACE/NAME.
 # It tries TCP port 8080 and UDP port 8081, or only one of them if TO ends with :tcp or :udp.
+# With :dns, it tries port 53 instead. Nothing listens there, so a pod that can be reached refuses the query.
 expect_traffic() {
   local addresses to at probe probes= reached limit=$((2 * PACE)) targets=()
   [ "$1" = no ] || limit=$((3 * PACE))
   addresses=$(pod_addresses)
   for to in "${@:3}"; do
     at=$(pod_address "${to%:*}" "$addresses") || found "${to%:*} has no running pod"
+    if [[ $to = *:dns ]]; then
+      targets+=("${to%:*} on port 53")
+      probes+="for flag in +tcp +notcp; do
+        dig @$at +time=$limit +tries=1 \$flag . 2>&1 | grep -q refused && echo ${targets[-1]} & done; "
+      continue
+    fi
     if [[ $to != *:udp ]]; then
       targets+=("${to%:*} on TCP port 8080")
       probes+="nc -z -w $limit $at 8080 && echo ${targets[-1]} & "

@@ -48,7 +48,7 @@ checks:
       ru: Арендаторы недоступны друг другу, а внутренний трафик работает
     look: |
       expect_traffic no "$NS-other/web" "$NS/web" "$NS/db"
-      expect_traffic no "$NS/db" "$NS-other/web"
+      expect_traffic no "$NS/db" "$NS-other/web"{,:dns}
       isolates "$NS" Ingress || isolates "$NS-other" Egress || found "new pods of $NS-other could reach $NS"
       isolates "$NS" Egress || isolates "$NS-other" Ingress || found "new pods of $NS could reach $NS-other"
       expect_traffic yes "$NS/web" "$NS/db:tcp"
@@ -167,6 +167,26 @@ mistakes:
           kc -n "$NS" create quota tenant --hard=pods=4,services.nodeports=0
           kc delete clusterrolebinding "$NS-devs"
           kc -n "$NS" create rolebinding devs --clusterrole=edit --group="$NS-devs"
+  - name:
+      en: allow port 53 to any destination
+      ru: разрешить порт 53 для любых адресов
+    fails: [1]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" apply -f - <<END
+          apiVersion: networking.k8s.io/v1
+          kind: NetworkPolicy
+          metadata: {name: tenant}
+          spec:
+            podSelector: {}
+            ingress: [{from: [{podSelector: {}}]}]
+            egress: [{to: [{podSelector: {}}]}, {ports: [{port: 53, protocol: UDP}]}]
+          END
+          kc -n "$NS" create quota tenant --hard=pods=4,services.nodeports=0,services.loadbalancers=0
+          kc delete clusterrolebinding "$NS-devs"
+          kc -n "$NS" create role devs --verb=get,list,create,update,patch,delete --resource=deployments,services
+          kc -n "$NS" create rolebinding devs --role=devs --group="$NS-devs"
 explanation:
   en: >
     A namespace isolates nothing by itself. It needs NetworkPolicies, quotas and RBAC together, and the tenant must

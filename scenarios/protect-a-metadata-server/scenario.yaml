@@ -48,7 +48,7 @@ checks:
       NS=$NS-cloud expect_json networkpolicies '.items == []' "namespace $NS-cloud was changed"
       expect_json "namespace/$NS-cloud" ".metadata.annotations.address == \"$(pod_address "$NS-cloud/metadata")\"" \
         "the metadata server's pod lost its address; reset the task and start it again"
-      expect_traffic no "$NS/web" "$NS-cloud/metadata"
+      expect_traffic no "$NS/web" "$NS-cloud/metadata"{,:dns}
       isolates "$NS" Egress || found "a new pod with other labels would not be blocked"
     advice:
       en: the policy's podSelector, and rules that allow the address again
