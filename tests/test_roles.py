@@ -243,7 +243,7 @@ def test_every_template_directory_belongs_to_a_role_or_the_node_image() -> None:
         for path in (ROOT / "roles" / r / "tasks").iterdir()
         for task in read(r, f"tasks/{path.name}")
     }
-    assert directories == {*playbook_roles - {None}, "node_image", "vm_image"}
+    assert directories == {*playbook_roles - {None}, "node_image", "vm_image", "addon_packages"}
 
 
 def list_tasks(playbook: str, lab: Topology, directory: Path) -> str:

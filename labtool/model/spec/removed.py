@@ -12,12 +12,13 @@ from typing import Any
 from labtool.model.spec import versions
 from labtool.model.spec.lab_spec import LabSpec
 
+_WITH_LOGGING_FLAGS = {"apiserver", "controller_manager", "scheduler", "kubelet", "kube_proxy"}
 _ROWS = Path(__file__).with_suffix(".tsv").read_text(encoding="utf-8").splitlines()
 
 
 def since(section: str, name: str, kubernetes: str) -> str:
     """Return the version that removed a name from a section, or "" if `kubernetes` is older."""
-    sections = {section} if section in {"etcd", "flannel"} else {section, "logging"}
+    sections = {section, "logging"} if section in _WITH_LOGGING_FLAGS else {section}
     for row, minor, *patterns in (line.split() for line in _ROWS if not line.startswith("#")):
         applies = row in sections and int(minor) <= versions.minor(kubernetes)
         if applies and any(fnmatchcase(name, pattern) for pattern in patterns):

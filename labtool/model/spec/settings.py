@@ -44,7 +44,11 @@ CHANGEABLE = (
     "addons", "images", "nodes", "extra_volumes", "kubelet_config", "kube_proxy_config",
     "ports", "mounts",
 )  # fmt: skip
-_IMAGE_TEMPLATES = {"node_image": "node image", "vm_image": "VM image"}
+_IMAGE_TEMPLATES = {
+    "node_image": "node image",
+    "vm_image": "VM image",
+    "addon_packages": "add-ons' Debian packages",
+}
 
 
 # Template overrides

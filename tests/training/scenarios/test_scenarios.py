@@ -68,7 +68,9 @@ def all_scripts(scenario: Scenario) -> list[tuple[str, str]]:
 @pytest.mark.parametrize("scenario", ALL, ids=lambda scenario: scenario.id)
 def test_lab_suggested_by_a_scenario_meets_its_requirements(scenario: Scenario) -> None:
     runtime = "cri-o" if "--runtime cri-o" in scenario.lab else "containerd"
-    lab = plan(scenario.topology, lb=scenario.balancers, blank=scenario.blank, runtime=runtime)
+    vms = {"vm": {"roles": ["worker"]}} if "--vm worker" in scenario.lab else {}
+    options = {"lb": scenario.balancers, "blank": scenario.blank, "runtime": runtime, **vms}
+    lab = plan(scenario.topology, **options)
     lab = planning.with_addons(lab, scenario.addons)
     runner = ScriptRunner(lab, DockerProvider.__new__(DockerProvider), "shop")
     assert not runner.unmet_requirements(scenario)
