@@ -64,7 +64,7 @@ checks:
       token=$(kc -n "$NS" create token default)
       curl -sk -m 5 -H "Authorization: Bearer $token" "https://$ADDRESS:10250/pods" |
         grep -q "^Forbidden.*user=system:serviceaccount:$NS:default" ||
-        found "a valid token without permissions is not recognized and then forbidden"
+        found "a valid token without permissions should get status 403 for its user"
       kc -n kube-system logs "kube-scheduler-$NODE" --tail=1 >/dev/null || found "kubectl logs fails"
     advice:
       en: both webhook settings
