@@ -81,7 +81,7 @@ def test_tools_addon_is_removed_from_every_node_and_can_be_added_again(addons_la
 
 
 def test_packaged_addons_are_removed_completely_and_leave_the_pod_network_alone(addons_lab):
-    programs = "for name in podman buildah crun strace wg syft; do command -v $name; done; true"
+    programs = "for name in podman buildah crun strace wg syft; do command -v $name || :; done"
     names = ("builder", "security-tools")
     addons_lab.cli.run("addon", "remove", addons_lab.name, *names)
     try:
