@@ -86,7 +86,6 @@ def vm_worker_lab(labs):
     lab.delete()
 
 
-@pytest.mark.vm
 @each_of(s for s in library.all_scenarios() if "vm" in s.only)
 def test_vm_scenario_passes_its_self_test(vm_worker_lab: Lab, name: str) -> None:
     self_test(vm_worker_lab, name)
