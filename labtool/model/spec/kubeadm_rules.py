@@ -10,7 +10,7 @@ NO_FILES = "ignored, because only the real nodes have their files"
 UNCONFIRMED = "not applied without --allow-external, because they may point outside the lab"
 REAL_CLUSTER = "never applied, because they contain the real cluster's address or a password"
 _LOCAL = r"(0\.0\.0\.0|127\.0\.0\.1|\[::1?\])"
-# For these settings, the values that work in a lab. It replaces any other.
+# The values of these settings that a lab supports. labtool replaces all other values.
 _PORTABLE = {
     r"apiserver --bind-address|address|healthzBindAddress": r"0\.0\.0\.0",
     r"\w+ --bind-address|metricsBindAddress": rf"{_LOCAL}(:10249)?|::",
