@@ -128,7 +128,8 @@ learn:
 observe:
   tests: trace, diagram, explain, classes and the web UI
   labtool:
-    [cli/commands/class, cli/commands/diagram, cli/commands/explain, cli/commands/trace, cli/commands/ui,
+    [cli/commands/_class, cli/commands/_class_lead, cli/commands/_class_serve, cli/commands/class,
+     cli/commands/diagram, cli/commands/explain, cli/commands/trace, cli/commands/ui,
      clients/kube/json_client, clients/nodes/agent, diagnosis, node_scripts, node_scripts/node_agent,
      training/classroom, training/ui]
 engines:

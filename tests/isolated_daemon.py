@@ -38,8 +38,9 @@ ip route add default via 192.0.2.1
 _DAEMONS = {
     "dockerd": f"""
 echo '{{"mtu": 65535}}' >/run/daemon.json # as in Docker Desktop
-dockerd --config-file /run/daemon.json --group {UID} --bip 10.213.0.1/24 \
-    --data-root /var/lib/isolated --host unix:///run/docker.sock --host "unix://$0/daemon.sock" &
+while dockerd --config-file /run/daemon.json --group {UID} --bip 10.213.0.1/24 \
+    --data-root /var/lib/isolated --host unix:///run/docker.sock --host "unix://$0/daemon.sock"
+do :; done &
 """,
     "podman": """
 cat >/run/containers.conf <<END
@@ -64,6 +65,12 @@ class Daemon:
         self.url = f"unix://{directory}/daemon.sock"
         self.enter = ("nsenter", f"--target={pid}", "--net", "--uts")
         self.api = docker.APIClient(self.url, timeout=600)
+
+    def restart(self):
+        """Stop dockerd, which stops its containers, and wait until it has started again."""
+        script = 'pid=$(cat /run/docker.pid); kill "$pid"; tail --pid="$pid" -f /dev/null'
+        subprocess.run([*self.enter, "--mount", "--pid", "sh", "-ec", script], check=True)
+        host_setup.wait_for_engine(self.url, hint="")
 
     def copy_image(self, tag):
         """Copy an image from the host's daemon."""

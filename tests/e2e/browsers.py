@@ -13,6 +13,18 @@ from playwright.sync_api import expect, sync_playwright
 
 from labtool.provision.host import packages
 
+# Tries the API and a terminal of another link's page, with this page's token.
+CROSS_ACCESS = """async ([path, node]) => {
+  const token = sessionStorage.token, headers = { Authorization: `Bearer ${token}` };
+  const status = async (name) => (await fetch(`${path}api/${name}`, { headers })).status;
+  const url = `wss://${location.host}${path}terminal?node=${node}`;
+  const socket = new WebSocket(url, ["labtool", token]);
+  const opened = new Promise((done) => {
+    socket.onopen = socket.onerror = ({ type }) => done(type === "open");
+  });
+  return Promise.all([status("lab"), status("progress"), opened]).finally(() => socket.close());
+}"""
+
 
 def _installed(package, *other_names):
     """Return a browser's path. Like `./lab`, install a missing package only as root."""

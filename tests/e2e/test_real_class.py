@@ -15,7 +15,7 @@ from dataclasses import dataclass
 import httpx2
 import pace
 import pytest
-from browsers import chromium, click, screenshot, type_command
+from browsers import CROSS_ACCESS, chromium, click, screenshot, type_command
 from harness import (
     AGNHOST,
     CommandLine,
@@ -44,17 +44,6 @@ SCENARIO = {
     "serve.sh": "cd /srv && python3 -m http.server 8000",
     "check.sh": "grep -q from /srv/note.txt",
 }  # fmt: skip
-# Tries the API and a terminal of another link's page, with this page's token.
-CROSS_ACCESS = """async (path) => {
-  const token = sessionStorage.token, headers = { Authorization: `Bearer ${token}` };
-  const status = async (name) => (await fetch(`${path}api/${name}`, { headers })).status;
-  const url = `wss://${location.host}${path}terminal?node=controlplane`;
-  const socket = new WebSocket(url, ["labtool", token]);
-  const opened = new Promise((done) => {
-    socket.onopen = socket.onerror = ({ type }) => done(type === "open");
-  });
-  return Promise.all([status("lab"), status("progress"), opened]).finally(() => socket.close());
-}"""
 
 
 @dataclass
@@ -104,12 +93,16 @@ def course(labs, directory):
     with new_class(labs, "class", len(NAMES)) as created:
         with one_creation_at_a_time():
             log = directory / "create.log"
-            job = labs.cli.start("class", "create", created.name, *options, "--yes", log=log)
+            job = labs.cli.start(
+                "class", "create", created.name, *options, "--parallel=2", "--yes", log=log
+            )
             second = labs.cli.state(created.labs[1]) / "topology.json"
             until(lambda: second.exists() or job.poll() is not None, 1800, "the second lab")
             assert press_ctrl_c(job) == 130, log.read_text()
             first = docker_resources(created.labs[0])
-            assert "not a security boundary" in created.run("create", timeout=900).err
+            assert (
+                "not a security boundary" in created.run("create", "--parallel=2", timeout=900).err
+            )
         assert docker_resources(created.labs[0]) == first
         yield created
 
@@ -173,9 +166,9 @@ def test_class_link_opens_only_its_own_lab(course, pages):
         expect(page.locator(".xterm-rows")).to_contain_text(f"student-{index + 1}")
         assert course.on(index, "cat /root/owner").out == f"student-{index + 1}\n"
     trainers, own, other = (page.evaluate("location.pathname") for page in pages[:3])
-    assert students[0].evaluate(CROSS_ACCESS, own) == [200, 404, True]
-    assert students[0].evaluate(CROSS_ACCESS, other) == [403, 403, False]
-    assert students[0].evaluate(CROSS_ACCESS, trainers) == [403, 403, False]
+    assert students[0].evaluate(CROSS_ACCESS, [own, "controlplane"]) == [200, 404, True]
+    assert students[0].evaluate(CROSS_ACCESS, [other, "controlplane"]) == [403, 403, False]
+    assert students[0].evaluate(CROSS_ACCESS, [trainers, "controlplane"]) == [403, 403, False]
     expect(trainer.locator("tbody bdi")).to_have_text(list(NAMES))
     expect(trainer.locator("#top")).to_contain_text("3 of 3 online")
     with trainer.context.expect_page() as opened:
@@ -238,8 +231,6 @@ def test_class_reset_replaces_one_lab_while_the_others_keep_running(course, page
     after = [docker_resources(lab)["containers"] for lab in course.labs]
     assert [old == new for old, new in zip(before, after, strict=True)] == [True, False, True]
     expect(boris.locator("#offline")).to_be_empty()
-    boris.locator(".xterm").click()
-    boris.keyboard.press("Enter")
     until(lambda: course.on(1, "ls /run/labtool-terminal-*", code=None).out, 30, "the terminal")
     for page, text in ((boris, "No such file"), (anna, "student-1")):
         type_command(page, "clear; cat /root/owner")

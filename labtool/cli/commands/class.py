@@ -3,49 +3,46 @@
 # ruff: noqa: N999 - a command's module has the command's name
 from __future__ import annotations
 
-import asyncio
-import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 import click
-from click.core import ParameterSource
 
-from labtool.cli.commands import create
+from labtool.cli.commands import _class, _class_lead, _class_serve, create
 from labtool.cli.commands.load import find_save
 from labtool.cli.commands.scenario import language_option
 from labtool.console import Console, counted, table
-from labtool.errors import LabtoolError, UsageError
-from labtool.model.plan.host import in_controller
+from labtool.errors import UsageError
+from labtool.model.state import lab
 from labtool.operations.saves.catalog import Save
-from labtool.provision.artifacts.releases import xterm
 from labtool.provision.providers.docker import DockerProvider
-from labtool.training.classroom import blueprint, from_save, labs, overview, record, roster
-from labtool.training.classroom.record import Classroom
-from labtool.training.classroom.server import ClassServer
-from labtool.training.courses import catalog
+from labtool.training.classroom import (
+    batch,
+    blueprint,
+    capacity,
+    course_copy,
+    from_save,
+    labs,
+    overview,
+    power,
+    record,
+    roster,
+)
+from labtool.training.classroom.record import Classroom, Student
+from labtool.training.courses import catalog, files
 from labtool.training.scenarios import phrases
-from labtool.training.ui import server, site
 from labtool.training.ui.security import link
 
-DEFAULT_PORT = 8800
-_NO_BOUNDARY = (
-    "container nodes are not a security boundary between students: root on a node can become root "
-    "on this host and reach every lab. Give links only to people you trust (docs/security.md)"
-)
+_APPROVAL = "Let students run the scripts in {} as root on their nodes?"
 # The parameters of `labtool create` that do not describe a container lab.
 _NOT_FOR_CLASSES = frozenset({
     "name", "provider", "inventory", "groups", "accept_new", "no_kubeconfig", "nodes_only",
     "dry_run", "as_json",
 })  # fmt: skip
 _LAB_PARAMETERS = [p for p in create.command.params if p.name not in _NOT_FOR_CLASSES]
-
-_class_argument = click.argument("name", metavar="[CLASS]", required=False)
-_json_option = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
-_yes_option = click.option("-y", "--yes", is_flag=True, help="Skip confirmation.")
 
 
 @click.group(
@@ -54,8 +51,10 @@ _yes_option = click.option("-y", "--yes", is_flag=True, help="Skip confirmation.
 Examples:
   labtool class create k8s 1-node --students 12
   labtool class serve                 Print the links and serve them
+  labtool class assign tour/1         Start the first lesson for everyone
   labtool class status                Show everyone's progress
-  labtool class reset k8s-3           Give one student a new lab
+  labtool class stop                  Stop for the night
+  labtool class exam start --tasks 8  Give everyone the same exam
   labtool class delete""",
 )
 def command() -> None:
@@ -75,22 +74,36 @@ Examples:
   labtool class create k8s --for ./course --students 12
   labtool class create k8s --save 3-master/prepared --students 4
   labtool class create k8s                     resume
-  labtool class create k8s --students 13       add a student""",
+  labtool class create k8s --update-course     copy the course again""",
 )
 @click.argument("class_name", metavar="CLASS")
 @click.option(
     "--students", metavar="N|FILE", help="A number of students, or a file with one name per line."
 )
 @click.option("--save", metavar="[LAB/]NAME", help="Start each lab with the data of a save.")
-@_yes_option
+@click.option(
+    "--update-course", is_flag=True, help="Copy the course again, or the one that --for names."
+)
+@click.option(
+    "--parallel",
+    type=click.IntRange(1, 64),
+    metavar="N",
+    help="Create N labs at a time.  [default: one core for each node]",
+)
+# For the child processes that create labs in parallel.
+@click.option("--only", hidden=True)
+@_class.yes_option
 @click.pass_obj
-def create_(
+def create_(  # noqa: PLR0913 - one per option
     console: Console,
     /,
     *,
     class_name: str,
     students: str | None,
     save: str | None,
+    update_course: bool,
+    parallel: int | None,
+    only: str | None,
     yes: bool,
     **options: Any,
 ) -> None:
@@ -101,8 +114,17 @@ def create_(
     """
     started = time.monotonic()
     record.validate_name(class_name)
-    names = roster.parse(students) if students else []
+    if only:
+        labs.create_one(class_name, record.read(class_name).student(only), console)
+        return
+    if update_course:
+        if others := [*_given_lab_options("--for"), *filter(None, [students, save])]:
+            raise UsageError(f"--update-course cannot be used with {', '.join(others)}")
+        _update_course(record.read(record.select(class_name)), options["course"], console, yes=yes)
+        return
     existing = record.read(class_name) if record.file(class_name).exists() else None
+    known = [student.name for student in existing.students] if existing else []
+    names = roster.parse(students, known) if students else []
     if not (names or existing):
         raise UsageError("specify the students", next_step=console.command_line("--students", "3"))
     source = find_save(save.split("/")) if save else None
@@ -111,35 +133,60 @@ def create_(
         requested = _requested(class_name, source, options, console)
         if existing:
             _require_same_labs(existing, requested)
-        elif requested.course:
-            question = f"Let students run the scripts in {requested.course} as root on their nodes?"
-            console.confirm(question, yes=yes)
+        elif requested.course_source:
+            console.confirm(_APPROVAL.format(requested.course_source), yes=yes)
         classroom = existing or requested
     listed = set(map(roster.key, names))
     if names and (kept := [s.name for s in classroom.students if roster.key(s.name) not in listed]):
         console.warn(f"these students are not listed, but stay in the class: {', '.join(kept)}")
-    classroom = labs.create(classroom, names, console, source)
+    _confirm_creation(classroom.with_students(names), console, yes=yes)
+    classroom = labs.create(classroom, names, console, source, parallel)
     size, elapsed = counted(len(classroom.students), "lab"), time.monotonic() - started
     console.info(f"Class {class_name} is ready with {size} ({elapsed:.1f} s).")
-    console.warn(_NO_BOUNDARY)
+    console.warn(_class.NO_BOUNDARY)
     console.info(f"next: labtool class serve {class_name}")
 
 
 create_.params += _LAB_PARAMETERS
 
 
-def _given_lab_options() -> list[str]:
-    source = click.get_current_context().get_parameter_source
-    return [
-        p.opts[0] for p in _LAB_PARAMETERS if source(str(p.name)) is ParameterSource.COMMANDLINE
-    ]
+def _given_lab_options(*ignored: str) -> list[str]:
+    given = [p.opts[0] for p in _LAB_PARAMETERS if _class.is_given(str(p.name))]
+    return [option for option in given if option not in ignored]
+
+
+def _confirm_creation(planned: Classroom, console: Console, *, yes: bool) -> None:
+    """Check the host, and say how many labs are to be created. Only a terminal is asked."""
+    if missing := labs.check(planned, console):
+        what = f"{counted(len(missing), 'lab')}, for {', '.join(s.name for s in missing)}"
+        if console.interactive and not yes:
+            console.confirm(f"Create {what}?")
+        else:
+            console.info(f"Creating {what}.")
+
+
+def _update_course(
+    classroom: Classroom, course: Path | None, console: Console, *, yes: bool
+) -> None:
+    if not (course or classroom.course):
+        raise UsageError(f"class {classroom.name} has no course", next_step="add --for DIR")
+    source = catalog.load(course or Path(classroom.course_source or classroom.course)).directory
+    if classroom.course_source:
+        changes = course_copy.changes(Path(classroom.course), source)
+        console.raw("".join(f"{files.printable(change)}\n" for change in changes))
+        if not changes and str(source) == classroom.course_source:
+            console.info(f"The course of class {classroom.name} is up to date.")
+            return
+    console.confirm(_APPROVAL.format(source), yes=yes)
+    labs.update_course(classroom.name, source)
+    console.info(f"Copied {source} into class {classroom.name}.")
 
 
 def _requested(
     name: str, save: Save | None, options: dict[str, Any], console: Console
 ) -> Classroom:
     """Return the class that the options describe, without students."""
-    if save and (others := [option for option in _given_lab_options() if option != "--for"]):
+    if save and (others := _given_lab_options("--for")):
         raise UsageError(f"--save defines the lab, so it cannot be used with {', '.join(others)}")
     if save:
         spec = from_save.lab_spec(save)
@@ -149,7 +196,7 @@ def _requested(
     return Classroom(
         name=name,
         spec=blueprint.shared_fields(spec, console),
-        course=str(catalog.load(course).directory) if course else "",
+        course_source=str(catalog.load(course).directory) if course else "",
         save=f"{save.lab}/{save.name}" if save else "",
     )
 
@@ -157,7 +204,8 @@ def _requested(
 def _require_same_labs(existing: Classroom, requested: Classroom) -> None:
     name = existing.name
     old, new = (
-        {"course": c.course, "save": c.save, **blueprint.lab_spec(c.spec, name).model_dump()}
+        {"course": c.course_source or c.course, "save": c.save}
+        | blueprint.lab_spec(c.spec, name).model_dump()
         for c in (existing, requested)
     )
     if existing.course:  # its images are those that could be pulled at the time
@@ -169,106 +217,9 @@ def _require_same_labs(existing: Classroom, requested: Classroom) -> None:
         )
 
 
-_pem_file = click.Path(exists=True, dir_okay=False, path_type=Path)
-
-
-@command.command(
-    epilog="""\b
-Examples:
-  labtool class serve
-  labtool class serve --listen 0.0.0.0 --host labs.example.com \\
-      --tls-cert fullchain.pem --tls-key key.pem"""
-)
-@_class_argument
-@click.option(
-    "--listen",
-    metavar="IP",
-    default=site.LOOPBACK,
-    show_default=True,
-    help="Listen on this address. Any but a loopback address requires TLS.",
-)
-@click.option(
-    "--port",
-    type=click.IntRange(0, 65535),
-    help=f"Listen on this port; 0 picks a free one.  [default: the last one, or {DEFAULT_PORT}]",
-)
-@click.option("--host", metavar="NAME", help="Use this name in the links.  [default: the address]")
-@click.option("--tls-cert", type=_pem_file, help="PEM file with the certificate and its chain.")
-@click.option("--tls-key", type=_pem_file, help="PEM file with the certificate's private key.")
-@language_option
-@click.pass_obj
-def serve(  # noqa: PLR0913 - one per option
-    console: Console,
-    /,
-    *,
-    name: str | None,
-    listen: str,
-    port: int | None,
-    host: str | None,
-    tls_cert: Path | None,
-    tls_key: Path | None,
-    lang: str | None,
-) -> None:
-    """Print the links, and serve the students' labs and the trainer's page.
-
-    Each link gives root access to one lab. The links stay the same when you serve the class again.
-    """
-    address, name = site.configure(listen, host, tls_cert, tls_key), record.select(name)
-    if address.address != site.LOOPBACK and in_controller():
-        raise UsageError(
-            f"cannot listen on {listen}, because the Docker daemon runs in a VM",
-            next_step="omit --listen and use SSH tunnels, or run the class on a Linux host",
-        )
-    classroom, language = record.read(name), phrases.language(lang)
-    router = ClassServer(name, address, DockerProvider(), language, xterm.ensure(console))
-    with record.lock(name, "serve", f"class {name} is already being served"):
-        last_port = int(classroom.origin.rpartition(":")[2] or DEFAULT_PORT)
-        sockets = address.bind(last_port if port is None else port)
-        origin = address.origin(sockets[0].getsockname()[1])
-        if classroom.origin not in {"", origin}:
-            console.warn(f"the links have changed: they started with {classroom.origin}")
-        classroom = record.update(name, lambda stored: stored.model_copy(update={"origin": origin}))
-        _show_links(console, classroom)
-        sys.stdout.flush()
-        console.warn(_NO_BOUNDARY)
-        console.info(f"Serving class {name}. Press Ctrl-C to stop.")
-        asyncio.run(server.run(router, address, sockets, router, router.stop))
-    if not record.file(name).exists():
-        console.info(f"Class {name} was deleted.")
-
-
 @command.command()
-@_class_argument
-@_json_option
-@click.pass_obj
-def links(console: Console, name: str | None, *, as_json: bool) -> None:
-    """Print the links again. Send each student only their own."""
-    classroom = record.read(record.select(name))
-    if not classroom.origin:
-        raise LabtoolError(
-            f"class {classroom.name} has no links yet, because they contain the server's address",
-            next_step=f"labtool class serve {classroom.name}",
-        )
-    if not as_json:
-        _show_links(console, classroom)
-        return
-    students = [
-        {"student": s.name, "lab": s.lab, "link": link(classroom.origin, s.token)}
-        for s in classroom.students
-    ]
-    console.data({"trainer": link(classroom.origin, classroom.token), "students": students})
-
-
-def _show_links(console: Console, classroom: Classroom) -> None:
-    """Print one line for each link. A table would wrap or shorten them on a narrow terminal."""
-    console.raw(f"{link(classroom.origin, classroom.token)}  (trainer's page)\n")
-    for student in classroom.students:
-        console.raw(f"{link(classroom.origin, student.token)}  {student.lab}  {student.name}\n")
-
-
-@command.command()
-@_class_argument
-@_json_option
+@_class.argument
+@_class.json_option
 @language_option
 @click.pass_obj
 def status(console: Console, name: str | None, lang: str | None, *, as_json: bool) -> None:
@@ -286,6 +237,8 @@ def status(console: Console, name: str | None, lang: str | None, *, as_json: boo
         "solved": lambda row: str(len(row.solved)),
         "open task": lambda row: _describe(row.current) if row.current else row.problem or "-",
     }
+    if any(row.current and row.current.failing for row in progress.students):
+        columns["failing check"] = _failing
     if any(row.ports for row in progress.students):
         columns["ports"] = lambda row: " ".join(row.ports)
     console.show(
@@ -298,6 +251,14 @@ def status(console: Console, name: str | None, lang: str | None, *, as_json: boo
         console.show(table(("task", "solved by", "working on it"), rows))
     if any(row.state in {"missing", "not ready"} for row in progress.students):
         console.info(f"next: labtool class create {classroom.name}, which creates the missing labs")
+    if any(row.state == "stopped" for row in progress.students):
+        console.info(f"next: labtool class start {classroom.name}")
+
+
+def _failing(row: overview.Row) -> str:
+    if not (row.current and (failing := row.current.failing)):
+        return "-"
+    return f"{'STUCK: ' * failing.stuck}{failing.check} ({counted(failing.times, 'time')})"
 
 
 def _describe(task: overview.Activity) -> str:
@@ -314,24 +275,15 @@ def _describe(task: overview.Activity) -> str:
 @command.command()
 @click.argument("args", nargs=-1, metavar="[CLASS] STUDENT")
 @click.option("--new-link", is_flag=True, help="Also replace the student's link.")
-@_yes_option
+@_class.yes_option
 @click.pass_obj
 def reset(console: Console, args: tuple[str, ...], *, new_link: bool, yes: bool) -> None:
     """Replace one student's lab with a new one.
 
     STUDENT is their name or their lab's. Their link, solved tasks, exam scores and saves are kept.
     """
-    match args:
-        case (student_name,):
-            name = record.select(None)
-        case (class_name, student_name):
-            name = record.select(class_name)
-        case _:
-            raise UsageError(
-                "expected [CLASS] STUDENT; quote a name that has spaces",
-                next_step="labtool class status",
-            )
-    student = record.read(name).student(student_name)
+    classroom, student_name = _class.split(args, "STUDENT")
+    name, student = classroom.name, classroom.student(student_name)
     console.confirm(f"Discard lab {student.lab} of {student.name}?", yes=yes)
     started = time.monotonic()
     classroom = labs.reset(name, student, console, new_link=new_link)
@@ -343,19 +295,98 @@ def reset(console: Console, args: tuple[str, ...], *, new_link: bool, yes: bool)
 
 
 @command.command()
-@_class_argument
-@_yes_option
+@click.argument("args", nargs=-1, metavar="[CLASS] STUDENT")
+@_class.yes_option
+@click.pass_obj
+def add(console: Console, args: tuple[str, ...], *, yes: bool) -> None:
+    """Add one student by name, and create their lab."""
+    classroom, student_name = _class.split(args, "STUDENT")
+    name = roster.clean(student_name)
+    if any(roster.key(s.name) == roster.key(name) for s in labs.complete(classroom)):
+        raise UsageError(
+            f"class {classroom.name} already has a student named {name!r}",
+            next_step="choose a distinct name",
+        )
+    _confirm_creation(classroom.with_students([name]), console, yes=yes)
+    classroom = labs.create(classroom, [name], console)
+    student = next(s for s in classroom.students if roster.key(s.name) == roster.key(name))
+    console.info(f"Added {student.name}, with lab {student.lab}.")
+    if classroom.origin:
+        console.raw(f"{link(classroom.origin, student.token)}\n")
+
+
+@command.command()
+@click.argument("args", nargs=-1, metavar="[CLASS] STUDENT")
+@_class.yes_option
+@click.pass_obj
+def remove(console: Console, args: tuple[str, ...], *, yes: bool) -> None:
+    """Delete one student's lab, link, progress, exam scores and saves."""
+    classroom, student_name = _class.split(args, "STUDENT")
+    student = classroom.student(student_name)
+    _confirm_deletion(classroom, [student], f"{student.name} and 1 lab", console, yes=yes)
+    labs.remove(classroom.name, student, console)
+    console.info(f"Removed {student.name} and lab {student.lab} from class {classroom.name}.")
+
+
+@command.command()
+@_class.argument
+@_class.yes_option
 @click.pass_obj
 def delete(console: Console, name: str | None, *, yes: bool) -> None:
     """Delete a class with its labs, links, progress, exam scores and saves."""
     classroom = record.read(record.select(name))
-    size = counted(len(classroom.students), "lab")
-    lost = " and ".join(labs.saves_and_scores(classroom))
-    description = f"class {classroom.name} and its {size}" + (
-        f" (including {lost})" if lost else ""
-    )
-    console.confirm(f"Permanently delete {description}?", yes=yes)
-    if yes and lost:
-        console.info(f"Deleting {description}.")
+    what = f"class {classroom.name} and its {counted(len(classroom.students), 'lab')}"
+    _confirm_deletion(classroom, classroom.students, what, console, yes=yes)
     labs.delete(classroom.name, console)
     console.info(f"Deleted class {classroom.name}.")
+
+
+def _confirm_deletion(
+    classroom: Classroom, students: Sequence[Student], what: str, console: Console, *, yes: bool
+) -> None:
+    if lost := " and ".join(labs.saves_and_scores(classroom.name, students)):
+        what += f" (including {lost})"
+    console.confirm(f"Permanently delete {what}?", yes=yes)
+    if yes:
+        console.info(f"Deleting {what}.")
+
+
+@command.command()
+@_class.argument
+@_class.student_option
+@click.pass_obj
+def stop(console: Console, name: str | None, who: tuple[str, ...]) -> None:
+    """Stop the labs, keep everyone's work, and pause the clocks of tasks and exams."""
+    classroom = record.read(record.select(name))
+    name, provider = classroom.name, DockerProvider()
+    operation = batch.Operation(
+        "Stop the labs",
+        lambda student: power.stop(name, student, provider, console),
+        ["class", "stop", name, "--student"],
+    )
+    batch.run(operation, _class.students(classroom, who, console, stopped=True), console)
+    if not who:
+        console.info(f"Class {name} is stopped. next: labtool class start {name}")
+
+
+@command.command()
+@_class.argument
+@_class.student_option
+@click.pass_obj
+def start(console: Console, name: str | None, who: tuple[str, ...]) -> None:
+    """Start the labs after `class stop` or a reboot of the host."""
+    classroom = record.read(record.select(name))
+    name, provider = classroom.name, DockerProvider()
+    students = _class.students(classroom, who, console, stopped=True)
+    capacity.restore_limits([lab.find(s.lab) for s in labs.complete(classroom)], console)
+    operation = batch.Operation(
+        "Start the labs",
+        lambda student: power.start(name, student, provider, console),
+        ["class", "start", name, "--student"],
+    )
+    batch.run(operation, students, console)
+    console.info(f"Started {counted(len(students), 'lab')} of class {name}.")
+
+
+for _other in (_class_serve.serve, _class_serve.links, _class_lead.assign, _class_lead.exam):
+    command.add_command(_other)

@@ -25,7 +25,7 @@ from labtool.training.scenarios import (
 )
 from labtool.training.scenarios import exam as exams
 from labtool.training.scenarios.exam import Exam
-from labtool.training.scenarios.model import read
+from labtool.training.scenarios.model import Scenario, read
 
 _LAB = click.argument("lab", required=False)
 _TASK = click.argument("args", nargs=-1, metavar="[LAB] [NUMBER]")
@@ -36,7 +36,7 @@ _TASK = click.argument("args", nargs=-1, metavar="[LAB] [NUMBER]")
 Examples:
   labtool exam start --tasks 8           Draw 8 tasks, weighted by CKA domain
   labtool exam start --exam cks          Take the CKS instead
-  labtool exam start --seed 7            Give a whole class the same tasks
+  labtool exam start --seed 7            Draw the same tasks again
   labtool exam status                    List the tasks and the remaining time
   labtool exam flag                      Flag the current task for review
   labtool exam open 5                    Go to task 5
@@ -91,22 +91,17 @@ def start(  # noqa: PLR0913 - one per option
 ) -> None:
     """Draw the tasks and open the first one."""
     topology, provider = _labs.find(lab)
-    scenarios = (
-        [read(directory) for directory in library.scenario_dirs(only)]
-        if only
-        else library.all_scenarios(extra_dirs)
-    )
-    exam = exams.start(
+    exam = exams.compose(
         topology,
         provider,
-        scenarios,
+        candidates(only, extra_dirs),
         console,
         tasks=tasks,
         minutes=minutes,
         seed=seed,
         certification=certification,
     )
-    _show_task(console, topology, exam, lang)
+    _show_task(console, topology, exams.start(topology, provider, exam, console), lang)
 
 
 @command.command()
@@ -294,6 +289,13 @@ def table_(console: Console, files: tuple[Path, ...]) -> None:
         (name, f"{solved} of {attempts}") for name, solved, attempts in results.solve_counts(sheets)
     )
     console.show(table(("task", "solved by"), hardest))
+
+
+def candidates(only: Path | None, extra_dirs: tuple[Path, ...]) -> list[Scenario]:
+    """Return the scenarios that an exam draws from."""
+    if only:
+        return [read(directory) for directory in library.scenario_dirs(only)]
+    return library.all_scenarios(extra_dirs)
 
 
 def _parse_task(args: tuple[str, ...]) -> tuple[Topology, Provider, int]:

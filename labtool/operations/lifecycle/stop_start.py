@@ -35,8 +35,10 @@ def stop(topology: Topology, provider: Provider, console: Console) -> None:
             local_registry.unpublish(known)
 
 
-def start(topology: Topology, provider: Provider, console: Console) -> None:
+def start(topology: Topology, provider: Provider, console: Console, *, wait: bool = True) -> None:
     """Start all nodes, recreate removed ones, and wait until the cluster is ready.
+
+    Without `wait`, a lab that has all its nodes is only powered on, as it may be broken on purpose.
 
     Raises:
         UsageError: the lab runs on SSH hosts, which labtool cannot power on.
@@ -59,8 +61,9 @@ def start(topology: Topology, provider: Provider, console: Console) -> None:
                 console.warn(str(replacement))
                 return
             local_registry.restore(topology, console)
-            power.wait_ready(topology, console, restarted)
-            name_servers.sync(topology, console)
+            if wait:
+                power.wait_ready(topology, console, restarted)
+                name_servers.sync(topology, console)
             return
         removed.require_data(topology, missing)
         if missing:

@@ -2,22 +2,30 @@
 
 from __future__ import annotations
 
+import os
+from collections.abc import Sequence
 from dataclasses import replace
 
 from labtool.console import Console, counted
 from labtool.model.plan.addons import ADD_ONS
+from labtool.model.plan.components import Role
 from labtool.model.plan.planning import plan
+from labtool.model.plan.topology import Topology
 from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.topology_name import parse_topology
 from labtool.preflight import inspection, resource_checks, root_step
 from labtool.preflight.findings import Finding, Level
 from labtool.provision.host import engine, host_facts, resources
 
 # For each student: their pods, and the commands that the web UI runs for them on the host.
 _WORK_MIB = 300
+# In cores, from bench/class_size.py: each idle node, and the work of each student.
+_IDLE_CORES = {Role.MASTER: 0.13, Role.WORKER: 0.04, Role.ETCD: 0.03, Role.LOAD_BALANCER: 0.01}
+_WORK_CORES = 0.15
 
 
-def require(spec: LabSpec, count: int, console: Console) -> None:
-    """Check the memory, disk space and inotify limits for `count` more labs.
+def require(spec: LabSpec, count: int, total: int, console: Console) -> None:
+    """Check the CPUs, memory, disk space and inotify limits for `count` more labs, `total` in all.
 
     Raises:
         PreflightError: the labs do not fit.
@@ -35,11 +43,47 @@ def require(spec: LabSpec, count: int, console: Console) -> None:
         )
         # The checks of the first lab cover the node image.
         disks = resources.gather(daemon, api_port=0, image_present=True)
-        inspection.require([memory, *resource_checks.check_disk(together, daemon, disks)])
+        cpus = check_cpus(one, total, host.cpus)
+        inspection.require([cpus, memory, *resource_checks.check_disk(together, daemon, disks)])
         # This comes last, because as root it raises the limits.
         limits = resource_checks.check_inotify(together, host, daemon)
-        inspection.enforce(root_step.collect(limits), console)
-        step.update(memory.what)
+        inspection.enforce([cpus, *root_step.collect(limits)], console)
+        step.update(f"{memory.what}; {cpus.what}" if cpus.level is Level.OK else memory.what)
+
+
+def restore_limits(labs: Sequence[Topology], console: Console) -> None:
+    """Raise the inotify limits for a whole class again, because a reboot may have reset them.
+
+    Raises:
+        PreflightError: they are too low, and only root can raise them.
+    """
+    together = replace(labs[0], nodes=tuple(node for lab in labs for node in lab.nodes))
+    daemon = engine.require_supported()
+    others = replace(daemon, stopped=(*daemon.stopped, *(lab.name for lab in labs)))
+    limits = resource_checks.check_inotify(together, host_facts.gather(), others)
+    inspection.enforce(root_step.collect(limits), console)
+
+
+def creation_workers(spec: LabSpec) -> int:
+    """Return how many labs to create at a time. Each node keeps about one core busy meanwhile."""
+    return max((os.cpu_count() or 1) // max(sum(parse_topology(spec.topology)), 1), 1)
+
+
+def check_cpus(one: Topology, count: int, cpus: int) -> Finding:
+    """Fail if the labs would use all cores even when idle, and warn if they would at work."""
+    idle = sum(_IDLE_CORES[node.role] for node in one.nodes)
+    working = idle + _WORK_CORES
+    text = (
+        f"{counted(cpus, 'core')} available; {counted(count, 'lab')} need {count * idle:.1f} when "
+        f"idle and {count * working:.1f} at work"
+    )
+    if count * working <= cpus or not cpus:
+        return Finding(Level.OK, "cpus", text)
+    advice = (
+        f"this host sustains {counted(int(cpus / working), 'working student')}: use fewer students "
+        "or a smaller topology (docs/teach/plan-a-class.md)"
+    )
+    return Finding(Level.FAIL if count * idle > cpus else Level.WARN, "cpus", text, advice)
 
 
 def check_memory(count: int, lab_mib: int, available_mib: int) -> Finding:

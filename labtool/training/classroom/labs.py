@@ -21,18 +21,38 @@ from labtool.operations.saves import catalog
 from labtool.operations.saves.catalog import Save
 from labtool.provision import providers
 from labtool.provision.providers.docker import DockerProvider
-from labtool.training.classroom import blueprint, capacity, from_save, record
+from labtool.training.classroom import batch, blueprint, capacity, course_copy, from_save, record
 from labtool.training.classroom.record import Classroom, Student
 from labtool.training.courses import lab_config
-from labtool.training.scenarios import exam, progress, score_history
+from labtool.training.scenarios import exam, failed_check, progress, score_history
 from labtool.training.ui.security import new_token
 
 # The server cancels a student's commands when their lab stops being ready. This covers the cleanup.
 _CANCEL_SECONDS = 150
 
 
+def check(planned: Classroom, console: Console) -> Sequence[Student]:
+    """Return the students who lack a lab, after checking that those labs can be created.
+
+    Raises:
+        LabtoolError: the labs do not fit on the host, or a name is taken.
+    """
+    missing, provider = _without_lab(planned), DockerProvider()
+    for student in missing:
+        _require_free_name(planned.name, student, provider)
+    # An incomplete lab is deleted first, which frees its memory.
+    if count := sum(not _has_nodes(student.lab, provider) for student in missing):
+        spec = blueprint.lab_spec(planned.spec, missing[0].lab)
+        capacity.require(spec, count, len(planned.students), console)
+    return missing
+
+
 def create(
-    requested: Classroom, names: list[str], console: Console, save: Save | None = None
+    requested: Classroom,
+    names: list[str],
+    console: Console,
+    save: Save | None = None,
+    workers: int | None = None,
 ) -> Classroom:
     """Create a class, or add students to an existing one, and create the labs that it lacks.
 
@@ -41,36 +61,54 @@ def create(
         names: the students that the class should have. It keeps any others.
         console: receives progress.
         save: the save that the labs of a new class start from.
-
-    Raises:
-        LabtoolError: the labs do not fit on the host, a name is taken, or a lab failed.
+        workers: how many labs to create at a time. The default depends on the number of cores.
     """
-    name, planned = requested.name, requested.with_students(names)
-    if missing := _without_lab(planned):
-        provider = DockerProvider()
-        for student in missing:
-            _require_free_name(name, student, provider)
-        # An incomplete lab is deleted first, which frees its memory.
-        count = sum(not _has_nodes(student.lab, provider) for student in missing)
-        if count:
-            capacity.require(blueprint.lab_spec(planned.spec, missing[0].lab), count, console)
-    with record.lock(name, "create", f"class {name} is being created"):
+    name = requested.name
+    with _class_lock(name):
         if not record.file(name).exists():
             if save:
                 from_save.keep(save, name, console)
+            if requested.course_source:
+                copy = course_copy.write(name, Path(requested.course_source))
+                requested = requested.model_copy(update={"course": str(copy)})
             record.write(requested)
-        missing = _without_lab(record.update(name, lambda stored: stored.with_students(names)))
-        for number, student in enumerate(missing, start=1):
-            console.info(f"Lab {number} of {len(missing)}: {student.lab} for {student.name}")
-            with _lock(name, student):
-                if student in _without_lab(record.read(name)):  # a reset may have built it
-                    _build(name, student, console)
+        classroom = record.update(name, lambda stored: stored.with_students(names))
+        missing = _without_lab(classroom)
+        operation = batch.Operation(
+            "Create the labs",
+            lambda student: create_one(name, student, console),
+            ["class", "create", name, "--only"],
+            retry=f"resume with labtool class create {name}",
+            stop_on_error=True,
+        )
+        workers = workers or capacity.creation_workers(blueprint.lab_spec(classroom.spec, name))
+        # The first lab may need downloads or builds, whose progress only this process can show.
+        first = 0 if complete(classroom) or workers == 1 else 1
+        batch.run(operation, missing[:first], console)
+        batch.run(operation, missing[first:], console, workers)
     return record.read(name)
+
+
+def create_one(name: str, student: Student, console: Console) -> None:
+    """Create a student's lab, unless a reset has done so meanwhile."""
+    with lock(name, student):
+        if student.lab not in {other.lab for other in complete(record.read(name))}:
+            _build(name, student, console)
+
+
+def update_course(name: str, source: Path) -> None:
+    """Replace the class's copy of its course. Running scenarios continue unchanged."""
+    with _class_lock(name):
+        copy = course_copy.write(name, source)
+        classroom = record.update_fields(name, course=str(copy), course_source=str(source))
+        for student in classroom.students:
+            if record.has_lab(name, student.lab):
+                lab_config.remember(student.lab, copy)
 
 
 def reset(name: str, student: Student, console: Console, *, new_link: bool) -> Classroom:
     """Replace a student's lab with a new one. Their progress, exam scores and saves are kept."""
-    with _lock(name, student):
+    with lock(name, student):
         if new_link:
             record.update_student(name, student.lab, token=new_token())
             console.info(f"The link was replaced. To print it: labtool class links {name}")
@@ -78,50 +116,68 @@ def reset(name: str, student: Student, console: Console, *, new_link: bool) -> C
     return record.read(name)
 
 
-def saves_and_scores(classroom: Classroom) -> list[str]:
-    """Describe the saves and exam scores that `delete` removes."""
-    labs = [s.lab for s in classroom.students if record.has_lab(classroom.name, s.lab)]
+def saves_and_scores(name: str, students: Sequence[Student]) -> list[str]:
+    """Describe the saves and exam scores that are deleted with these students' labs."""
+    labs = [student.lab for student in students if record.has_lab(name, student.lab)]
     saves = [f"{lab_name}/{save}" for lab_name in labs for save in catalog.names(lab_name)]
     examined = [name for name in labs if score_history.files(name) or exam.is_running(name)]
     groups = {"saves": saves, "the exam scores of": examined}
     return [f"{title} {', '.join(items)}" for title, items in groups.items() if items]
 
 
+def remove(name: str, student: Student, console: Console) -> None:
+    """Delete a student with their lab, link, saves, scores and progress."""
+    with _class_lock(name), lock(name, student):
+        record.update_student(name, student.lab, ready=False)
+        _delete_data(name, student, console)
+        record.update(name, lambda classroom: classroom.without(student.lab))
+
+
 def delete(name: str, console: Console) -> None:
     """Delete a class with its labs and links, and its students' saves, scores and progress."""
-    provider = DockerProvider()
-    with ExitStack() as locks:
-        locks.enter_context(record.lock(name, "create", f"class {name} is being created"))
+    with _class_lock(name), ExitStack() as locks:
         students = record.read(name).students
         for student in students:
-            locks.enter_context(_lock(name, student))
+            locks.enter_context(lock(name, student))
         for student in students:
             record.update_student(name, student.lab, ready=False)
         for student in students:
-            if record.has_lab(name, student.lab):
-                _delete_lab(student.lab, provider, console)
-                catalog.remove_all(student.lab)
-                shutil.rmtree(score_history.directory(student.lab), ignore_errors=True)
-            elif student.lab in lab.directory_names():
-                console.warn(f"lab {student.lab} was kept, because the class did not create it")
-            progress.own_file(student.lab).unlink(missing_ok=True)
+            _delete_data(name, student, console)
         shutil.rmtree(record.directory(name))
 
 
+def _delete_data(name: str, student: Student, console: Console) -> None:
+    if record.has_lab(name, student.lab):
+        _delete_lab(student.lab, DockerProvider(), console)
+        catalog.remove_all(student.lab)
+        shutil.rmtree(score_history.directory(student.lab), ignore_errors=True)
+    elif student.lab in lab.directory_names():
+        console.warn(f"lab {student.lab} was kept, because the class did not create it")
+    progress.own_file(student.lab).unlink(missing_ok=True)
+    failed_check.clear(student.lab)
+
+
+def complete(classroom: Classroom) -> Sequence[Student]:
+    """Return the students who have a lab."""
+    return [s for s in classroom.students if s.ready and record.has_lab(classroom.name, s.lab)]
+
+
 def _without_lab(classroom: Classroom) -> Sequence[Student]:
-    return [
-        student
-        for student in classroom.students
-        if not (student.ready and record.has_lab(classroom.name, student.lab))
-    ]
+    others = complete(classroom)
+    return [student for student in classroom.students if student not in others]
 
 
 def _has_nodes(lab_name: str, provider: DockerProvider) -> bool:
     return any("running" in provider.states(t).values() for t in lab.known() if t.name == lab_name)
 
 
-def _lock(name: str, student: Student) -> AbstractContextManager[object]:
-    return record.lock(name, student.lab, f"lab {student.lab} is being created, reset or deleted")
+def _class_lock(name: str) -> AbstractContextManager[object]:
+    return record.lock(name, "create", f"class {name} is being created or changed")
+
+
+def lock(name: str, student: Student) -> AbstractContextManager[object]:
+    """Keep other class commands from replacing, stopping or starting a student's lab."""
+    return record.lock(name, student.lab, f"another class command is changing lab {student.lab}")
 
 
 def _require_free_name(name: str, student: Student, provider: DockerProvider) -> None:
@@ -175,13 +231,18 @@ def _build(name: str, student: Student, console: Console) -> None:
     if not ((file := progress.own_file(student.lab)).exists() and student.builds):
         paths.private_dir(file.parent)
         paths.write_private(file, b"{}")
-    record.update_student(name, student.lab, ready=True, builds=student.builds + 1)
+    record.update_student(name, student.lab, ready=True, stopped=0.0, builds=student.builds + 1)
 
 
-def _delete_lab(lab_name: str, provider: DockerProvider, console: Console) -> None:
+def wait_for_commands(lab_name: str, console: Console) -> None:
+    """Wait until the server has cancelled a student's commands. Others wait only briefly."""
     with (
         console.step(f"Wait for the commands in {lab_name}", summary=False),
         operations.lock(lab_name, operations.ALL_KINDS, _CANCEL_SECONDS),
     ):
-        pass  # `lifecycle.delete` would wait only briefly for this lock
+        pass
+
+
+def _delete_lab(lab_name: str, provider: DockerProvider, console: Console) -> None:
+    wait_for_commands(lab_name, console)
     lifecycle.delete(lab_name, [provider], console)

@@ -17,10 +17,23 @@ from labtool.provision.providers import Provider
 from labtool.training.classroom import record
 from labtool.training.classroom.record import Classroom, Student
 from labtool.training.courses import attempts as course_attempts
-from labtool.training.courses import catalog
-from labtool.training.scenarios import attempts, exam, library, progress
+from labtool.training.courses import catalog, files
+from labtool.training.scenarios import attempts, exam, failed_check, library, progress
 from labtool.training.scenarios.aliases import current_id
 from labtool.training.scenarios.model import read
+
+# A student is stuck if one check has failed this many times in a row, or for this long.
+_STUCK_TIMES, _STUCK_SECONDS = 3, 300
+
+
+@dataclass(frozen=True, slots=True)
+class Failing:
+    """The first check that failed when a student last checked their work, and what it observed."""
+
+    check: str
+    detail: str
+    times: int
+    stuck: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +55,7 @@ class Activity:
     hints: int = 0
     step: int = 0
     steps: int = 0
+    failing: Failing | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,6 +134,8 @@ class Reader:
             state = "missing" if student.ready else "not ready"
             return Row(student.name, student.lab, state, (), None, solved)
         running = {state == "running" for state in self._provider.states(topology).values()}
+        if student.stopped:  # the link stays closed, even if the lab was started by other means
+            running = {False}
         state = "running" if all(running) else "degraded" if any(running) else "stopped"
         ports = tuple(
             map("{host_port}:{node_port}/{protocol}".format_map, topology.published_ports)
@@ -151,6 +167,7 @@ class Reader:
                 solved=bool(run.solved),
                 step=len(run.passed),
                 steps=len(scenario.graded_steps),
+                failing=None if run.solved else self._failing(lab_name),
             )
         if attempt := attempts.current(lab_name):
             task = attempt.scenario
@@ -161,8 +178,20 @@ class Reader:
                 round(attempt.solved or attempts.seconds_since(attempt.began)),
                 solved=bool(attempt.solved),
                 hints=attempt.hints,
+                failing=None if attempt.solved else self._failing(lab_name),
             )
         return None
+
+    def _failing(self, lab_name: str) -> Failing | None:
+        if (failure := failed_check.current(lab_name)) is None:
+            return None
+        seconds = attempts.seconds_since(failure.since)
+        return Failing(
+            failure.titles.get(self._language, ""),
+            files.printable(failure.detail),
+            failure.times,
+            stuck=failure.times >= _STUCK_TIMES or seconds >= _STUCK_SECONDS,
+        )
 
     def _title(self, task: str) -> str:
         if task not in self._titles:

@@ -25,6 +25,7 @@ from labtool.training.ui.security import new_token
 SCHEMA = 1
 _FILE = "class.json"
 _NAME_MAX = names.LAB_NAME_MAX - len(f"-{roster.MAX_STUDENTS}")
+_Directory = Annotated[str, Field(pattern=r"^(/[^\x00]*)?$")]
 _Token = Annotated[str, Field(min_length=32, repr=False)]
 
 
@@ -34,6 +35,7 @@ class Student(BaseModel):
     Attributes:
         ready: whether the lab is complete. The link opens it only then.
         builds: how often the lab was created. A server keeps nothing from an earlier build.
+        stopped: the Unix time at which `class stop` stopped the lab, or 0.
     """
 
     model_config = ConfigDict(frozen=True)
@@ -43,6 +45,37 @@ class Student(BaseModel):
     token: _Token = Field(default_factory=new_token)
     ready: bool = False
     builds: int = 0
+    stopped: float = 0.0
+
+
+class Address(BaseModel):
+    """The options of `class serve` that it remembers. The files are named by absolute paths."""
+
+    model_config = ConfigDict(frozen=True)
+
+    listen: str
+    host: str | None = None
+    tls_cert: Path | None = None
+    tls_key: Path | None = None
+
+
+class ClassExam(BaseModel):
+    """An exam of the whole class. Its other fields are those of `exam.Exam`.
+
+    Attributes:
+        started: the time of the draw, in ISO 8601 and UTC.
+        ended: whether the trainer has ended it.
+    """
+
+    model_config = ConfigDict(frozen=True)
+
+    certification: str
+    seed: int
+    minutes: float
+    tasks: Annotated[tuple[str, ...], Field(min_length=1)]
+    missing: dict[str, int]
+    started: str
+    ended: bool = False
 
 
 class Classroom(BaseModel):
@@ -51,20 +84,32 @@ class Classroom(BaseModel):
     Attributes:
         spec: the lab.yaml fields of every lab, except its name.
         course: the directory of the course that students can start, if any.
+        course_source: the directory that it is a copy of. A class of labtool 0.3 has no copy.
         save: `LAB/NAME` of the save whose data the labs start with, if any.
         token: the trainer's token.
         origin: the scheme, host and port at which the class was last served.
+        address: the options with which it was served.
+        last_number: the number of the latest lab. That of a removed student is not used again.
     """
 
     model_config = ConfigDict(frozen=True)
 
     name: str
     spec: dict[str, Any]
-    course: Annotated[str, Field(pattern=r"^(/[^\x00]*)?$")] = ""
+    course: _Directory = ""
+    course_source: _Directory = ""
     save: str = ""
     students: tuple[Student, ...] = ()
     token: _Token = Field(default_factory=new_token)
     origin: str = ""
+    address: Address | None = None
+    last_number: int = 0
+    exams: tuple[ClassExam, ...] = ()
+
+    @property
+    def open_exam(self) -> ClassExam | None:
+        """The exam that the class is taking, if any."""
+        return next((exam for exam in self.exams if not exam.ended), None)
 
     def student(self, name_or_lab: str) -> Student:
         """Return the student with this lab or name.
@@ -89,12 +134,23 @@ class Classroom(BaseModel):
         """
         known = {roster.key(student.name) for student in self.students}
         added = [name for name in student_names if roster.key(name) not in known]
+        if not added:
+            return self
         roster.require_size(len(known) + len(added))
+        last = max(self.last_number, len(known))
         new = (
             Student(name=name, lab=f"{self.name}-{number}")
-            for number, name in enumerate(added, start=len(known) + 1)
+            for number, name in enumerate(added, start=last + 1)
         )
-        return self.model_copy(update={"students": (*self.students, *new)})
+        return self.model_copy(
+            update={"students": (*self.students, *new), "last_number": last + len(added)}
+        )
+
+    def without(self, lab: str) -> Classroom:
+        """Return the class without the student who has this lab."""
+        last = max(self.last_number, len(self.students))
+        others = tuple(student for student in self.students if student.lab != lab)
+        return self.model_copy(update={"students": others, "last_number": last})
 
 
 def validate_name(name: str) -> None:
@@ -185,6 +241,11 @@ def update(name: str, change: Callable[[Classroom], Classroom]) -> Classroom:
     """Change a class without losing what other processes change at the same time."""
     with lock(name, "file", f"the state of class {name} is locked", seconds=30):
         return write(change(read(name)))
+
+
+def update_fields(name: str, **fields: Any) -> Classroom:
+    """Change fields of a class."""
+    return update(name, lambda classroom: classroom.model_copy(update=fields))
 
 
 def update_student(name: str, lab: str, **fields: Any) -> Classroom:

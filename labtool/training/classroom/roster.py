@@ -5,8 +5,10 @@ A name is only ever displayed and compared. Labs, files and commands use the stu
 
 from __future__ import annotations
 
+import itertools
 import re
 import unicodedata
+from collections.abc import Sequence
 from pathlib import Path
 
 from labtool.errors import UsageError
@@ -15,8 +17,9 @@ from labtool.model.spec.text_file import TextFile
 MAX_STUDENTS = 200
 _MAX_NAME = 100
 _MAX_BYTES = 1 << 18
-# Control characters, and those that change the direction of the text after the name.
-_CONTROLS = re.compile("[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
+# Control characters, those that change the direction of the text after the name, and surrogates,
+# which stand for the bytes of an argument that is not UTF-8.
+_CONTROLS = re.compile("[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
 def key(name: str) -> str:
@@ -37,15 +40,32 @@ def require_size(count: int) -> None:
         raise UsageError(f"a class has 1 to {MAX_STUDENTS} students, not {count}")
 
 
-def parse(count_or_file: str) -> list[str]:
-    """Return numbered names for a count, or else the names in a file with one name per line.
+def clean(name: str) -> str:
+    """Return a name from the command line as it is stored.
+
+    Raises:
+        UsageError: it is invalid.
+    """
+    name = " ".join(name.split())
+    if problem := name_error(name) if name else "the name is empty":
+        raise UsageError(f"invalid student name {name!r}: {problem}")
+    return name
+
+
+def parse(count_or_file: str, existing: Sequence[str] = ()) -> list[str]:
+    """Return the names in a file with one name per line, or as many names as a count asks for.
+
+    A count includes the existing students, and any further ones get numbered names.
 
     Raises:
         UsageError: the count or the file is invalid. The error lists every invalid line.
     """
     if re.fullmatch(r"-?[0-9]{1,9}", count_or_file):
         require_size(int(count_or_file))
-        return [f"Student {number + 1}" for number in range(int(count_or_file))]
+        taken = set(map(key, existing))
+        numbered = (f"Student {number}" for number in itertools.count(len(existing) + 1))
+        unused = (name for name in numbered if key(name) not in taken)
+        return list(itertools.islice(itertools.chain(existing, unused), int(count_or_file)))
     path = Path(count_or_file)
     lines = enumerate(re.split(r"\r\n?|\n", _read(path)), start=1)
     names = {number: " ".join(line.split()) for number, line in lines if line.strip()}

@@ -17,6 +17,8 @@ from labtool.training.scenarios import progress
 
 MAX_DIRECTORIES = 20_000
 _MAX_DEPTH = 8
+# In a class's copy of a course, this symbolic link names the original directory.
+ORIGINAL = ".labtool-original"
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,11 +45,13 @@ class Course:
 
     Attributes:
         by_own_id: the scenarios, grouped by the ID that each has if it is loaded on its own.
+        original: the directory that this one is a copy of. Work on either counts for both.
     """
 
     directory: Path
     entries: tuple[Entry, ...] = ()
     by_own_id: dict[str, list[Scenario]] = field(default_factory=dict)
+    original: Path | None = None
 
     @property
     def scenarios(self) -> tuple[Scenario, ...]:
@@ -74,6 +78,8 @@ class Course:
         candidates = self.by_own_id.get(own_id, [])
         if not (candidates and directory):
             return [scenario.id for scenario in candidates] or [key]
+        if self.original and path.is_relative_to(self.original):
+            path = self.directory / path.relative_to(self.original)
         if loader.is_scenario(path):
             matches = [s for s in candidates if s.directory == Path(os.path.realpath(path))]
         else:  # the course was moved
@@ -104,7 +110,8 @@ def load(path: Path) -> Course:
                 scenario = replace(scenario, id=loader.id_below(root, scenario.directory))
             group.append(scenario)
         unique.append(replace(entry, scenario=scenario))
-    return Course(root, tuple(unique), by_own_id)
+    original = (root / ORIGINAL).readlink() if (root / ORIGINAL).is_symlink() else None
+    return Course(root, tuple(unique), by_own_id, original)
 
 
 class _Search:

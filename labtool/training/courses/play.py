@@ -21,7 +21,7 @@ from labtool.training.courses import attempts, baseline, environment, loader, of
 from labtool.training.courses.attempts import Attempt
 from labtool.training.courses.model import NODE_NAMES, Page, Scenario
 from labtool.training.courses.scripts import Runner, ScriptKind, ScriptResult
-from labtool.training.scenarios import progress
+from labtool.training.scenarios import failed_check, progress
 from labtool.training.scenarios.attempts import seconds_since
 
 _CONFLICTS = frozenset({OperationKind.SCENARIO, OperationKind.ROTATION})
@@ -101,6 +101,7 @@ def start(  # noqa: PLR0913 - two are options
     with operations.lock(topology.name, conflicts=_CONFLICTS):
         if scenario.lesson:
             tour.require_intact(topology, provider)
+        failed_check.clear(topology.name)
         attempts.begin(Attempt(topology.name, save, block_network, language=language), scenario)
         if block_network:
             with console.step("Block outside network access"):
@@ -142,6 +143,7 @@ def open_page(topology: Topology, provider: Provider, name: str | None = None) -
         nonlocal first_time
         if page.name not in stored.opened:
             first_time = True
+            failed_check.clear(topology.name)
             if page.background:
                 Runner(topology, provider).launch(page, "background")
             stored = replace(stored, opened=(*stored.opened, page.name))
@@ -215,17 +217,26 @@ def check(
     require_running(topology, provider, [topology.masters[0].name])
     limit = seconds or scripts.VERIFY_SECONDS * topology.patience
     outcome = Runner(topology, provider).verify(page, limit, language or attempt.language)
-    if outcome.code is None:
-        output = f"{outcome.output}\n{outcome.file} timed out after {limit:g} s".strip()
-        return CheckResult(attempt, page, passed=False, timed_out=True, output=output)
-    if outcome.code == 0:
+    if outcome.code != 0:
+        output, timed_out = outcome.output, outcome.code is None
+        if timed_out:
+            output = f"{output}\n{outcome.file} timed out after {limit:g} s".strip()
+        english = replace(attempt, language="en").scenario.page(page.name)
+        failed_check.record(
+            topology.name,
+            lambda code: f"{page.name}. {english.in_language(code).title}",
+            output.strip().rpartition("\n")[2],
+        )
+        return CheckResult(attempt, page, passed=False, timed_out=timed_out, output=output)
 
-        def record(stored: Attempt) -> Attempt:
-            passed = tuple(dict.fromkeys((*stored.passed, page.name)))
-            return _record_if_solved(replace(stored, passed=passed), scenario)
+    def record(stored: Attempt) -> Attempt:
+        passed = tuple(dict.fromkeys((*stored.passed, page.name)))
+        return _record_if_solved(replace(stored, passed=passed), scenario)
 
-        attempt = attempts.update(topology.name, record)
-    return CheckResult(attempt, page, passed=outcome.code == 0, output=outcome.output)
+    failed_check.clear(topology.name)
+    return CheckResult(
+        attempts.update(topology.name, record), page, passed=True, output=outcome.output
+    )
 
 
 def advance(

@@ -94,6 +94,8 @@ class Exam:
         parked: the tasks that stay set up, by task number.
         certification: the exam that it simulates, one of `curriculum.EXAMS`.
         missing: by domain, how many more tasks its weight called for than were available.
+        grace: the seconds after the time limit in which a task is still graded. A class has some,
+            because its server ends the exam only when the time is up.
     """
 
     seed: int
@@ -108,6 +110,7 @@ class Exam:
     parked: dict[int, Parked] = field(default_factory=dict)
     certification: str = curriculum.DEFAULT
     missing: dict[str, int] = field(default_factory=dict)
+    grace: float = 0.0
 
     def result(self, number: int) -> TaskGrade | None:
         """Return the best result of a task so far."""
@@ -164,6 +167,11 @@ class Exam:
     def left(self) -> float:
         """The seconds that remain before the time limit."""
         return self.minutes * 60 - self.spent - self.seconds
+
+    @property
+    def late(self) -> bool:
+        """Whether work that is graded now earns no points."""
+        return self.left + self.grace < 0
 
 
 def _task_id(directory: str) -> str:
@@ -247,7 +255,7 @@ def reject_help(topology: Topology) -> None:
         )
 
 
-def start(  # noqa: PLR0913 - the options of `exam start`
+def compose(  # noqa: PLR0913 - the options of `exam start`
     topology: Topology,
     provider: Provider,
     scenarios: Sequence[Scenario],
@@ -258,23 +266,28 @@ def start(  # noqa: PLR0913 - the options of `exam start`
     seed: int | None = None,
     certification: str = curriculum.DEFAULT,
 ) -> Exam:
-    """Draw tasks from the scenarios that the lab supports, and open the first one."""
+    """Draw tasks from the scenarios that the lab supports, without starting any."""
+    # not used for security
+    seed = random.randrange(_SEED_LIMIT) if seed is None else seed  # noqa: S311
+    supported = _supported(topology, provider, scenarios, certification, console)
+    drawn, outline = draw(supported, tasks, seed, certification), curriculum.load(certification)
+    domains = Counter(scenario.domain_in(certification) for scenario in drawn)
+    exam = Exam(
+        seed,
+        minutes or outline.minutes * len(drawn) / FULL_LENGTH,
+        tuple(str(scenario.directory) for scenario in drawn),
+        certification=certification,
+        missing=dict(Counter(outline.apportion(tasks)) - domains),
+    )
+    if exam.caveat:
+        console.warn(exam.caveat)
+    return exam
+
+
+def start(topology: Topology, provider: Provider, exam: Exam, console: Console) -> Exam:
+    """Open the first task of a new exam."""
     with _lock(topology.name):
         clear_interrupted_start(topology, provider, console)
-        # not used for security
-        seed = random.randrange(_SEED_LIMIT) if seed is None else seed  # noqa: S311
-        supported = _supported(topology, provider, scenarios, certification, console)
-        drawn, outline = draw(supported, tasks, seed, certification), curriculum.load(certification)
-        domains = Counter(scenario.domain_in(certification) for scenario in drawn)
-        exam = Exam(
-            seed,
-            minutes or outline.minutes * len(drawn) / FULL_LENGTH,
-            tuple(str(scenario.directory) for scenario in drawn),
-            certification=certification,
-            missing=dict(Counter(outline.apportion(tasks)) - domains),
-        )
-        if exam.caveat:
-            console.warn(exam.caveat)
         return begin(topology, provider, exam, console)
 
 
@@ -514,7 +527,7 @@ def submit(topology: Topology, provider: Provider, exam: Exam, console: Console)
 
 def _grade_parked(topology: Topology, provider: Provider, exam: Exam, console: Console) -> Exam:
     """Credit work that took effect, or was done, after the learner left a task."""
-    if not exam.parked or exam.left <= 0:
+    if not exam.parked or exam.late:
         return exam
     with console.step("Grade the tasks in progress"):
         for number, task in exam.parked.items():
@@ -525,7 +538,7 @@ def _grade_parked(topology: Topology, provider: Provider, exam: Exam, console: C
 
 def _record(exam: Exam, number: int, result: TaskGrade, seconds: float) -> Exam:
     """Keep a task's best result and add to the time spent on it."""
-    best = replace(result, late=exam.left < 0)
+    best = replace(result, late=exam.late)
     if earlier := exam.result(number):
         seconds += earlier.seconds
         if best.late or earlier.counted > best.counted:

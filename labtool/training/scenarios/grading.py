@@ -51,7 +51,11 @@ class CheckResult:
     @property
     def claim(self) -> str:
         """The statement that was checked, in English."""
-        return self.check.claim.en if self.check else PROTECTED_OBJECTS_CLAIM
+        return self.claim_in("en")
+
+    def claim_in(self, language: str) -> str:
+        """Return the statement that was checked."""
+        return self.check.claim.in_language(language) if self.check else PROTECTED_OBJECTS_CLAIM
 
 
 def run_check(runner: ScriptRunner, check: TaskCheck) -> CheckResult:

@@ -23,7 +23,7 @@ from labtool.model.state import operations
 from labtool.model.state.operations import OperationKind
 from labtool.operations.upgrade import packages
 from labtool.provision.providers import Provider, require_running
-from labtool.training.scenarios import attempts, grading, library, progress
+from labtool.training.scenarios import attempts, failed_check, grading, library, progress
 from labtool.training.scenarios.attempts import Attempt
 from labtool.training.scenarios.grading import CHECK_SECONDS, CheckResult, CheckState
 from labtool.training.scenarios.model import FILE, NAMESPACE, Cleanup, Scenario, Symptom, TaskCheck
@@ -71,6 +71,7 @@ def start(topology: Topology, provider: Provider, scenario: Scenario, console: C
         if scenario.previous_version and runner.previous:
             packages.add(topology, provider, console, runner.previous)
         library.copy_to_lab(topology.name, scenario.directory)
+        failed_check.clear(topology.name)
         attempt = Attempt(str(scenario.directory), runner.namespace).save(topology.name)
         try:
             with console.step("Prepare the lab"):
@@ -208,11 +209,9 @@ def check(topology: Topology, provider: Provider, attempt: Attempt) -> list[Chec
     if attempt.uids:
         jobs.append(lambda: _check_protected_objects(runner, attempt.uids))
     results = parallel.each(lambda job: job(), jobs)
-    if (
-        all(result.state is CheckState.PASSED for result in results)
-        and not attempt.solved
-        and attempt.began
-    ):
+    if failed := next((r for r in results if r.state is not CheckState.PASSED), None):
+        failed_check.record(topology.name, failed.claim_in, failed.detail)
+    elif attempt.began and not attempt.solved:
         seconds = attempts.seconds_since(attempt.began)
         if attempts.current(topology.name) == attempt:  # not an exam task in the background
             replace(attempt, solved=seconds).save(topology.name)

@@ -47,6 +47,7 @@ class ScoreReport:
     tasks: tuple[Task, ...]
     exam: str = curriculum.DEFAULT
     missing: dict[str, int] = field(default_factory=dict)
+    seed: int | None = None
 
     def __post_init__(self) -> None:
         if self.exam not in curriculum.EXAMS:

@@ -70,6 +70,12 @@ def store_unfinished(lab: str, console: Console) -> None:
         console.warn(f"discarding the running exam on lab {lab} without a score: {reason}")
 
 
+def ended(file: Path) -> str:
+    """Return the time at which a report was stored, in ISO 8601 and UTC."""
+    time = dt.datetime.strptime(file.stem.rpartition("_")[2], _TIME_FORMAT)  # noqa: DTZ007 - UTC
+    return f"{time.isoformat()}Z"
+
+
 def describe(file: Path) -> dict[str, Any]:
     """Return a stored report's row for `labtool exam scores --json`.
 
@@ -77,14 +83,13 @@ def describe(file: Path) -> dict[str, Any]:
         LabtoolError: the report is damaged.
     """
     try:
-        report = results.read([file])[0]
-        ended = dt.datetime.strptime(file.stem.rpartition("_")[2], _TIME_FORMAT)  # noqa: DTZ007 - UTC
+        report, end = results.read([file])[0], ended(file)
     except (OSError, ValueError) as error:
         raise LabtoolError(f"cannot read the score report {file}: {error}") from error
     return {
         "lab": file.parent.name,
         "exam": report.exam,
-        "ended": f"{ended.isoformat()}Z",
+        "ended": end,
         "per_cent": report.per_cent,
         "passed": report.passed,
         "missing": report.missing,

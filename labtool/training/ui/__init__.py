@@ -17,6 +17,7 @@ node_ports.py  relays the nodes' HTTP ports to other origins
 open_port.py   the endpoint that starts such a relay
 actions.py     the labtool commands that the page may run
 jobs.py        runs them as child processes
-terminal.py    a shell on a node, over a WebSocket
+shell.py       a shell on a node, which outlives its connection
+terminal.py    connects a page to such a shell, over a WebSocket
 static/        the page: ES modules without a build step
 """

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from labtool.errors import LabtoolError
 from labtool.model import Json
+from labtool.training.courses import attempts as course_attempts
 from labtool.training.scenarios import (
     attempts,
     curriculum,
@@ -36,6 +37,14 @@ def hidden_views(lab: str) -> tuple[str, ...]:
         return (*_DIAGNOSING_VIEWS, "dashboard")
     attempt = attempts.current(lab)
     return _DIAGNOSING_VIEWS if attempt and not attempt.solved else ()
+
+
+def open_task(lab: str) -> str:
+    """Return a text that changes when an exam or a task starts, or "" if there is none."""
+    if running_exam := exam.current(lab):
+        return f"exam {running_exam.seed}"
+    attempt = attempts.current(lab) or course_attempts.current(lab)
+    return str(attempt.began) if attempt and attempt.began else ""
 
 
 def selected_exam(parameters: Parameters) -> str:

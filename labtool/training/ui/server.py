@@ -58,6 +58,7 @@ def _about(session: UiSession, _: Parameters) -> Json:
         "vms": bool(topology.vm_nodes),
         "terminals": session.xterm is not None,
         "hidden": practice.hidden_views(topology.name),
+        "task": practice.open_task(topology.name) if session.in_class else "",
         "resources": {section: list(kinds) for section, kinds in dashboard.SECTIONS.items()},
     }
 
@@ -186,6 +187,7 @@ def guarded_application(routes: list[Any], site: Site, **settings: Any) -> Appli
         default_handler_class=_Denied,
         log_function=lambda _: None,
         websocket_max_message_size=_MAX_REQUEST_BYTES,
+        websocket_ping_interval=_SILENCE_SECONDS,
         site=site,
         **settings,
     )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
+import time
 from collections.abc import Collection
 from pathlib import Path
 
@@ -15,6 +15,10 @@ from labtool.training.ui.diagnoser import Diagnoser, diagnose
 from labtool.training.ui.jobs import Jobs
 from labtool.training.ui.live import Live
 from labtool.training.ui.node_ports import NodePorts
+from labtool.training.ui.shell import Shell
+
+# A lab keeps this many shells that no page shows, each for this long.
+_DETACHED_SHELLS, _DETACHED_SECONDS = 8, 7200
 
 
 class Parameters(dict[str, str]):
@@ -44,7 +48,8 @@ class UiSession:
 
     Attributes:
         closed: whether the session has ended. It then accepts no request or terminal.
-        terminals: the task of each open terminal. Cancelling it ends the terminal.
+        shells: the shells, by their node and the ID that their page chose.
+        in_class: whether a trainer starts tasks too, so the page shows each one that starts.
     """
 
     def __init__(
@@ -61,8 +66,8 @@ class UiSession:
         self.diagnoser = Diagnoser(lambda: diagnose(self.topology, provider))
         self.jobs = Jobs()
         self.course = course
-        self.closed = False
-        self.terminals: set[asyncio.Task[None]] = set()
+        self.closed = self.in_class = False
+        self.shells: dict[tuple[str, str], Shell] = {}
         self.node_ports = NodePorts(lambda node, argv: provider.argv(self.topology, node, argv))
 
     @property
@@ -71,14 +76,20 @@ class UiSession:
         return lab.current(self._topology)
 
     def tidy(self) -> None:
-        """Stop sampling if no page has asked for a while."""
+        """Stop sampling and end shells if no page has used them for a while."""
         self.live.close_if_unused()
+        self.shells = {key: shell for key, shell in self.shells.items() if not shell.task.done()}
+        detached = [shell for shell in self.shells.values() if not shell.page]
+        for rank, shell in enumerate(sorted(detached, key=lambda shell: -shell.detached_at)):
+            if rank >= _DETACHED_SHELLS or time.monotonic() - shell.detached_at > _DETACHED_SECONDS:
+                shell.end()
 
     def close(self) -> None:
         """End terminals and relays, stop sampling, and wait for interrupted jobs to clean up."""
         self.closed = True
-        for terminal in list(self.terminals):
-            terminal.get_loop().call_soon_threadsafe(terminal.cancel)
+        for shell in list(self.shells.values()):
+            if not shell.task.done():
+                shell.task.get_loop().call_soon_threadsafe(shell.task.cancel)
         self.node_ports.close()
         self.live.close()
         self.jobs.close()

@@ -12,7 +12,7 @@ from labtool import cli
 from labtool.model.plan import planning
 from labtool.model.state import lab
 from labtool.operations import lifecycle
-from labtool.training.classroom import capacity, labs
+from labtool.training.classroom import batch, capacity, labs
 
 
 class NoContainers:
@@ -50,8 +50,12 @@ def host(monkeypatch, tmp_path):
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
     monkeypatch.setattr(lifecycle, "create", create)
     monkeypatch.setattr(labs, "DockerProvider", NoContainers)
-    monkeypatch.setattr("labtool.cli.commands.class.DockerProvider", NoContainers)
-    monkeypatch.setattr(capacity, "require", lambda _, count, __: state.checked.append(count))
+    for module in ("class", "_class_lead", "_class_serve"):
+        monkeypatch.setattr(f"labtool.cli.commands.{module}.DockerProvider", NoContainers)
+    monkeypatch.setattr(capacity, "require", lambda _, count, *__: state.checked.append(count))
+    # Child processes would not have these replacements.
+    monkeypatch.setattr(batch, "default_workers", lambda: 1)
+    monkeypatch.setattr(capacity, "creation_workers", lambda _: 1)
     return state
 
 

@@ -87,5 +87,5 @@ def test_class_that_lacks_memory_changes_no_host_setting(monkeypatch):
     monkeypatch.setattr(capacity.host_facts, "gather", lambda: replace(HOST, inotify_instances=128))
     monkeypatch.setattr(capacity.inspection, "apply_fixes", fixes := Mock())
     with pytest.raises(PreflightError, match="40 x 1860 MiB"):
-        capacity.require(lab_yaml.build({"topology": "3-master"}), 40, Console())
+        capacity.require(lab_yaml.build({"topology": "3-master"}), 40, 40, Console())
     fixes.assert_not_called()

@@ -24,7 +24,8 @@ from labtool.diagnosis.translations import RUSSIAN
 from labtool.errors import UsageError
 from labtool.model.state import lab
 from labtool.training.classroom import record
-from labtool.training.classroom.server import STATIC, TRAINER_ENDPOINTS, ClassServer
+from labtool.training.classroom.server import STATIC, ClassServer
+from labtool.training.classroom.trainer import ENDPOINTS as TRAINER_ENDPOINTS
 from labtool.training.scenarios import progress
 from labtool.training.ui import site
 from labtool.training.ui.security import path_prefix
@@ -292,7 +293,7 @@ def test_unusable_certificate_is_rejected_before_the_server_listens(tmp_path):
 
 
 def test_trainers_page_is_translated_and_never_parses_text_as_html():
-    source = (STATIC / "class.js").read_text("utf-8")
+    source = "".join(file.read_text("utf-8") for file in STATIC.glob("*.js"))
     labels = set(re.findall(r'\bt\(\s*"([^"]+)"', source))
     assert "Student" in labels
     assert labels - json.loads(RUSSIAN.read_bytes()).keys() == set()

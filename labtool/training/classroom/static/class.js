@@ -1,5 +1,6 @@
-// The trainer's page: every student's progress, and a reset for each lab.
+// The trainer's page: every student's progress, and the actions for each lab.
 import { get, post, repeat, takeToken } from "./api.js";
+import { examResults, jobError, leadPanel } from "./class-lead.js";
 import { badge, button, failure, fill, h, segmented, spinner, withCode } from "./dom.js";
 import { language, setLanguage, t } from "./i18n.js";
 
@@ -10,7 +11,8 @@ const side = h("aside.card.tasks");
 const boundary = h("div.notice.warn.boundary");
 const problem = h("div");
 const expanded = new Set();
-let drawn;
+const leadSlot = h("div");
+let drawn, lead;
 
 const minutes = (seconds) => t("{minutes} min", { minutes: Math.floor(seconds / 60) });
 const facts = (...parts) => h("small", parts.filter(Boolean).join(" · "));
@@ -21,8 +23,8 @@ function meter(total, done, started = 0) {
   return h("div.meter", { ariaHidden: true }, total > 0 && [part("good", done), part("warn", started)]);
 }
 
-function labState({ state, reset }) {
-  if (reset?.running) return h("div.row", spinner(), t("resetting"));
+function labState({ state, job }) {
+  if (job?.running) return h("div.row", spinner(), job.action === "reset" ? t("resetting") : t("starting"));
   const [text, tone] = {
     running: [t("running"), "good"],
     degraded: [t("degraded"), "warn"],
@@ -33,16 +35,21 @@ function labState({ state, reset }) {
   return badge(text, tone);
 }
 
-function currentTask({ current, problem, reset, state }) {
-  if (reset?.running) return h("small", reset.log.at(-1));
-  const failed = reset?.exit_code && state !== "running";
-  if (failed) return failure(reset.log.slice(Math.max(reset.log.findIndex((line) => line.startsWith("error:")), 0)).join("\n"));
+function failingCheck({ check, detail, times, stuck }) {
+  const label = stuck ? t("Stuck on") : t("Failing");
+  return h(stuck ? "div.notice.warn" : "div.notice", h("strong", label), ": ", withCode(t(check)), facts(t("failed checks: {times}", { times }), detail));
+}
+
+function currentTask({ current, problem, job, state }) {
+  if (job?.running) return h("small", job.log.at(-1));
+  if (job?.exit_code && state !== "running") return jobError(job);
   if (problem) return failure(problem);
   if (!current) return h("span.muted", t("No open task"));
   const position = { exam: t("exam task {step} of {steps}", current), course: current.steps > 0 && t("{step} of {steps} steps passed", current) }[current.kind];
   return [
     h("div", withCode(current.title), " ", current.solved && badge(t("Solved"), "good")),
     facts(minutes(current.seconds), position, hints(current.hints)),
+    current.failing && failingCheck(current.failing),
   ];
 }
 
@@ -72,7 +79,11 @@ async function resetLab(row) {
   await refresh();
 }
 
+const startLab = ({ lab }) => post("start", { lab }).then(refresh);
+
 function studentRow(row, total) {
+  const busy = Boolean(row.job?.running);
+  const open = row.state === "stopped" ? action(t("Start"), row, startLab, busy) : action(t("Open"), row, openLab, false);
   const presence = row.online ? t("online") : t("offline");
   return h(
     "tr",
@@ -80,7 +91,7 @@ function studentRow(row, total) {
     h("td", labState(row)),
     h("td.current", currentTask(row)),
     h("td.solved", solvedTasks(row, total)),
-    h("td", h("div.row", action(t("Open"), row, openLab, false), action(t("Reset"), row, resetLab, Boolean(row.reset?.running)))),
+    h("td", h("div.row", open, action(t("Reset"), row, resetLab, busy))),
   );
 }
 
@@ -90,7 +101,10 @@ function taskItem(task, total) {
   return h("div.item", withCode(task.title), meter(total, task.solved, Math.min(task.working, total - task.solved)), counts);
 }
 
-function render({ name, students, tasks }) {
+function render({ name, students, tasks, exam, job }) {
+  if (lead?.language !== language) fill(leadSlot, (lead = { language, ...leadPanel(refresh) }).element);
+  lead.update({ exam, job });
+  const stuck = students.filter((row) => row.current?.failing?.stuck).length;
   const online = students.filter((row) => row.online).length;
   document.title = `${t("Class")} ${name} · labtool`;
   fill(
@@ -98,6 +112,7 @@ function render({ name, students, tasks }) {
     h("h1", h("img", { src: "logo.svg", alt: "" }), "labtool"),
     h("strong", `${t("Class")} ${name}`),
     badge(t("{online} of {total} online", { online, total: students.length })),
+    stuck > 0 && badge(t("stuck: {stuck}", { stuck }), "warn"),
     h("span.grow"),
     segmented({ en: "EN", ru: "RU" }, language, (code) => setLanguage((localStorage.language = code)).then(refresh)),
     button("", toggleTheme, "quiet.theme", { ariaLabel: t("Switch theme"), title: t("Switch theme") }),
@@ -106,9 +121,9 @@ function render({ name, students, tasks }) {
   const head = h("thead", h("tr", titles.map((title) => h("th", { scope: "col" }, title))));
   fill(table, h("table", head, h("tbody", students.map((row) => studentRow(row, tasks.length)))));
   const items = tasks.length ? tasks.map((task) => taskItem(task, students.length)) : h("p.muted", t("Tasks appear here when a student starts one."));
-  fill(side, h("h3", t("Tasks")), items);
+  fill(side, exam && examResults(name, exam, (error) => fill(problem, failure(error))), h("h3", t("Tasks")), items);
   fill(boundary, t("Container nodes are not a security boundary: a student can become root on this host and reach the other labs."));
-  if (!table.isConnected) fill(document.querySelector("main"), h("div.view", h("div.column.grow", problem, table, boundary), side));
+  if (!table.isConnected) fill(document.querySelector("main"), h("div.view", h("div.column.grow", leadSlot, problem, table, boundary), side));
 }
 
 function toggleTheme() {

@@ -10,7 +10,7 @@ export function takeToken() {
 async function request(url, options) {
   const headers = { Authorization: `Bearer ${sessionStorage.token}` };
   const response = await fetch(`api/${url}`, { ...options, headers }).catch(() => {
-    throw new Error(t("Cannot reach labtool ui. Is it still running?"));
+    throw new Error(t("Cannot reach labtool ui. This page reconnects when it is back."));
   });
   if (response.status === 423) dispatchEvent(new Event("labchange"));
   const body = await response.json();
@@ -23,8 +23,8 @@ export const get = (path, values, signal) => request(`${path}?${encode(values)}`
 export const post = (path, values) => request(path, { method: "POST", body: encode(values) });
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-export function openTerminalSocket(node) {
-  const url = `${location.origin.replace("http", "ws")}${location.pathname}terminal?${encode({ node })}`;
+export function openTerminalSocket(node, id) {
+  const url = `${location.origin.replace("http", "ws")}${location.pathname}terminal?${encode({ node, id })}`;
   return new WebSocket(url, ["labtool", sessionStorage.token]);
 }
 

@@ -18,6 +18,7 @@ const VIEWS = [
 const root = document.documentElement;
 let lab;
 let mounted;
+let offline;
 
 function render() {
   const view = VIEWS.find(({ id }) => location.hash === `#${id}`) ?? VIEWS[0];
@@ -64,11 +65,18 @@ async function refresh() {
   try {
     const latest = await get("lab");
     fill(banner);
-    if (JSON.stringify(latest) === JSON.stringify(lab)) return;
+    // After an outage, the view is built again, because it may show errors instead of its data.
+    if (offline && mounted) mounted.key = null;
+    else if (JSON.stringify(latest) === JSON.stringify(lab)) return;
+    offline = false;
     if (!lab) await setLanguage(localStorage.language ?? latest.language);
+    // In a class, the page shows a task that the trainer has started.
+    if (latest.task && latest.task !== sessionStorage.task) history.replaceState(null, "", "#practice");
+    sessionStorage.task = latest.task;
     lab = latest;
     render();
   } catch (error) {
+    offline = true;
     fill(banner, failure(error));
   }
 }
@@ -87,3 +95,4 @@ addEventListener("keydown", (event) => {
 root.dataset.theme = localStorage.theme ?? (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light");
 takeToken();
 repeat(refresh, 10000);
+repeat(() => offline && refresh(), 3000);

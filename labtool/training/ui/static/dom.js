@@ -89,13 +89,13 @@ export function toast(text, ms = 1500) {
 export const copy = (text) => navigator.clipboard.writeText(text).then(() => toast(t("Copied")));
 export const copyable = (text) => button(text, () => copy(text), "copy", { title: t("Click to copy") });
 
-export function saveButton(name, text) {
-  return button(t("Save {name}", { name }), () => {
-    const href = URL.createObjectURL(new Blob([text], { type: "application/octet-stream" }));
-    h("a", { href, download: name }).click();
-    URL.revokeObjectURL(href);
-  });
+export function saveFile(name, text) {
+  const href = URL.createObjectURL(new Blob([text], { type: "application/octet-stream" }));
+  h("a", { href, download: name }).click();
+  URL.revokeObjectURL(href);
 }
+
+export const saveButton = (name, text) => button(t("Save {name}", { name }), () => saveFile(name, text));
 
 /** An HTML report, in a frame that can neither run scripts nor reach this page. */
 export function reportFrame(html) {

@@ -12,7 +12,9 @@ import { tourList } from "./tour.js";
 
 // Text in backticks, absolute paths, image names and documentation links.
 const COPYABLE = /(`[^`]+`|(?<=\s)(?:\/|registry\.|kubernetes\.io\/docs)[\w./:#-]*\w)/;
-let lastTask, lastCourse, wasLesson;
+let lastTask;
+// The shells survive a reload, so the page must remember which course they were started for.
+let [lastCourse, wasLesson] = JSON.parse(sessionStorage.course ?? "[]");
 
 export function practiceView(lab, signal) {
   const content = h("fieldset.stack", loading());
@@ -41,6 +43,7 @@ export function practiceView(lab, signal) {
       }
       lastCourse = attempt;
       wasLesson = Boolean(course?.lesson);
+      sessionStorage.course = JSON.stringify([lastCourse, wasLesson]);
       showDiagram(course);
       if (course) return showCourse(course);
       if (task?.id !== lastTask) {

@@ -1,11 +1,16 @@
-// Terminals on the nodes. They outlive the view, so a shell survives a look at another one.
+// Terminals on the nodes. They outlive the view, and the server keeps their shells during a reload.
 import { openTerminalSocket, sleep } from "./api.js";
 import { copyable, empty, failure, fill, h, segmented } from "./dom.js";
 import { t } from "./i18n.js";
 
 // By name: a node's name, followed by a number for its additional terminals, as in "m1 #2".
 const terminals = new Map();
-let current;
+// The ID under which the server keeps each terminal's shell.
+const ids = new Map(JSON.parse(sessionStorage.shells ?? "[]"));
+const TAKEN = 4000;
+// Leaves the alternate screen, bracketed paste and mouse reports, and shows the cursor.
+const LEAVE_MODES = "\x1b[?1047l\x1b[?2004l\x1b[?1000l\x1b[?25h";
+let current = sessionStorage.terminal;
 let library;
 
 // Ctrl+W deletes a word in a shell, but the browser takes it to close the tab.
@@ -17,8 +22,8 @@ export function terminalPanel(lab) {
   const element = h("div.card.terminals", bar, screen);
 
   async function show(name, focus = false) {
-    current = name;
-    const names = [...new Set([...lab.nodes, ...terminals.keys(), name])].filter((one) => lab.nodes.includes(nodeOf(one)));
+    current = sessionStorage.terminal = name;
+    const names = [...new Set([...lab.nodes, ...ids.keys(), name])].filter((one) => lab.nodes.includes(nodeOf(one)));
     const tabs = segmented(Object.fromEntries(names.map((one) => [one, one])), name, (one) => show(one, true));
     fill(bar, tabs, h("span.grow"), h("small", t("Shift+Esc leaves the terminal")));
     if (!lab.terminals) {
@@ -28,7 +33,7 @@ export function terminalPanel(lab) {
     try {
       const xterm = await (library ??= loadLibrary());
       if (current !== name || !screen.isConnected) return;
-      if (!terminals.has(name)) terminals.set(name, createTerminal(xterm, nodeOf(name), screen));
+      if (!terminals.has(name)) terminals.set(name, createTerminal(xterm, name, screen));
       const terminal = terminals.get(name);
       if (!screen.contains(terminal.host)) fill(screen, terminal.host);
       if (focus) terminal.focus();
@@ -59,6 +64,8 @@ export function terminalPanel(lab) {
   function restart() {
     for (const terminal of terminals.values()) terminal.close();
     terminals.clear();
+    ids.clear();
+    sessionStorage.removeItem("shells");
     show(lab.first_node);
   }
 
@@ -74,20 +81,43 @@ async function loadLibrary() {
   return { ...core, ...fit };
 }
 
-function createTerminal({ Terminal, FitAddon }, node, screen) {
+function shellId(name) {
+  if (!ids.has(name)) sessionStorage.shells = JSON.stringify([...ids.set(name, crypto.getRandomValues(new Uint32Array(2)).join("-"))]);
+  return ids.get(name);
+}
+
+function createTerminal({ Terminal, FitAddon }, name, screen) {
   const { fontFamily, fontSize, backgroundColor: background } = getComputedStyle(screen);
   const terminal = new Terminal({ fontFamily, fontSize: parseFloat(fontSize), scrollback: 5000, minimumContrastRatio: 4.5, theme: { background, foreground: "#dfe6f0" } });
   const fit = new FitAddon();
   const host = h("div");
-  let socket, started;
+  let socket, started, retry, replaying;
+  let [connected, pause] = [true, 1000];
   const send = (message) => socket.readyState === WebSocket.OPEN && socket.send(message);
   const sendSize = () => send(`${terminal.cols}x${terminal.rows}`);
 
   function connect() {
-    socket = Object.assign(openTerminalSocket(node), { binaryType: "arraybuffer", onopen: sendSize });
+    clearTimeout(retry);
+    let opened;
+    socket = Object.assign(openTerminalSocket(nodeOf(name), shellId(name)), { binaryType: "arraybuffer" });
+    socket.onopen = () => {
+      [connected, opened] = [true, Date.now()];
+      sendSize();
+    };
     started = new Promise((resolve) => {
-      socket.onmessage = ({ data }) => terminal.write(new Uint8Array(data), resolve);
-      socket.onclose = () => terminal.writeln(`\r\n${t("Disconnected. Press Enter to reconnect.")}`, resolve);
+      socket.onmessage = ({ data }) => {
+        // The terminal's answers to old queries, such as for the cursor position, must not become input.
+        if (data === "replay") return (replaying = true), terminal.write("\x1bc");
+        terminal.write(new Uint8Array(data), () => resolve((replaying = false)));
+      };
+      socket.onclose = ({ code }) => {
+        const text = code === TAKEN ? t("Another tab shows this shell. Press Enter to show it here.") : t("Disconnected from {node}. Reconnecting…", { node: nodeOf(name) });
+        terminal.write(connected ? `${LEAVE_MODES}\r\n${text}\r\n` : "", resolve);
+        connected = replaying = false;
+        // A shell that ends at once prints an error each time, so it is started less and less often.
+        pause = Date.now() - opened < 5000 ? Math.min(pause * 2, 30000) : 2000;
+        if (code !== TAKEN) retry = setTimeout(connect, pause);
+      };
     });
   }
 
@@ -115,7 +145,8 @@ function createTerminal({ Terminal, FitAddon }, node, screen) {
 
   function close() {
     socket.onclose = socket.onmessage = null;
-    socket.close();
+    clearTimeout(retry);
+    socket.close(1000);
     resizing.disconnect();
     host.remove();
   }
@@ -123,11 +154,12 @@ function createTerminal({ Terminal, FitAddon }, node, screen) {
   fill(screen, host);
   terminal.loadAddon(fit);
   terminal.open(host);
+  if (host.offsetWidth) fit.fit();
   connect();
   terminal.onResize(sendSize);
   terminal.onData((data) => {
     if (socket.readyState === WebSocket.CLOSED && data === "\r") connect();
-    else send(new TextEncoder().encode(data));
+    else if (!replaying) send(new TextEncoder().encode(data));
   });
   terminal.attachCustomKeyEventHandler((event) => {
     if (event.shiftKey && event.key === "Escape") document.querySelector(".terminals [aria-pressed=true]").focus();

@@ -1,0 +1,75 @@
+"""The options and arguments that the `labtool class` commands share."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import click
+from click.core import ParameterSource
+
+from labtool.console import Console
+from labtool.errors import UsageError
+from labtool.training.classroom import labs, record
+from labtool.training.classroom.record import Classroom, Student
+
+NO_BOUNDARY = (
+    "container nodes are not a security boundary between students: root on a node can become root "
+    "on this host and reach every lab. Give links only to people you trust (docs/security.md)"
+)
+
+argument = click.argument("name", metavar="[CLASS]", required=False)
+json_option = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+yes_option = click.option("-y", "--yes", is_flag=True, help="Skip confirmation.")
+student_option = click.option(
+    "--student", "who", multiple=True, metavar="STUDENT", help="Include only these students."
+)
+
+
+def is_given(parameter: str) -> bool:
+    """Return whether the command line has a value for a parameter of the current command."""
+    source = click.get_current_context().get_parameter_source(parameter)
+    return source is ParameterSource.COMMANDLINE
+
+
+def split(args: tuple[str, ...], second: str) -> tuple[Classroom, str]:
+    """Parse `[CLASS] ARGUMENT`. `second` names that argument in the error."""
+    if len(args) not in {1, 2}:
+        raise UsageError(
+            f"expected [CLASS] {second}; quote a name that has spaces",
+            next_step="labtool class status",
+        )
+    return record.read(record.select(args[0] if args[1:] else None)), args[-1]
+
+
+def students(
+    classroom: Classroom, who: Sequence[str], console: Console, *, stopped: bool = False
+) -> list[Student]:
+    """Return the named students, or else all, and warn about those whose lab is unavailable.
+
+    Args:
+        classroom: the class.
+        who: the values of `--student`.
+        console: receives the warning.
+        stopped: whether a stopped lab counts as available.
+
+    Raises:
+        UsageError: a named student's lab is unavailable, or all labs are.
+    """
+    wanted = list(dict.fromkeys(map(classroom.student, who))) or classroom.students
+    available = [s for s in labs.complete(classroom) if s in wanted and (stopped or not s.stopped)]
+    others = [student for student in wanted if student not in available]
+    verb = "start" if others and others[0].stopped and others[0].ready else "create"
+    problem = f"the labs of these students are stopped or incomplete: {names(others)}"
+    advice = f"labtool class {verb} {classroom.name}"
+    if not wanted:
+        raise UsageError(f"class {classroom.name} has no students", next_step="labtool class add")
+    if others and (who or not available):
+        raise UsageError(problem, next_step=advice)
+    if others:
+        console.warn(f"{problem}. They are skipped. next: {advice}")
+    return available
+
+
+def names(group: Sequence[Student]) -> str:
+    """Return a list of students for a message."""
+    return ", ".join(student.name for student in group)

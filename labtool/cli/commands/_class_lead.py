@@ -1,0 +1,204 @@
+"""Implements `labtool class assign` and `labtool class exam`, which apply to all students."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+import click
+
+from labtool import paths
+from labtool.cli.commands import _class
+from labtool.cli.commands import exam as exam_command
+from labtool.console import Console, counted, table
+from labtool.errors import LabtoolError, UsageError
+from labtool.model.state import lab
+from labtool.provision.providers.docker import DockerProvider
+from labtool.training.classroom import batch, exams, record, scores, tasks
+from labtool.training.classroom.record import Student
+from labtool.training.scenarios import exam as lab_exams
+
+_DRAW_OPTIONS = [p for p in exam_command.start.params if p.name not in {"lab", "lang"}]
+
+
+@click.command(
+    epilog="""\b
+Examples:
+  labtool class assign tour/1                  a lesson of the guided tour
+  labtool class assign service-refuses         a built-in scenario
+  labtool class assign ./course/pods           a scenario of the class's course"""
+)
+@click.argument("args", nargs=-1, metavar="[CLASS] TASK")
+@_class.student_option
+@click.option("--offline", is_flag=True, help="Block a course's outside network access.")
+@_class.yes_option
+@click.pass_obj
+def assign(
+    console: Console, args: tuple[str, ...], who: tuple[str, ...], *, offline: bool, yes: bool
+) -> None:
+    """Start a lesson or scenario for every student who does not have it open."""
+    classroom, task_name = _class.split(args, "TASK")
+    task, provider = tasks.find(classroom, task_name), DockerProvider()
+    if offline and getattr(task, "lesson", True):
+        raise UsageError("--offline applies only to a course", next_step="omit --offline")
+    if not who:
+        exams.require_none_open(classroom)
+    students = _class.students(classroom, who, console)
+    tasks.require_supported(lab.find(students[0].lab), provider, task)
+    _confirm_reset(
+        students,
+        lambda name: tasks.has_unsolved(name) and not tasks.is_open(name, task),
+        console,
+        yes=yes,
+    )
+    operation = batch.Operation(
+        "Start the task",
+        lambda s: tasks.start(lab.find(s.lab), provider, task, console, offline=offline),
+        [
+            "class",
+            "assign",
+            classroom.name,
+            task.id,
+            "--yes",
+            *["--offline"] * offline,
+            "--student",
+        ],
+    )
+    batch.run(operation, students, console)
+    console.info(f"{task.id} is open for {counted(len(students), 'student')}.")
+
+
+def _matching(students: Sequence[Student], test: Callable[[str], object]) -> list[Student]:
+    """Return the students whose lab passes a test. The operation reports a damaged lab later."""
+    matches = []
+    for student in students:
+        with suppress(LabtoolError):
+            matches += [student] if test(student.lab) else []
+    return matches
+
+
+def _confirm_reset(
+    students: Sequence[Student], loses_work: Callable[[str], bool], console: Console, *, yes: bool
+) -> None:
+    if working := _matching(students, loses_work):
+        console.confirm(f"Reset the unsolved tasks of {_class.names(working)}?", yes=yes)
+
+
+@click.group()
+def exam() -> None:
+    """Give all students the same exam."""
+
+
+@exam.command()
+@_class.argument
+@_class.student_option
+@_class.yes_option
+@click.pass_obj
+def start(
+    console: Console, /, *, name: str | None, who: tuple[str, ...], yes: bool, **options: Any
+) -> None:
+    """Draw the tasks, and start each student's clock.
+
+    Run it again for students who join late. With --student, those who have finished start over.
+    """
+    classroom, provider = record.read(name := record.select(name)), DockerProvider()
+    students, paper = _class.students(classroom, who, console), classroom.open_exam
+    if any(map(_class.is_given, options)):
+        exams.require_none_open(classroom)
+    if paper:
+        done = {"in progress"} if who else {"in progress", "finished"}
+        skipped = {score.lab for score in scores.read(classroom).scores if score.state in done}
+        students = [student for student in students if student.lab not in skipped]
+    _confirm_reset(students, tasks.has_unsolved, console, yes=yes)
+    if paper is None:
+        scenarios = exam_command.candidates(options.pop("only"), options.pop("extra_dirs"))
+        drawn = lab_exams.compose(
+            lab.find(students[0].lab), provider, scenarios, console, **options
+        )
+        paper = exams.announce(name, drawn)
+    operation = batch.Operation(
+        "Start the exam",
+        lambda student: exams.start(lab.find(student.lab), provider, paper, console),
+        ["class", "exam", "start", name, "--yes", "--student"],
+        retry=f"labtool class exam start {name}",
+    )
+    batch.run(operation, students, console)
+    console.info(
+        f"Started the exam for {counted(len(students), 'student')}: "
+        f"{counted(len(paper.tasks), 'task')} in {paper.minutes:g} minutes, seed {paper.seed}. "
+        f"next: labtool class exam end {name}"
+    )
+
+
+start.params += _DRAW_OPTIONS
+
+
+@exam.command()
+@_class.argument
+@_class.student_option
+@_class.yes_option
+@click.pass_obj
+def end(console: Console, name: str | None, who: tuple[str, ...], *, yes: bool) -> None:
+    """Grade everyone who has not finished, and show the scores."""
+    classroom, provider = record.read(name := record.select(name)), DockerProvider()
+    if (paper := classroom.open_exam) is None:
+        raise UsageError(
+            f"class {name} is not taking an exam", next_step=f"labtool class exam scores {name}"
+        )
+    wanted = [*map(classroom.student, who)] or classroom.students
+    if working := _matching(wanted, lambda lab_name: exams.running(lab_name, paper)):
+        students = _class.students(classroom, [student.lab for student in working], console)
+        console.confirm(f"End the exam of {_class.names(students)}?", yes=yes)
+        operation = batch.Operation(
+            "Grade the exam",
+            lambda student: exams.end(lab.find(student.lab), provider, console),
+            ["class", "exam", "end", name, "--yes", "--student"],
+        )
+        batch.run(operation, students, console)
+    if not who:
+        exams.close(name)
+        _show_scores(console, scores.read(record.read(name)))
+
+
+@exam.command("scores")
+@_class.argument
+@click.option("--number", type=click.IntRange(1), help="Select an earlier exam, counting from 1.")
+@click.option(
+    "--csv",
+    "csv_file",
+    metavar="FILE",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="Write the scores for a spreadsheet.",
+)
+@_class.json_option
+@click.pass_obj
+def scores_(
+    console: Console, name: str | None, number: int | None, csv_file: Path | None, *, as_json: bool
+) -> None:
+    """Show or export the scores of the latest exam."""
+    results = scores.read(record.read(record.select(name)), number or 0)
+    if csv_file:
+        try:
+            paths.write_private(csv_file, scores.as_csv(results).encode())
+        except OSError as error:
+            raise UsageError(
+                f"cannot write {csv_file}: {error.strerror}", next_step="choose another --csv FILE"
+            ) from error
+        console.info(f"Wrote {csv_file}")
+    if as_json:
+        console.data(asdict(results))
+    elif not csv_file:
+        _show_scores(console, results)
+
+
+def _show_scores(console: Console, results: scores.Results) -> None:
+    def cells(score: scores.Score) -> tuple[str, ...]:
+        if score.per_cent is None:
+            return (score.state,)
+        return "passed" if score.passed else "failed", f"{score.per_cent}%", str(score.minutes)
+
+    rows = ((score.student, score.lab, *cells(score)) for score in results.scores)
+    console.show(table(("student", "lab", "result", "score", "min"), rows))

@@ -1,0 +1,178 @@
+"""Implements `labtool class serve` and `labtool class links`."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+import sys
+from collections.abc import Collection
+from pathlib import Path
+from typing import Any
+
+import click
+
+from labtool.cli.commands import _class
+from labtool.cli.commands.scenario import language_option
+from labtool.console import Console, counted
+from labtool.errors import LabtoolError, UsageError
+from labtool.model.plan.host import in_controller
+from labtool.provision.artifacts.releases import xterm
+from labtool.provision.providers.docker import DockerProvider
+from labtool.training.classroom import record
+from labtool.training.classroom.record import Address, Classroom
+from labtool.training.classroom.server import ClassServer
+from labtool.training.scenarios import phrases
+from labtool.training.ui import server, site
+from labtool.training.ui.security import link, new_token
+
+DEFAULT_PORT = 8800
+_pem_file = click.Path(exists=True, dir_okay=False, path_type=Path)
+
+
+@click.command(
+    epilog="""\b
+Examples:
+  labtool class serve
+  labtool class serve --listen 0.0.0.0 --host labs.example.com \\
+      --tls-cert fullchain.pem --tls-key key.pem
+  labtool class serve --service"""
+)
+@_class.argument
+@click.option(
+    "--listen",
+    metavar="IP",
+    help="Listen on this address, and forget the last run's host name and certificate. Any but a "
+    f"loopback address requires TLS.  [default: the last one, or {site.LOOPBACK}]",
+)
+@click.option(
+    "--port",
+    type=click.IntRange(0, 65535),
+    help=f"Listen on this port; 0 picks a free one.  [default: the last one, or {DEFAULT_PORT}]",
+)
+@click.option("--host", metavar="NAME", help="Use this name in the links.  [default: the address]")
+@click.option("--tls-cert", type=_pem_file, help="PEM file with the certificate and its chain.")
+@click.option("--tls-key", type=_pem_file, help="PEM file with the certificate's private key.")
+@click.option("--service", is_flag=True, help="Print no links, and outlive the terminal.")
+@language_option
+@click.pass_obj
+def serve(
+    console: Console,
+    /,
+    *,
+    name: str | None,
+    port: int | None,
+    lang: str | None,
+    service: bool,
+    **options: Any,
+) -> None:
+    """Print the links, and serve the students' labs and the trainer's page.
+
+    Each link gives root access to one lab. The links stay the same when you serve the class again.
+    """
+    classroom, language = record.read(name := record.select(name)), phrases.language(lang)
+    address = _address(classroom, options)
+    where = site.configure(address.listen, address.host, address.tls_cert, address.tls_key)
+    if where.address != site.LOOPBACK and in_controller():
+        raise UsageError(
+            f"cannot listen on {address.listen}, because the Docker daemon runs in a VM",
+            next_step="omit --listen and use SSH tunnels, or run the class on a Linux host",
+        )
+    if service:
+        signal.signal(signal.SIGHUP, signal.SIG_IGN)
+    router = ClassServer(name, where, DockerProvider(), language, xterm.ensure(console))
+    with record.lock(name, "serve", f"class {name} is already being served"):
+        last_port = int(classroom.origin.rpartition(":")[2] or DEFAULT_PORT)
+        sockets = where.bind(last_port if port is None else port)
+        origin = where.origin(sockets[0].getsockname()[1])
+        if classroom.origin not in {"", origin}:
+            console.warn(f"the links have changed: they started with {classroom.origin}")
+        classroom = record.update_fields(name, origin=origin, address=address)
+        if not service:
+            _show_links(console, classroom)
+            sys.stdout.flush()
+        if classroom.course and not classroom.course_source:
+            console.warn(
+                f"students run whatever is in {classroom.course}. To use a copy instead: "
+                f"labtool class create {name} --update-course"
+            )
+        console.warn(_class.NO_BOUNDARY)
+        advice = f"To print the links: labtool class links {name}"
+        console.info(f"Serving class {name}. {advice if service else 'Press Ctrl-C to stop.'}")
+        asyncio.run(server.run(router, where, sockets, router, router.stop))
+    if not record.file(name).exists():
+        console.info(f"Class {name} was deleted.")
+
+
+def _address(classroom: Classroom, options: dict[str, Any]) -> Address:
+    """Combine the given options with those of the last run, unless --listen is among them."""
+    # Links are not resolved, because a renewal of the certificate replaces their targets.
+    given = {k: v.absolute() if isinstance(v, Path) else v for k, v in options.items() if v}
+    if "listen" in given:
+        return Address(**given)
+    if classroom.address is None and classroom.origin.startswith("https:") and not given:
+        raise UsageError(
+            f"class {classroom.name} was served at {classroom.origin}, but its options are unknown",
+            next_step="pass them once more; or use --listen 127.0.0.1, which changes the links",
+        )
+    address = (classroom.address or Address(listen=site.LOOPBACK)).model_copy(update=given)
+    for file in (address.tls_cert, address.tls_key):
+        if file and not file.exists():
+            raise UsageError(
+                f"class {classroom.name} was served with {file}, which no longer exists",
+                next_step="pass --tls-cert FILE --tls-key FILE",
+            )
+    return address
+
+
+@click.command()
+@_class.argument
+@click.option("--replace", multiple=True, metavar="STUDENT", help="Replace this student's link.")
+@click.option("--replace-trainer", is_flag=True, help="Replace the trainer's link.")
+@click.option("--replace-all", is_flag=True, help="Replace every link.")
+@_class.json_option
+@click.pass_obj
+def links(  # noqa: PLR0913 - one per option
+    console: Console,
+    name: str | None,
+    replace: tuple[str, ...],
+    *,
+    replace_trainer: bool,
+    replace_all: bool,
+    as_json: bool,
+) -> None:
+    """Print the links, or replace leaked ones. Send each student only their own."""
+    classroom = record.read(name := record.select(name))
+    if not classroom.origin:
+        raise LabtoolError(
+            f"class {name} has no links yet, because they contain the server's address",
+            next_step=f"labtool class serve {name}",
+        )
+    leaked = {*classroom.students} if replace_all else {*map(classroom.student, replace)}
+    old_tokens = {classroom.token, *(student.token for student in classroom.students)}
+    if replace_trainer or replace_all:
+        classroom = record.update_fields(name, token=new_token())
+    for student in leaked:
+        classroom = record.update_student(name, student.lab, token=new_token())
+    if count := len(leaked) + (replace_trainer or replace_all):
+        console.info(f"Replaced {counted(count, 'link')}. No lab was changed.")
+    if replace_trainer and not replace_all:
+        console.warn(
+            "the old link could open every student's link. If someone may have used it: "
+            f"labtool class links {name} --replace-all"
+        )
+    if not as_json:
+        _show_links(console, classroom, omitted=old_tokens if count else ())
+        return
+    students = [
+        {"student": s.name, "lab": s.lab, "link": link(classroom.origin, s.token)}
+        for s in classroom.students
+    ]
+    console.data({"trainer": link(classroom.origin, classroom.token), "students": students})
+
+
+def _show_links(console: Console, classroom: Classroom, omitted: Collection[str] = ()) -> None:
+    """Print one line for each link. A table would wrap or shorten them on a narrow terminal."""
+    labels = {student.token: f"{student.lab}  {student.name}" for student in classroom.students}
+    for token, label in {classroom.token: "(trainer's page)", **labels}.items():
+        if token not in omitted:
+            console.raw(f"{link(classroom.origin, token)}  {label}\n")

@@ -1,0 +1,86 @@
+"""Gives all students of a class one exam.
+
+Its tasks are drawn once and stored with the class, so a student who starts late gets them too.
+"""
+
+from __future__ import annotations
+
+import time
+
+from labtool.console import Console
+from labtool.errors import UsageError
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
+from labtool.training.classroom import record, tasks
+from labtool.training.classroom.record import ClassExam, Classroom
+from labtool.training.scenarios import exam, phrases, score_history
+from labtool.training.scenarios.exam import Exam
+
+# The server ends a student's exam within seconds of its time limit.
+_GRACE_SECONDS = 60
+
+
+def announce(name: str, drawn: Exam) -> ClassExam:
+    """Store a new exam with the class.
+
+    Raises:
+        UsageError: another process has just done so.
+    """
+    paper = ClassExam(
+        certification=drawn.certification,
+        seed=drawn.seed,
+        minutes=drawn.minutes,
+        tasks=drawn.tasks,
+        missing=drawn.missing,
+        started=time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
+    )
+
+    def add(classroom: Classroom) -> Classroom:
+        require_none_open(classroom)
+        return classroom.model_copy(update={"exams": (*classroom.exams, paper)})
+
+    record.update(name, add)
+    return paper
+
+
+def require_none_open(classroom: Classroom) -> None:
+    """Raise UsageError if the class has an exam that has not ended."""
+    if classroom.open_exam:
+        raise UsageError(
+            f"class {classroom.name} is taking an exam",
+            next_step=f"labtool class exam end {classroom.name}",
+        )
+
+
+def running(lab: str, paper: ClassExam) -> Exam | None:
+    """Return the lab's exam if it is this one, and its first task was set up."""
+    own = exam.current(lab)
+    return own if own and own.seed == paper.seed and (own.began or own.results) else None
+
+
+def start(topology: Topology, provider: Provider, paper: ClassExam, console: Console) -> None:
+    """Start the exam in a lab, after ending the student's own task or practice exam."""
+    if running(topology.name, paper):
+        return
+    if (own := exam.current(topology.name)) and (own.began or own.results):
+        end(topology, provider, console)
+    topology = tasks.end(topology, provider, console)
+    fields = paper.model_dump(exclude={"started", "ended"})
+    exam.start(topology, provider, Exam(**fields, grace=_GRACE_SECONDS), console)
+
+
+def end(topology: Topology, provider: Provider, console: Console) -> None:
+    """Grade a lab's exam, and store the score."""
+    finished = exam.finish(topology, provider, console)
+    score_history.store(finished, topology.name, phrases.language(None))
+    exam.end(topology.name)
+
+
+def close(name: str) -> None:
+    """Record that the class's exam has ended."""
+
+    def change(classroom: Classroom) -> Classroom:
+        ended = tuple(paper.model_copy(update={"ended": True}) for paper in classroom.exams)
+        return classroom.model_copy(update={"exams": ended})
+
+    record.update(name, change)

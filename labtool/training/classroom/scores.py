@@ -1,0 +1,105 @@
+"""Collects the results of a class's exam from the students' score reports, and exports them."""
+
+from __future__ import annotations
+
+import csv
+import io
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from labtool.errors import LabtoolError, UsageError
+from labtool.training.classroom import exams
+from labtool.training.classroom.record import ClassExam, Classroom, Student
+from labtool.training.scenarios import results, score_history
+from labtool.training.scenarios.aliases import current_id
+
+
+@dataclass(frozen=True, slots=True)
+class Score:
+    """One student's result. The field names are keys of `labtool class exam scores --json`.
+
+    Attributes:
+        state: `not started`, `in progress`, `finished` or `unreadable`.
+        points: the points earned for each task that the student opened, by its ID.
+    """
+
+    student: str
+    lab: str
+    state: str
+    per_cent: int | None = None
+    passed: bool | None = None
+    minutes: int | None = None
+    ended: str = ""
+    points: dict[str, int] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class Results:
+    """One exam of a class. They are numbered from 1."""
+
+    number: int
+    exam: str
+    seed: int
+    open: bool
+    tasks: tuple[str, ...]
+    scores: tuple[Score, ...]
+
+
+def read(classroom: Classroom, number: int = 0) -> Results:
+    """Return the results of an exam, by default the latest.
+
+    Raises:
+        UsageError: the class has had no such exam.
+    """
+    number = number or len(classroom.exams)
+    if not 1 <= number <= len(classroom.exams):
+        raise UsageError(
+            f"class {classroom.name} has had "
+            + (f"only {len(classroom.exams)} of {number} exams" if classroom.exams else "no exam"),
+            next_step=f"labtool class exam start {classroom.name}",
+        )
+    paper, *later = classroom.exams[number - 1 :]
+    scores = tuple(_score(s, paper, later[0] if later else None) for s in classroom.students)
+    tasks = tuple(current_id(Path(directory).name) for directory in paper.tasks)
+    return Results(number, paper.certification, paper.seed, not paper.ended, tasks, scores)
+
+
+def _score(student: Student, paper: ClassExam, following: ClassExam | None) -> Score:
+    """Return the student's latest result from before the following exam, which may repeat it."""
+    name, lab = student.name, student.lab
+    try:
+        if not paper.ended and exams.running(lab, paper):
+            return Score(name, lab, "in progress")
+        for file in reversed(score_history.files(lab)):
+            ended = score_history.ended(file)
+            if ended < paper.started or (following and ended > following.started):
+                continue
+            if (report := results.read([file])[0]).seed == paper.seed:
+                points = {current_id(task.scenario): task.reached for task in report.tasks}
+                summary = report.per_cent, report.passed, round(report.minutes)
+                return Score(name, lab, "finished", *summary, ended, points)
+    except (LabtoolError, OSError, ValueError, KeyError, TypeError):  # one must not hide the others
+        return Score(name, lab, "unreadable")
+    return Score(name, lab, "not started")
+
+
+def as_csv(exam: Results) -> str:
+    """Return a row for each student. The byte order mark makes Excel read the text as UTF-8."""
+    text = io.StringIO()
+    writer = csv.writer(text, quoting=csv.QUOTE_NONNUMERIC)
+    titles = ("student", "lab", "state", "percent", "passed", "minutes", "ended")
+    writer.writerow([*titles, *map(_text, exam.tasks)])
+    for score in exam.scores:
+        passed = {True: "yes", False: "no", None: ""}[score.passed]
+        summary = (score.state, score.per_cent, passed, score.minutes, score.ended)
+        points = map(score.points.get, exam.tasks)
+        writer.writerow([_text(score.student), _text(score.lab), *summary, *points])
+    return f"\ufeff{text.getvalue()}"
+
+
+def _text(cell: str) -> str:
+    """Keep a spreadsheet from reading a name such as `=1+1` or `007` as a formula or a number.
+
+    Source: owasp.org/www-community/attacks/CSV_Injection
+    """
+    return cell if cell[:1].isalpha() else f"'{cell}"

@@ -1,0 +1,72 @@
+// The trainer's controls: one task or one exam for everyone, and the exam's scores.
+import { get, post } from "./api.js";
+import { badge, button, failure, fill, h, option, saveFile, spinner } from "./dom.js";
+import { t } from "./i18n.js";
+
+const ORIGINS = { course: () => t("Course"), lessons: () => t("Guided tour"), scenarios: () => t("Scenarios") };
+
+/** Returns the error of a command that has failed. */
+export const jobError = (job) => job?.exit_code && failure(job.log.slice(Math.max(job.log.findIndex((line) => line.startsWith("error:")), 0)).join("\n"));
+
+/** Returns the element, and update(progress). The inputs keep their values during an update. */
+export function leadPanel(refresh) {
+  const task = h("select.grow", { ariaLabel: t("Lesson or scenario"), onfocus: () => task.options.length || loadTasks() });
+  const certification = h("select", { ariaLabel: t("Exam") }, ["cka", "ckad", "cks"].map((id) => option(id, id.toUpperCase())));
+  const count = h("input", { type: "number", min: 1, max: 40, value: 8, required: true });
+  const [controls, status, problem] = [h("fieldset.row.wrap"), h("div"), h("div")];
+  const attempt = (action) => action().then(() => fill(problem), (error) => fill(problem, failure(error)));
+  const run = (question, path, values) => confirm(question) && attempt(() => post(path, values).then(refresh));
+  let drawn;
+
+  const loadTasks = () =>
+    attempt(async () => {
+      const groups = Object.entries(await get("tasks")).filter(([, tasks]) => tasks.length);
+      fill(task, groups.map(([origin, tasks]) => h("optgroup", { label: ORIGINS[origin]() }, tasks.map(({ id, title }) => option(id, title.replaceAll("`", ""))))));
+    });
+  const assign = () => task.value && run(t("Start this task for everyone? Other open tasks are reset."), "assign", { task: task.value });
+  const startExam = (values) => run(t("Start the exam? Open tasks are reset."), "exam-start", values);
+
+  function update({ exam, job }) {
+    controls.disabled = Boolean(job?.running);
+    const warnings = job?.log.filter((line) => line.startsWith("warning:")).map((line) => h("div.notice.warn", line));
+    fill(status, job?.running ? h("div.row", { role: "status" }, spinner(), h("small", job.log.at(-1) ?? t("Loading…"))) : jobError(job) || warnings);
+    const waiting = exam?.open && exam.scores.some(({ state }) => state === "not started");
+    const key = JSON.stringify([exam?.open, waiting]);
+    if (key === drawn) return;
+    drawn = key;
+    fill(
+      controls,
+      exam?.open
+        ? [
+            h("strong.grow", t("The class is taking an exam.")),
+            waiting && button(t("Start for the others"), () => startExam()),
+            button(t("End exam"), () => run(t("End the exam for everyone?"), "exam-end"), "primary"),
+          ]
+        : [
+            h("div.row.grow.assign", task, button(t("Start for everyone"), assign, "primary")),
+            h("div.row", certification, h("label.row", t("Tasks"), count), button(t("Start exam"), () => count.reportValidity() && startExam({ exam: certification.value, tasks: count.value }))),
+          ],
+    );
+  }
+
+  loadTasks();
+  return { element: h("div.card.column.lead", controls, status, problem), update };
+}
+
+let scoresShown = false;
+
+/** The scores are folded at first, because the page may be projected. */
+export function examResults(name, exam, onerror) {
+  const states = { "not started": t("not started"), "in progress": t("in progress"), unreadable: t("unreadable") };
+  const item = ({ student, state, per_cent, passed }) =>
+    h("div.row.item", h("bdi.grow", student), per_cent === null ? badge(states[state]) : badge(`${per_cent}%`, passed ? "good" : "bad"));
+  const finished = exam.scores.filter(({ state }) => state === "finished").length;
+  const save = () => get("csv").then(({ text }) => saveFile(`${name}-exam-${exam.number}.csv`, text), onerror);
+  return h(
+    "section.exam",
+    h("h3", `${t("Exam")} ${exam.number}: ${exam.exam.toUpperCase()}`),
+    h("small", t("{finished} of {total} finished", { finished, total: exam.scores.length })),
+    h("details", { open: scoresShown, ontoggle: ({ target }) => (scoresShown = target.open) }, h("summary", t("Scores")), exam.scores.map(item)),
+    button(t("Export CSV"), save, "small"),
+  );
+}

@@ -1,0 +1,129 @@
+"""Starts the lesson or scenario that the trainer has chosen in a student's lab."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from labtool.console import Console
+from labtool.errors import UsageError
+from labtool.model.plan.topology import Topology
+from labtool.provision.providers import Provider
+from labtool.training.classroom.record import Classroom
+from labtool.training.courses import attempts as course_attempts
+from labtool.training.courses import catalog, tour
+from labtool.training.courses import play as course_play
+from labtool.training.courses.model import Scenario as CourseScenario
+from labtool.training.scenarios import attempts, exam, library, play
+from labtool.training.scenarios.model import Scenario
+from labtool.training.scenarios.script_runner import ScriptRunner
+
+Task = Scenario | CourseScenario
+
+
+def _course(classroom: Classroom) -> tuple[catalog.Entry, ...]:
+    return catalog.load(Path(classroom.course)).entries if classroom.course else ()
+
+
+def find(classroom: Classroom, name: str) -> Task:
+    """Return a scenario of the class's course by its ID or path, a lesson, or a built-in scenario.
+
+    Raises:
+        UsageError: there is none, or it cannot be loaded.
+    """
+    source, path = Path(classroom.course_source or classroom.course), Path(os.path.realpath(name))
+    for entry in _course(classroom):
+        if path == source / entry.path or name in {
+            entry.path,
+            entry.scenario and entry.scenario.id,
+        }:
+            if entry.scenario is None:
+                raise entry.error or UsageError(f"cannot load {name}")
+            return entry.scenario
+    if name.startswith(tour.PREFIX):
+        return tour.find(name)
+    if "/" in name:
+        update = f"labtool class create {classroom.name} --update-course --for DIR"
+        raise UsageError(
+            f"the course of class {classroom.name} has no scenario {name!r}",
+            next_step=f"labtool scenario list {classroom.course}" if classroom.course else update,
+        )
+    return library.find(name)
+
+
+def offered(classroom: Classroom, topology: Topology, provider: Provider) -> dict[str, list[Task]]:
+    """Return the tasks that a lab of the class supports, by their origin."""
+    groups: dict[str, list[Task]] = {
+        "course": [entry.scenario for entry in _course(classroom) if entry.scenario],
+        "lessons": [*tour.lessons()],
+        "scenarios": [*library.all_scenarios()],
+    }
+    return {
+        origin: [task for task in group if not _lacking(topology, provider, task)]
+        for origin, group in groups.items()
+    }
+
+
+def _lacking(topology: Topology, provider: Provider, task: Task) -> str:
+    """Return the command that provides a lab for a task, or "" if this one is suitable."""
+    if isinstance(task, CourseScenario):
+        return tour.remedy(topology, task) if task.lesson else ""
+    runner = ScriptRunner(topology, provider, "")
+    return runner.remedy(task) if runner.unmet_requirements(task) else ""
+
+
+def require_supported(topology: Topology, provider: Provider, task: Task) -> None:
+    """Raise UsageError unless a lab of the class can run a task."""
+    if command := _lacking(topology, provider, task):
+        raise UsageError(
+            f"lab {topology.name} does not support {task.id}",
+            cause=f"it needs: {command}",
+            next_step="choose another task; the trainer's page lists those that the labs support",
+        )
+
+
+def is_open(lab: str, task: Task) -> bool:
+    """Return whether a lab has this task, and its setup is complete."""
+    if run := course_attempts.current(lab):
+        same_place = run.scenario.directory == task.directory
+        return bool(run.began) and same_place and run.scenario.lesson == getattr(task, "lesson", 0)
+    attempt = attempts.current(lab)
+    return bool(attempt and attempt.began and attempt.scenario.id == task.id)
+
+
+def has_unsolved(lab: str) -> bool:
+    """Return whether `end` would discard unfinished work."""
+    attempt = attempts.current(lab) or course_attempts.current(lab)
+    return bool(attempt and attempt.began and not attempt.solved)
+
+
+def end(topology: Topology, provider: Provider, console: Console) -> Topology:
+    """Reset the lab's task, if it has one."""
+    if course_play.can_reset(topology.name):
+        return course_play.reset(topology, provider, console)
+    if attempt := attempts.current(topology.name):
+        play.reset(topology, provider, attempt, console)
+    return topology
+
+
+def start(
+    topology: Topology, provider: Provider, task: Task, console: Console, *, offline: bool = False
+) -> None:
+    """Replace the lab's task with this one. The student's page opens a course's first page.
+
+    Raises:
+        UsageError: the lab does not support the task, or an exam is running.
+    """
+    require_supported(topology, provider, task)
+    if exam.is_running(topology.name):
+        raise UsageError(
+            f"an exam is running on lab {topology.name}",
+            next_step=f"labtool exam end {topology.name}",
+        )
+    if is_open(topology.name, task):
+        return
+    topology = end(topology, provider, console)
+    if isinstance(task, CourseScenario):
+        course_play.start(topology, provider, task, console, block_network=offline)
+    else:
+        play.start(topology, provider, task, console)

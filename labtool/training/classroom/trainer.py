@@ -1,0 +1,163 @@
+"""The API of the trainer's page. Every action runs the `labtool class` command of that name."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import asdict
+from functools import partial
+
+from labtool.errors import LabtoolError, UsageError
+from labtool.model import Json
+from labtool.model.state import lab
+from labtool.provision.providers import Provider
+from labtool.training.classroom import exams, labs, overview, scores, tasks
+from labtool.training.classroom.record import Classroom, Student
+from labtool.training.scenarios.model import Scenario
+from labtool.training.ui import practice, server
+from labtool.training.ui.jobs import Jobs
+from labtool.training.ui.security import link
+from labtool.training.ui.session import Parameters
+
+# An open page sends a request at least every 10 seconds while it is visible.
+_ONLINE_SECONDS = 30
+_END_ATTEMPTS = 8
+# The key of the job that applies to all students. Those of one student have their lab's name.
+_EVERYONE = ""
+
+
+class Trainer:
+    """Holds what the trainer's page needs between requests.
+
+    Attributes:
+        last_seen: the monotonic time of the latest request for each lab.
+    """
+
+    def __init__(self, classroom: Classroom, provider: Provider, language: str) -> None:
+        self._classroom, self._provider, self._language = classroom, provider, language
+        self.last_seen: dict[str, float] = {}
+        self._readers: dict[str, overview.Reader] = {}
+        self._jobs, self._exam_ends = Jobs(), Jobs()
+        self._end_attempts: Counter[tuple[str, int]] = Counter()
+
+    def follow(self, classroom: Classroom) -> None:
+        """Use the class's new state. Its course may have changed too."""
+        self._classroom, self._readers = classroom, {}
+
+    def progress(self, parameters: Parameters) -> Json:
+        """Return the overview, with who has their page open and the state of the latest actions."""
+        language, now, classroom = parameters.language, time.monotonic(), self._classroom
+        if (reader := self._readers.get(language)) is None:
+            reader = overview.Reader(self._provider, language, classroom.course)
+            self._readers[language] = reader
+        result = asdict(reader.read(classroom))
+        for row in result["students"]:
+            seen = self.last_seen.get(row["lab"])
+            row["online"] = seen is not None and now - seen < _ONLINE_SECONDS
+            row["job"] = self._job(row["lab"])
+        exam = asdict(scores.read(classroom)) if classroom.exams else None
+        return result | {"language": self._language, "exam": exam, "job": self._job(_EVERYONE)}
+
+    def _job(self, key: str) -> Json | None:
+        job = self._jobs.latest.get(key)
+        return job.as_dict() if job else None
+
+    def tasks(self, parameters: Parameters) -> Json:
+        """List the tasks that the labs support."""
+        if not (students := labs.complete(self._classroom)):
+            raise UsageError("no lab is ready")
+        offered = tasks.offered(self._classroom, lab.find(students[0].lab), self._provider)
+
+        def title(task: tasks.Task) -> str:
+            if isinstance(task, Scenario):
+                return task.title.in_language(parameters.language)
+            number = f"{task.lesson}. " if task.lesson else ""
+            return number + task.in_language(parameters.language).title
+
+        return {
+            origin: [{"id": task.id, "title": title(task)} for task in group]
+            for origin, group in offered.items()
+        }
+
+    def link(self, parameters: Parameters) -> Json:
+        """Return the path of a student's link. The page lists none, as it may be projected."""
+        return {"path": link("", self._student(parameters).token)}
+
+    def csv(self, _: Parameters) -> Json:
+        """Return the results of the latest exam."""
+        return {"text": scores.as_csv(scores.read(self._classroom))}
+
+    def reset(self, parameters: Parameters) -> Json:
+        """Replace a student's lab."""
+        lab_name = self._student(parameters).lab
+        return self._run(lab_name, "reset", lab_name, "--yes")
+
+    def start(self, parameters: Parameters) -> Json:
+        """Start a student's stopped lab."""
+        lab_name = self._student(parameters).lab
+        return self._run(lab_name, "start", f"--student={lab_name}")
+
+    def assign(self, parameters: Parameters) -> Json:
+        """Start a task for everyone."""
+        task = tasks.find(self._classroom, parameters["task"])
+        return self._run(_EVERYONE, "assign", "--yes", "--", task.id)
+
+    def start_exam(self, parameters: Parameters) -> Json:
+        """Start a new exam, or the open one for the students who lack it."""
+        new = [f"--exam={practice.selected_exam(parameters)}", f"--tasks={parameters['tasks']}"]
+        return self._run(_EVERYONE, "exam start", "--yes", *(new if parameters["tasks"] else []))
+
+    def end_exam(self, _: Parameters) -> Json:
+        """End the exam for everyone."""
+        return self._run(_EVERYONE, "exam end", "--yes")
+
+    def _run(self, key: str, verb: str, *arguments: str) -> Json:
+        command = ["class", *verb.split(), self._classroom.name, *arguments]
+        return self._jobs.start(key, verb, command).as_dict()
+
+    def _student(self, parameters: Parameters) -> Student:
+        by_lab = {student.lab: student for student in self._classroom.students}
+        return by_lab[parameters.choice("lab", by_lab)]
+
+    def end_expired_exams(self) -> None:
+        """Grade each student whose time is up, so that their open task still counts."""
+        if (paper := self._classroom.open_exam) is None:
+            return
+        for student in (s for s in self._classroom.students if s.ready and not s.stopped):
+            key, arguments = (student.lab, paper.seed), ["exam", "end", student.lab]
+            # The exam's state may be damaged, or the previous attempt may still be running.
+            with suppress(LabtoolError, ValueError, KeyError, TypeError):
+                if (own := exams.running(student.lab, paper)) is None or own.left > 0:
+                    self._end_attempts.pop(key, None)
+                elif self._end_attempts[key] < _END_ATTEMPTS:
+                    self._exam_ends.start(student.lab, "exam end", arguments)
+                    self._end_attempts[key] += 1
+
+    def close(self) -> None:
+        """Cancel all actions and wait for them."""
+        self._jobs.close()
+        self._exam_ends.close()
+
+
+ENDPOINTS = {
+    "GET progress": Trainer.progress,
+    "GET tasks": Trainer.tasks,
+    "GET link": Trainer.link,
+    "GET csv": Trainer.csv,
+    "POST reset": Trainer.reset,
+    "POST start": Trainer.start,
+    "POST assign": Trainer.assign,
+    "POST exam-start": Trainer.start_exam,
+    "POST exam-end": Trainer.end_exam,
+}
+
+
+class Api(server.JsonApi):
+    """Routes the page's requests."""
+
+    def endpoint(self, path: str) -> Callable[[Parameters], Json] | None:
+        """Return the method of `Trainer` that handles this request, if any."""
+        method = ENDPOINTS.get(f"{self.request.method} {path}")
+        return partial(method, self.settings["trainer"]) if method else None
