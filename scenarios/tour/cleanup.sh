@@ -12,7 +12,7 @@ for node in $NODES; do
     systemctl start containerd kubelet"
 done
 within 240 api_servers_ready || fail "an API server did not become ready"
-within 60 kc get --raw /readyz || fail "the load balancer did not become ready"
+within 60 kc get --raw /readyz || fail "the API endpoint in admin.conf did not become ready"
 
 kc delete validatingwebhookconfiguration tour --ignore-not-found
 kc -n kube-system patch daemonset kube-proxy -p '{"spec":{"template":{"spec":{"nodeSelector":{"tour":null}}}}}'

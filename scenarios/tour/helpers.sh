@@ -1,6 +1,7 @@
 # Functions for the tour's scripts, which run as root on m1. labtool puts this file before each of them.
 # Except in checks, it also sets MASTERS, NODES, BALANCERS and PACE, the multiplier for timeouts.
-: "${MASTERS:=m1 m2 m3}" "${PACE:=1}"
+# Checks and the lessons' commands read the control-plane nodes from a file that setup.sh writes.
+: "${MASTERS:=$(cat /tour/control-plane 2>/dev/null || echo m1)}" "${PACE:=1}"
 MANIFESTS=/etc/kubernetes/manifests
 BACKUP=/var/lib/labtool-tour
 

@@ -1,4 +1,4 @@
-"""Takes the guided tour on a real lab: every lesson, in a terminal and in Chromium."""
+"""Takes the guided tour on real labs: every lesson, in a terminal and in Chromium."""
 
 import os
 import re
@@ -31,7 +31,7 @@ def run_commands(lab, page):
     return execute("docker", "exec", lab.machine("m1"), "bash", "-lc", script, code=None).out
 
 
-def take_lesson(lab, lesson):
+def take_lesson(lab, lesson, topology="3-master"):
     scenario(lab, "start", lesson.id)
     for page, expected in zip(
         lesson.steps, OUTPUTS[lesson.id.removeprefix(tour.PREFIX)], strict=True
@@ -40,7 +40,8 @@ def take_lesson(lab, lesson):
             before = scenario(lab, "check", "--json", code=1).data["checks"][0]
             assert before["found"], f"{page.label} fails without saying why"
         output = run_commands(lab, page)
-        assert re.search(".*".join(expected), output, re.DOTALL), f"{page.label}:\n{output}"
+        patterns = [item if isinstance(item, str) else item[topology] for item in expected]
+        assert re.search(".*".join(patterns), output, re.DOTALL), f"{page.label}:\n{output}"
         state = scenario(lab, "next", "--json").data
     assert state["solved"]
     # The lesson's own last step has repaired the lab, before any reset.
@@ -64,6 +65,16 @@ def test_lesson_behaves_as_its_text_says(ha_lab, name):
     with ha_lab.at_risk():
         take_lesson(ha_lab, tour.find(name))
         assert_restored(ha_lab)
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["first-pod", "api-server", "controllers", "network", "storage", "admission", "pod-creation"],
+)
+def test_lesson_behaves_as_its_text_says_on_one_node(node_lab, name):
+    with node_lab.at_risk():
+        take_lesson(node_lab, tour.find(name), "1-node")
+        assert_restored(node_lab)
 
 
 def test_reset_restores_a_lab_on_which_every_component_was_left_stopped(ha_lab):
@@ -176,14 +187,22 @@ def use_browser(page):
     expect(page.locator(".diagram")).to_have_count(0)
 
 
-def test_add_ons_lesson_names_its_add_ons_and_runs_with_them(ha_lab):
-    command = scenario(ha_lab, "start", "tour/add-ons", code=2).err.rpartition("next: labtool ")[2]
+def take_add_ons_lesson(lab, topology):
+    command = scenario(lab, "start", "tour/add-ons", code=2).err.rpartition("next: labtool ")[2]
     names = command.split()[3:]
-    with ha_lab.at_risk():
-        ha_lab.cli.run(*command.split(), timeout=3600)
+    with lab.at_risk():
+        lab.cli.run(*command.split(), timeout=3600)
         try:
-            take_lesson(ha_lab, tour.find("add-ons"))
-            assert_restored(ha_lab)
+            take_lesson(lab, tour.find("add-ons"), topology)
+            assert_restored(lab)
         finally:
-            scenario(ha_lab, "reset", code=None)
-            ha_lab.cli.run("addon", "remove", ha_lab.name, *names)
+            scenario(lab, "reset", code=None)
+            lab.cli.run("addon", "remove", lab.name, *names)
+
+
+def test_add_ons_lesson_names_its_add_ons_and_runs_with_them(ha_lab):
+    take_add_ons_lesson(ha_lab, "3-master")
+
+
+def test_add_ons_lesson_runs_on_one_node(node_lab):
+    take_add_ons_lesson(node_lab, "1-node")

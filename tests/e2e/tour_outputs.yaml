@@ -1,8 +1,9 @@
 ---
 # What the guided tour's texts say that the learner will see. Each lesson has a list for each step, of
-# patterns that the output of the step's commands must contain in this order.
+# patterns that the output of the step's commands must contain in this order. A mapping has the pattern
+# for each topology, if they differ.
 first-pod:
-  - ['m1 +Ready +control-plane', 'm3 +Ready']
+  - [{3-master: 'm1 +Ready +control-plane.*m3 +Ready', 1-node: 'm1 +Ready +control-plane[^\n]*\n$'}]
   - [kube-flannel, etcd-m1, kube-apiserver-m1, kube-network-policies, kube-proxy, kube-scheduler-m1]
   - [pod/web created, 'web +1/1 +Running', '\nweb\n']
   - [deleted, No resources found]
@@ -20,7 +21,7 @@ controllers:
   - ['deployment.apps/web +3/3', replicaset.apps/web-, '(pod/web-[^\n]*\n){3}']
   - [deleted, '(\nweb-[^\n]*){3}', '(SuccessfulCreate[^\n]*\n[^\n]*){4}']
   - [scaled, 'deployment.apps/web +3/5', 'AGE\n(pod/web-[^\n]*\n){2}$']
-  - ['deployment.apps/web +5/5', 'kube-proxy +3']
+  - ['deployment.apps/web +5/5', {3-master: 'kube-proxy +3', 1-node: 'kube-proxy +1'}]
 kubelet:
   - ['active\nactive', Running, 'web +[01]/1 +\w+ +1 ']
   - ['^web\n', 'curl: ', 'web +1/1 +Running', 'm2 +NotReady']
@@ -28,7 +29,7 @@ kubelet:
   - ['level=(error|fatal)', 'web\n$']
   - ['Running +web']
 network:
-  - ['(\nweb-[\w-]+){3}\n', cni0, flannel.1]
+  - ['(\nweb-[\w-]+){3}\n', {3-master: 'cni0.*flannel.1', 1-node: 'cni0(?!.*flannel.1)'}]
   - [service/web, endpointslice, '(\nweb-[\w-]+){6}\n']
   - ['curl: \((6|28)\)', '\nweb-']
   - ['web-[\w-]+\n$']
@@ -64,4 +65,4 @@ add-ons:
   - ['\nweb-[\w-]+\n404 page not found']
   - ['local-path \(default\)', 'Bound +tour/data-db-0']
   - ['m1 +\d+m', Metrics API not available, 'm1 +Ready']
-  - ['m1 +\d+m', '(\n\S+ \d+ ms){3}']
+  - ['m1 +\d+m', {3-master: '(\n\S+ \d+ ms){3}', 1-node: '\n\S+ \d+ ms'}]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from rich.rule import Rule
@@ -27,6 +27,8 @@ _LEFT_RUNNING = (
     "To continue:         labtool learn {lab} --tour\n"
     "To restore the lab:  labtool scenario reset {lab}"
 )
+_NEEDS_LAB = "Lesson {number} needs another lab: {command}"
+_NEEDS_ADD_ONS = "Lesson {number} is optional, and needs add-ons: {command}"
 
 
 class Tour:
@@ -110,13 +112,19 @@ class Tour:
         if opened:
             self._show(opened)
         elif next_lesson := tour.following(self._topology, number):
+            self._print_skipped(tour.lessons()[number : next_lesson.lesson - 1])
             self._start(next_lesson)
             self._open(None)
         else:
             play.reset(self._topology, self._provider, self._console)
             self._print("You have reached the end of the tour, and the lab is restored.", "green")
-            for optional in tour.lessons()[number:]:
-                command = tour.remedy(self._topology, optional)
-                text = "Lesson {number} is optional, and needs add-ons: {command}"
-                self._print(text, number=optional.lesson, command=command)
+            self._print_skipped(tour.lessons()[number:])
             self._print("To practice repairs: labtool learn {lab}")
+
+    def _print_skipped(self, lessons: Sequence[Scenario]) -> None:
+        for lesson in lessons:
+            self._print(
+                _NEEDS_LAB if tour.mismatch(self._topology, lesson) else _NEEDS_ADD_ONS,
+                number=lesson.lesson,
+                command=tour.remedy(self._topology, lesson),
+            )

@@ -172,7 +172,7 @@ class _Practice:
 
     @property
     def _offers_tour(self) -> bool:
-        """Whether the user has solved nothing yet, and can take the tour on this lab."""
+        """Whether the user has solved nothing yet, and can take the whole tour on this lab."""
         lab = self._topology
         return not (progress.solved(lab.name) or exam.current(lab.name) or tour.mismatch(lab))
 

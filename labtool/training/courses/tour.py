@@ -24,6 +24,8 @@ from labtool.training.scenarios import progress
 
 PREFIX = "tour/"
 _ADD_ONS = {"tour/add-ons": ("gateway", "storage", "metrics", "monitoring")}
+# These lessons use m2, m3 or the load balancer. The others also run with one control-plane node.
+_HA_LESSONS = {"tour/scheduler", "tour/kubelet", "tour/ports", "tour/quorum"}
 
 
 def _directory() -> Path:
@@ -94,12 +96,15 @@ def find(name: str) -> Scenario:
     )
 
 
-def mismatch(topology: Topology) -> str:
-    """Describe how a lab differs from the one that the lessons' commands are written for."""
+def mismatch(topology: Topology, lesson: Scenario | None = None) -> str:
+    """Describe how a lab differs from those that a lesson, or the whole tour, is written for."""
     names = [node.name for node in (*topology.masters, *topology.balancers)]
+    single, needs_ha = names == ["m1"], lesson is None or lesson.id in _HA_LESSONS
     components = {component.name for component in topology.components(topology.masters[0])}
     differences = {
-        "nodes other than m1, m2, m3, lb1 and workers": names != ["m1", "m2", "m3", "lb1"],
+        "only one control-plane node": single and needs_ha,
+        "nodes other than m1, m2, m3, lb1 and workers": not single
+        and names != ["m1", "m2", "m3", "lb1"],
         "external etcd": topology.etcd_external,
         "SSH hosts": not topology.has_containers,
         "a cluster from kubeadm": not topology.owns_pki,
@@ -115,7 +120,7 @@ def mismatch(topology: Topology) -> str:
 def remedy(topology: Topology, lesson: Scenario) -> str:
     """Return the command that provides a lab for a lesson, or "" if this lab is suitable."""
     needed = _ADD_ONS.get(lesson.id, ())
-    if mismatch(topology):
+    if mismatch(topology, lesson):
         options = [word for name in needed for word in ("--addon", name)]
         return shlex.join(["labtool", "create", "3-master", "--name", "beginner", *options])
     installed = {add_on.name for add_on in topology.addons}
@@ -142,10 +147,10 @@ def require_suitable(topology: Topology, lesson: Scenario) -> None:
         UsageError: the lab has another layout, or lacks an add-on.
     """
     if command := remedy(topology, lesson):
-        difference = mismatch(topology)
+        difference = mismatch(topology, lesson)
         raise UsageError(
             f"cannot start {lesson.id} on lab {topology.name}",
-            cause=f"the tour is written for a default 3-master lab, and this one has {difference}"
+            cause=f"the lesson is written for a default 3-master lab, and this one has {difference}"
             if difference
             else "this lesson is optional, and needs add-ons",
             next_step=command,

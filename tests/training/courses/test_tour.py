@@ -4,6 +4,7 @@ import json
 import re
 import subprocess
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from plans import plan
@@ -71,7 +72,9 @@ def test_unknown_lesson_lists_the_lessons(name):
 @pytest.mark.parametrize(
     ("topology", "settings", "difference"),
     [
-        ("1-node", {}, "nodes other than"),
+        ("5-master", {}, "nodes other than"),
+        ("1-master-3-etcd", {}, "external etcd"),
+        ("1-node", {"cni": "none"}, "no pod network"),
         ("3-master", {"lb": 2}, "nodes other than"),
         ("3-master-3-etcd", {}, "external etcd"),
         ("3-master", {"cni": "none"}, "no pod network"),
@@ -95,6 +98,44 @@ def test_optional_lesson_is_skipped_unless_the_lab_has_its_add_ons():
     assert tour.following(complete, 11).id == "tour/add-ons"
 
 
+def test_one_node_lab_skips_the_lessons_that_need_several_nodes():
+    lab = plan("1-node")
+    following = [tour.following(lab, number).lesson for number in range(9)]
+    assert following == [1, 2, 4, 4, 6, 6, 7, 8, 9]
+    assert tour.following(lab, 9) is None
+    assert tour.remedy(lab, tour.find("add-ons")).startswith("labtool addon add 1-node")
+    with pytest.raises(UsageError, match="only one control-plane node") as raised:
+        tour.require_suitable(lab, tour.find("scheduler"))
+    assert raised.value.next_step == "labtool create 3-master --name beginner"
+    for name in ("first-pod", "api-server"):
+        progress.record(f"tour/{name}", 60, hints=0)
+    assert tour.first_unsolved(lab).id == "tour/controllers"
+
+
+def test_one_node_lab_does_not_suit_the_whole_tour():
+    """`labtool learn` without options offers the tour only if this is empty."""
+    assert tour.mismatch(plan("1-node")) == "only one control-plane node"
+
+
+@LESSONS
+def test_lesson_runs_on_one_node_unless_its_commands_name_another(lesson):
+    text = "".join(page.text for page in lesson.pages)
+    code = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
+    code += [file.read_text() for file in ROOT.glob(f"{lesson.id.removeprefix(tour.PREFIX)}/*.sh")]
+    used = [ROOT / "files" / name for name in re.findall(r"/tour/([\w.-]+)", "".join(code))]
+    code += [file.read_text() for file in used if file.exists()]
+    names_another = re.search(r"\b(m2|m3|lb1)\b", "\n".join(code))
+    assert bool(tour.mismatch(plan("1-node"), lesson)) == bool(names_another)
+
+
+def test_terminal_tour_says_what_each_skipped_lesson_needs():
+    console = Mock()
+    _tour.Tour(console, plan("1-node"), Mock(), "en")._print_skipped(tour.lessons()[10:])
+    quorum, add_ons = (call.args[0].plain for call in console.show_unwrapped.call_args_list)
+    assert "Lesson 11 needs another lab: labtool create 3-master --name beginner" in quorum
+    assert "Lesson 12 is optional, and needs add-ons: labtool addon add 1-node" in add_ons
+
+
 def test_tour_continues_with_the_first_unsolved_lesson():
     for name in ("first-pod", "scheduler"):
         progress.record(f"tour/{name}", 60, hints=0)
@@ -106,6 +147,7 @@ def test_terminal_tour_has_russian_labels():
     source = Path(_tour.__file__).read_text(encoding="utf-8")
     labels = set(re.findall(r'(?:_print|_translate)\(\s*"([A-Z][^"]+)"', source))
     labels |= {_tour._KEYS, _tour._INSTRUCTIONS, _tour._LEFT_RUNNING}
+    labels |= {_tour._NEEDS_LAB, _tour._NEEDS_ADD_ONS}
     assert labels - json.loads(RUSSIAN.read_bytes()).keys() == set()
 
 

@@ -6,11 +6,12 @@ import { t } from "./i18n.js";
 export function tourList(run) {
   const element = h("div.notice.stack.tour", loading());
   const start = (lesson) => run("lesson-start", { lesson });
+  const advice = (command) => (command.startsWith("labtool create") ? t("Needs another lab. To create it, run this on your computer:") : t("Optional. To enable it, run this on your computer:"));
 
   const item = ({ number, title, description, solved, requires }) =>
     h(
       "div.row.item",
-      h("div.grow", `${number}. ${title}`, h("small", description), requires && h("small", t("Optional. To enable it, run this on your computer:"), " ", copyable(requires))),
+      h("div.grow", `${number}. ${title}`, h("small", description), requires && h("small", advice(requires), " ", copyable(requires))),
       solved && badge(t("Solved"), "good"),
       !requires && button(t("Start"), () => start(number), "small", { ariaLabel: `${t("Start lesson {number}", { number })}: ${title}` }),
     );
@@ -19,7 +20,7 @@ export function tourList(run) {
     const { requires } = lessons[0];
     const done = lessons.filter(({ solved }) => solved).length;
     const finished = done > 0 && lessons.every((lesson) => lesson.solved || lesson.requires);
-    const summary = finished ? t("You have finished the required lessons. The scenarios below let you practice.") : t("New to Kubernetes? Learn how a cluster works, in lessons of five to ten minutes.");
+    const summary = finished ? t("You have finished the lessons that this lab supports. The scenarios below let you practice.") : t("New to Kubernetes? Learn how a cluster works, in lessons of five to ten minutes.");
     const all = h("details.fold", { open: finished && done < lessons.length }, h("summary", t("Lessons: {done} of {all} solved", { done, all: lessons.length })), lessons.map(item));
     fill(
       element,
