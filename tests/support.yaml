@@ -186,7 +186,7 @@ Trace, diagram, web UI:
 Practice:
   The guided tour:
     tests: [test_real_tour]
-    limits: A default `3-master` lab
+    limits: Default `3-master` and `1-node` labs
   Scenarios and exams:
     tests: [test_real_scenarios, test_real_exams]
     limits: Every solution and mistake, on the declared topology
@@ -197,7 +197,11 @@ Teaching:
   A class of three labs:
     tests: [test_real_class]
     limits: "TLS on 127.0.0.1. Not covered: published ports"
-  The exact commands of the class tutorial: {}
+  "A week of a class: lessons, restarts, new students and links, and an exam":
+    tests: [test_real_class_week]
+    limits: "A restart of the Docker daemon stands in for a reboot. Not covered: the systemd unit"
+  The commands of the class tutorial:
+    tests: [test_class_tutorial]
 kubeadm:
   Blank labs; `kubeadm upgrade` of a managed lab from 1.36 to 1.37:
     tests: [test_real_kubeadm]

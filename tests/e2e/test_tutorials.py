@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from harness import ROOT, CommandLine, execute
+from harness import ROOT, CommandLine, execute, until
 
 from labtool import paths
 from labtool.etcd.drill.injectors import local
@@ -19,6 +19,7 @@ from labtool.etcd.drill.injectors import local
 BLOCK = re.compile(r"(?ms)^```(sh|text)\n(.*?)^```$")
 COMMAND = re.compile(r"(?m)^.*<<'END'\n(?s:.*?)^END$|^.+$")
 GROUPS = {"ha": pytest.mark.ha, "cka": pytest.mark.learn}
+AWAIT_SERVER = "until grep -q -e Serving -e error: serve.log; do sleep 1; done"
 READERS_ETCD = "https://10.0.0.1:2379"
 
 
@@ -45,6 +46,22 @@ def test_etcd_tutorial_validates_the_readers_cluster(etcd_binaries, tmp_path):
         assert set(re.findall(r"--endpoints (\S+:\d+)", text)) == {cluster.members[0].client_url}
         run_commands(text, CommandLine(tmp_path / "home", paths.cache_dir()), tmp_path)
     assert "What to change" in (tmp_path / "report/check.html").read_text()
+
+
+@pytest.mark.e2e
+@pytest.mark.observe
+def test_class_tutorial_teaches_a_lesson_and_gives_an_exam(labs, tmp_path):
+    names = [labs.name(f"doc-class-{number}") for number in (1, 2, 3)]
+    cli = CommandLine(tmp_path / "home", labs.cli.cache)
+    text = (ROOT / "docs/teach/tutorial-class.md").read_text().replace("k8s", names[0][:-2])
+    # The usual port may be taken, and a reader types more slowly than the server starts.
+    text = text.replace(" > serve.log 2>&1 &", " --port 0 > serve.log 2>&1 &\n" + AWAIT_SERVER)
+    try:
+        run_commands(text, cli, tmp_path)
+    finally:
+        cli.run("class", "delete", "--yes", code=None)
+    assert len((tmp_path / "scores.csv").read_text().splitlines()) == len(names) + 1
+    until(lambda: "was deleted" in (tmp_path / "serve.log").read_text(), 30, "the server's exit")
 
 
 def run_commands(text, cli, directory):

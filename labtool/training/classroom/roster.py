@@ -47,7 +47,7 @@ def clean(name: str) -> str:
         UsageError: it is invalid.
     """
     name = " ".join(name.split())
-    if problem := name_error(name) if name else "the name is empty":
+    if problem := name_error(name):
         raise UsageError(f"invalid student name {name!r}: {problem}")
     return name
 

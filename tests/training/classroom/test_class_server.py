@@ -30,6 +30,7 @@ from labtool.training.scenarios import progress
 from labtool.training.ui import site
 from labtool.training.ui.security import path_prefix
 from labtool.training.ui.server import ENDPOINTS, listen
+from labtool.training.ui.shell import TAKEN
 
 WEBSOCKET = {
     "Connection": "Upgrade",
@@ -298,3 +299,48 @@ def test_trainers_page_is_translated_and_never_parses_text_as_html():
     assert "Student" in labels
     assert labels - json.loads(RUSSIAN.read_bytes()).keys() == set()
     assert not re.search("innerHTML|outerHTML|insertAdjacentHTML", source)
+
+
+def test_shell_outlives_its_connection_but_belongs_to_one_lab(ask, tokens, host):
+    _, first, second = tokens
+    host.provider.argv = lambda *_, **__: ["cat"]
+    host.provider.execute = lambda *_: None
+
+    async def terminal(token):
+        url = f"ws{ask.origin[4:]}{path_prefix(token)}/terminal?node=m1&id=same"
+        headers = {"Origin": ask.origin, "Authorization": f"Bearer {token}"}
+        connection = await websocket_connect(HTTPRequest(url, headers=headers))
+        await connection.write_message(token[:1].encode(), binary=True)
+        return connection, await connection.read_message()
+
+    async def check():
+        page, echo = await terminal(first)
+        page.close(1001)
+        (other, new), (reloaded, marker) = await terminal(second), await terminal(first)
+        assert (new, marker) == (second[:1].encode(), "replay")
+        assert await reloaded.read_message() == echo
+        assert await reloaded.read_message() == echo
+        duplicate, _ = await terminal(first)
+        assert (await reloaded.read_message(), reloaded.close_code) == (None, TAKEN)
+        duplicate.close(1000)
+        while await duplicate.read_message():
+            pass
+        fresh, output = await terminal(first)
+        assert output == echo
+        for connection in (other, fresh, reloaded):
+            connection.close()
+        assert [await other.read_message(), await fresh.read_message()] == [None, None]
+
+    asyncio.run(asyncio.wait_for(check(), 30))
+
+
+def test_stopped_students_link_says_so_and_the_trainer_lists_only_supported_tasks(ask, tokens):
+    trainer, first, _ = tokens
+    record.update_student("k8s", "k8s-1", stopped=1.0)
+    assert statuses(ask, first, STUDENT_ROUTES) == {503}
+    assert "Your lab is stopped" in ask(first, "api/lab").json()["error"]
+    offered = {task["id"] for group in ask(trainer, "api/tasks").json().values() for task in group}
+    assert {"tour/first-pod", "set-namespace-limits"} <= offered
+    assert "tour/quorum" not in offered
+    for task in ("--help", "/etc", ""):
+        assert ask(trainer, f"api/assign?task={task}", verb="POST").status_code == 400
