@@ -85,3 +85,36 @@ def test_drill_network_fault_delays_packets_without_netem(tmp_path):
 def test_drill_block_fault_drops_data_in_one_direction_only(tmp_path):
     during, after = during_and_after(lab_network.blocked(["127.0.0.2"]), tmp_path)
     assert (during[1:], after[1:]) == ([False, True], [True, True])
+
+
+@pytest.fixture
+def corruption(tmp_path, monkeypatch):
+    """The fault that corrupts a database of 200 pages, and that file."""
+    database = tmp_path / "db"
+    database.write_bytes(bytes(200 * 4096))
+    monkeypatch.setattr(lab_injector, "_DATABASE", database)
+    monkeypatch.setattr(lab_injector, "_DATABASE_BACKUP", tmp_path / "backup")
+    monkeypatch.setattr(lab_injector, "_WAIT_FOR_EXIT", ":")
+    return lab_injector._corrupt_database(lab_injector.NodeFault(":", ":")), database
+
+
+def test_corruption_overwrites_all_but_the_meta_pages(corruption):
+    fault, database = corruption
+    original = database.read_bytes()
+    subprocess.run(["sh", "-euc", fault.inject], check=True)
+    damaged = database.read_bytes()
+    pages = [any(damaged[at : at + 4096]) for at in range(0, len(damaged), 4096)]
+    assert pages == [False] * 2 + [True] * 198
+    subprocess.run(["sh", "-euc", fault.revert], check=True)
+    assert database.read_bytes() == original
+
+
+def test_incomplete_backup_does_not_replace_the_database(corruption):
+    fault, database = corruption
+    original = database.read_bytes()
+    assert subprocess.run(
+        ["sh", "-euc", f"ulimit -c 0; ulimit -f 8\n{fault.inject}"], check=False
+    ).returncode
+    subprocess.run(["sh", "-euc", fault.revert], check=True)
+    assert database.read_bytes() == original
+    assert [*database.parent.iterdir()] == [database]

@@ -7,6 +7,7 @@ vm_faults.py are the exceptions.
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
@@ -14,6 +15,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
+from labtool.clients.etcd.metrics import Metrics
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import names
@@ -21,6 +23,7 @@ from labtool.etcd.drill.checkers.violations import Guarantee
 from labtool.etcd.drill.failover import (
     FAILOVER_ROUNDS,
     FAULT_TOLERANT_SIZE,
+    NoEffectError,
     failover,
     followers_of,
     hold,
@@ -34,9 +37,15 @@ from labtool.etcd.drill.faults.repairs import (
     renew_certificates,
     replace_member,
     restore_snapshot,
+    serves_reads,
 )
 from labtool.etcd.drill.injectors import disk_stall
-from labtool.etcd.drill.injectors.injector import FaultContext, FaultInjector, wait_until_ready
+from labtool.etcd.drill.injectors.injector import (
+    FaultContext,
+    FaultInjector,
+    url_of,
+    wait_until_ready,
+)
 from labtool.etcd.drill.settings.sites import Sites
 from labtool.model.spec.quorum import quorum_size
 from labtool.operations.etcd import maintenance
@@ -82,6 +91,11 @@ class Fault:
 
 
 _SETTLE_SECONDS = 60
+_SYNCS = ("etcd_disk_wal_fsync_duration_seconds", "etcd_disk_backend_commit_duration_seconds")
+# A sync takes 100 ms or more on a throttled disk. This is the next lower bucket of etcd's metrics.
+_SLOW_SYNC_SECONDS = 0.064
+# A throttled member waits for its disk all the time, but the buckets only prove half of that.
+_SLOW_SHARE = 0.2
 
 
 def _held(inject: Callable[[FaultInjector], FaultContext]) -> _Inject:
@@ -92,6 +106,15 @@ def _held(inject: Callable[[FaultInjector], FaultContext]) -> _Inject:
 def _at_leader(inject: Callable[[FaultInjector, str], FaultContext]) -> _Inject:
     """Return a fault of the leader, which must then acknowledge nothing, even after it resumes."""
     return lambda injector, seconds: on_leader(injector, partial(inject, injector), seconds)
+
+
+@contextmanager
+def _killed(injector: FaultInjector, members: Sequence[str]) -> Iterator[None]:
+    """Kill members. Raise NoEffectError if one of them serves reads when the fault ends."""
+    with injector.kill(members):
+        yield
+        if running := [name for name in members if serves_reads(injector, name)]:
+            raise NoEffectError(f"{', '.join(running)} still served reads after SIGKILL")
 
 
 def _block_incoming(injector: FaultInjector, leader: str) -> FaultContext:
@@ -131,16 +154,49 @@ def move_leader(injector: FaultInjector, members: Sequence[str]) -> None:
 
 def _kill_majority(injector: FaultInjector) -> FaultContext:
     leader_first = sorted(injector.names, key=leader_of(injector).__ne__)
-    return injector.kill(leader_first[: quorum_size(len(leader_first))])
+    return _killed(injector, leader_first[: quorum_size(len(leader_first))])
 
 
 @contextmanager
 def _disk_slow(injector: FaultInjector, seconds: float) -> Iterator[None]:
-    """Throttle a follower's disk, which is harmless, then the leader's, which delays all writes."""
+    """Throttle a follower's disk, which is harmless, then the leader's, which delays all writes.
+
+    Raises:
+        NoEffectError: a member's metrics show that its disk stayed fast.
+    """
+    unaffected = []
     for name in (followers_of(injector)[0], leader_of(injector)):
+        before = _metrics(injector, name)
         with injector.throttle_disk(name):
             time.sleep(seconds)
+        if _slow_sync_seconds(_metrics(injector, name).since(before)) < _SLOW_SHARE * seconds:
+            unaffected.append(name)
+    if unaffected:
+        raise NoEffectError(
+            f"the cgroup's I/O limit did not slow down the writes of {' and '.join(unaffected)}"
+        )
     yield
+
+
+def _metrics(injector: FaultInjector, name: str) -> Metrics:
+    """Return a member's metrics, once it has finished the syncs that were held up."""
+    target = injector.target
+    wait_until_ready(target, _SETTLE_SECONDS * target.patience)
+    with target.client(url_of(injector, name)) as client:
+        return client.metrics()
+
+
+def _slow_sync_seconds(metrics: Metrics) -> float:
+    """Return a lower bound on the time spent in slow syncs.
+
+    Each bucket's bound is twice the previous one, so a sync that exceeds it counts for half more.
+    """
+    return sum(
+        (metrics.count(name) - faster) * float(bound) / 2
+        for name in _SYNCS
+        for bound, faster in metrics.by_label(f"{name}_bucket", "le").items()
+        if _SLOW_SYNC_SECONDS <= float(bound) < math.inf
+    )
 
 
 @contextmanager
@@ -156,15 +212,15 @@ _on_vm = partial(_failover, needs_vms=True)
 
 FAULTS = (
     _failover("X1", "kill-follower", "kill a follower",
-              _held(lambda i: i.kill(followers_of(i)[:1]))),
-    _failover("X2", "kill-leader", "kill the leader", _at_leader(lambda i, m: i.kill([m]))),
+              _held(lambda i: _killed(i, followers_of(i)[:1]))),
+    _failover("X2", "kill-leader", "kill the leader", _at_leader(lambda i, m: _killed(i, [m]))),
     _failover("X3", "freeze-leader", "freeze the leader", _at_leader(lambda i, m: i.pause([m]))),
     _failover("X4", "isolate-leader", "isolate the leader",
               _at_leader(lambda i, m: i.partition(m))),
     _failover("X5", "degrade-network", "degrade the peer network",
               _held(lambda i: i.degrade_network())),
     Fault("X6", "kill-majority", "kill a majority", _held(_kill_majority)),
-    Fault("X7", "kill-all", "kill all members", _held(lambda i: i.kill(i.names))),
+    Fault("X7", "kill-all", "kill all members", _held(lambda i: _killed(i, i.names))),
     Fault("X8", "exceed-quota", "exceed the space quota", out_of_space),
     Fault("X9", "defragment", "compact and defragment", _defragmented),
     Fault("X10", "replace-member", "replace a member", replace_member),

@@ -12,14 +12,22 @@ from contextlib import contextmanager, suppress
 
 from labtool.clients.etcd import error_messages
 from labtool.clients.etcd.client import Client, encode, prefix_range
-from labtool.clients.etcd.cluster_status import inspect_cluster
-from labtool.clients.etcd.etcd_errors import EtcdError, NoSpaceError
+from labtool.clients.etcd.cluster_status import READ_KEY, ClusterStatus, inspect_cluster
+from labtool.clients.etcd.etcd_errors import CompactedError, EtcdError, NoSpaceError
+from labtool.clients.etcd.metrics import START_TIME
 from labtool.clients.etcd.responses import Member, revision_of
 from labtool.clients.etcd.target import Target
 from labtool.console import Console
+from labtool.diagnosis.root_cause.upstream_errors import DAMAGED_DATA
 from labtool.errors import LabtoolError, WaitTimeoutError
-from labtool.etcd.drill.failover import followers_of
-from labtool.etcd.drill.injectors.injector import FaultInjector, wait_until_ready
+from labtool.etcd.drill.failover import NoEffectError, followers_of
+from labtool.etcd.drill.injectors.injector import (
+    SETTLE_SECONDS,
+    FaultInjector,
+    slowdown,
+    url_of,
+    wait_until_ready,
+)
 from labtool.etcd.drill.timing import transfer_seconds
 from labtool.etcd.drill.workloads.store_client import put_request
 from labtool.model import Json
@@ -38,6 +46,8 @@ _BEFORE, _AFTER = "labtool-drill-before", "labtool-drill-after"
 _FILL_BYTES = MIB
 IN_SYNC_SECONDS = 90.0
 _POLL_SECONDS = 0.3
+# The stack trace of a crash in etcd's storage library contains this, whatever the error is.
+_BBOLT_FRAME = "go.etcd.io/bbolt"
 _QUIET = Console(quiet=True)
 
 
@@ -90,6 +100,9 @@ def replace_member(injector: FaultInjector, seconds: float) -> Iterator[float]:
 
     Yields:
         The seconds from starting the empty member until it votes and serves reads.
+
+    Raises:
+        LabtoolError: the member kept its ID, or did not rejoin.
     """
     target, name = injector.target, followers_of(injector)[0]
     cluster = inspect_cluster(target)
@@ -103,6 +116,11 @@ def replace_member(injector: FaultInjector, seconds: float) -> Iterator[float]:
         finally:
             # Even after a failure: the member can never rejoin unless it is added again.
             learner = _add_learner(target, member)
+    if learner == member.id:  # each request would count as already applied
+        raise LabtoolError(
+            f"etcd member {name} was not removed: it still has the ID {member.id}",
+            next_step=target.rebuild_command(name),
+        )
     start_time, extra = time.monotonic(), transfer_seconds(max(s.size for s in cluster.statuses))
     _promote(target, learner, extra)
     wait_until_ready(target, IN_SYNC_SECONDS * target.patience + extra)
@@ -127,20 +145,40 @@ def _promote(target: Target, learner: str, extra_seconds: float = 0) -> None:
 
 @contextmanager
 def corrupt_follower(injector: FaultInjector, seconds: float) -> Iterator[None]:
-    """Corrupt a follower's database. The member must not serve reads from it.
+    """Corrupt a follower's database. The member must reject it, and serve no reads from it.
+
+    A member that has yet to start serves no reads either, so the fault lasts until its log shows
+    that it has opened the database.
 
     Raises:
         LabtoolError: the member served a read.
+        NoEffectError: the member logged no error about its database.
     """
-    name = followers_of(injector)[0]
-    with injector.corrupt(name):
-        for _ in poll(seconds, every=_POLL_SECONDS):
-            member = next(
-                (s for s in inspect_cluster(injector.target).endpoints if s.name == name), None
-            )
-            if member and member.linear.succeeded:
+    target, name = injector.target, followers_of(injector)[0]
+    timeout, rejected = seconds + SETTLE_SECONDS * target.patience, False
+    with injector.corrupt(name) as new_log:
+        end = time.monotonic() + seconds
+        for _ in poll(timeout, every=_POLL_SECONDS * slowdown(target)):
+            if serves_reads(injector, name):
                 raise LabtoolError(f"{name} serves reads from a corrupt database")
+            rejected = rejected or _reports_damage(new_log())
+            if rejected and time.monotonic() >= end:
+                break
+        else:
+            raise NoEffectError(f"{name} did not open the corrupt database within {timeout:.0f} s")
         yield
+
+
+def _reports_damage(log: str) -> bool:
+    return bool(DAMAGED_DATA.search(log)) or _BBOLT_FRAME in log
+
+
+def serves_reads(injector: FaultInjector, name: str) -> bool:
+    """Return whether a member serves a read from its own database, with or without a quorum."""
+    with suppress(LabtoolError), injector.target.client(url_of(injector, name)) as client:
+        client.get(READ_KEY, serializable=True)
+        return True
+    return False
 
 
 @contextmanager
@@ -187,7 +225,7 @@ def _restore_problems(target: Target, old_ids: set[str], last_revision: int) -> 
             yield "a key written after the snapshot still exists"
         if client.status().revision <= last_revision:
             yield f"the revision was not bumped above {last_revision}, which clients have seen"
-        with suppress(EtcdError):
+        with suppress(CompactedError):
             client.range(_BEFORE, revision=last_revision)
             yield f"revision {last_revision} was not marked as compacted"
 
@@ -197,20 +235,31 @@ def renew_certificates(injector: FaultInjector, _seconds: float) -> Iterator[Non
     """Renew the server and peer certificates. etcd must serve them without a restart.
 
     Raises:
-        LabtoolError: an old certificate is still served.
+        LabtoolError: an old certificate is still served, or a member restarted.
     """
-    before = _serials(injector.target)
+    target, seconds = injector.target, SETTLE_SECONDS * injector.target.patience
+    before = wait_until_ready(target, seconds)
+    old_serials, old_starts = _serials(target, before), _start_times(before)
     injector.renew()
-    if unchanged := {
-        url for url, serial in _serials(injector.target).items() if before[url] == serial
-    }:
+    after = wait_until_ready(target, seconds)
+    if unchanged := [url for url, _ in _serials(target, after).items() & old_serials.items()]:
         raise LabtoolError(f"the old certificate is still served at {', '.join(sorted(unchanged))}")
+    # The metric derives from the boot time, which can shift by a second.
+    if restarted := [n for n, at in _start_times(after).items() if at > old_starts.get(n, at) + 1]:
+        raise LabtoolError(
+            f"{', '.join(restarted)} restarted while the certificates were renewed",
+            next_step=target.command("status"),
+        )
     yield
 
 
-def _serials(target: Target) -> dict[str, int]:
+def _start_times(cluster: ClusterStatus) -> dict[str, float]:
+    return {s.name: s.metrics.value(START_TIME) or 0 for s in cluster.endpoints if s.metrics}
+
+
+def _serials(target: Target, cluster: ClusterStatus) -> dict[str, int]:
     serials = {}
-    for member in inspect_cluster(target).members:
+    for member in cluster.members:
         for url in (*member.client_urls[:1], *member.peer_urls[:1]):
             probe = target.inspect(url)
             if probe.certificate is None:

@@ -5,7 +5,7 @@ lab_injector.py implements it for a lab's nodes, and local_injector.py for proce
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Protocol
@@ -82,14 +82,22 @@ class FaultInjector(Protocol):
     def wipe(self, name: str) -> FaultContext:
         """Stop a member and delete its data. It starts empty on exit."""
 
-    def corrupt(self, name: str) -> FaultContext:
-        """Restart a member with a partly overwritten database, and repair it on exit."""
+    def corrupt(self, name: str) -> AbstractContextManager[Callable[[], str]]:
+        """Restart a member with an overwritten database, and repair it on exit.
+
+        The context's value is a function that returns what the member has logged since then.
+        """
 
     def restore(self, snapshot: Path) -> None:
         """Restore a snapshot on every member, with new IDs and a bumped revision."""
 
     def renew(self) -> None:
         """Renew all server and peer certificates, one member at a time."""
+
+
+def url_of(injector: FaultInjector, name: str) -> str:
+    """Return a member's client URL."""
+    return injector.target.urls[injector.names.index(name)]
 
 
 def slowdown(target: Target) -> int:

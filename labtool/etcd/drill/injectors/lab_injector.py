@@ -77,6 +77,11 @@ _WAIT_FOR_EXIT = "timeout 60 sh -c 'while pidof etcd >/dev/null; do sleep 0.1; d
 _DATABASE_BACKUP = "/run/labtool/drill-db"
 _UNIT_LOG = "journalctl -u etcd -n 300 -o cat"
 _POD_LOG = "ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | head -n 1 | xargs -r tail -n 300"
+# These print what etcd has logged since its database was backed up.
+_NEW_UNIT_LOG = f"journalctl -u etcd -o cat --since @$(stat -c %Y {_DATABASE_BACKUP})"
+_NEW_POD_LOG = (
+    f"find /var/log/pods/kube-system_etcd-* -name '*.log' -newer {_DATABASE_BACKUP} | xargs -r cat"
+)
 
 
 def _pod_with_quota(quota: int) -> NodeFault:
@@ -103,11 +108,17 @@ def _quota_sed_script(bytes_: int) -> str:
 
 
 def _corrupt_database(killed: NodeFault) -> NodeFault:
-    """Return a fault that restarts the member with random pages in its database."""
+    """Return a fault that restarts the member with random pages in its database.
+
+    It overwrites all but the two meta pages, because any smaller range may consist of free pages.
+    The backup gets its name once it is complete, so that a full /run cannot truncate the database.
+    """
     inject = f"""{killed.inject}
     {_WAIT_FOR_EXIT}
-    cp {_DATABASE} {_DATABASE_BACKUP}
-    dd if=/dev/urandom of={_DATABASE} bs=4096 seek=2 count=32 conv=notrunc status=none
+    cp {_DATABASE} {_DATABASE_BACKUP}.part
+    mv {_DATABASE_BACKUP}.part {_DATABASE_BACKUP}
+    pages=$(($(stat -c %s {_DATABASE}) / 4096 - 2))
+    dd if=/dev/urandom of={_DATABASE} bs=4096 seek=2 count=$pages conv=notrunc status=none
     {killed.revert}"""
     revert = f"""if [ -e {_DATABASE_BACKUP} ]; then
         {{ {killed.inject}; }} 2>/dev/null
@@ -115,6 +126,7 @@ def _corrupt_database(killed: NodeFault) -> NodeFault:
         cp {_DATABASE_BACKUP} {_DATABASE}
         rm {_DATABASE_BACKUP}
     fi
+    rm -f {_DATABASE_BACKUP}.part
     {killed.revert}"""
     return NodeFault(inject, revert, stops_member=True)
 
@@ -160,6 +172,7 @@ _WRITES_PER_SECOND = 10
 _THROTTLE_STATE = "/run/labtool/drill-slow"
 # Limits the write IOPS of etcd's cgroup on the disk that holds its data, with cgroup v1 (blkio) or
 # v2 (io.max). The value that lifts the limit and the file to write it to are saved for the revert.
+# The kernel rejects the limit on Btrfs and ZFS, for example. The fault then reports no effect.
 _DISK_THROTTLED = NodeFault(
     inject=f"""
 pid=$(pidof etcd)
@@ -174,7 +187,7 @@ else
     on=wiops={_WRITES_PER_SECOND} off=wiops=max
 fi
 printf '%s\\n' "$disk $off" "$file" >{_THROTTLE_STATE}
-echo "$disk $on" >"$file"
+echo "$disk $on" >"$file" || true
 """,
     # A restarted container has a new cgroup, which has no limit.
     revert=f"""
@@ -321,9 +334,7 @@ class LabInjector:
 
     def log(self, name: str) -> str:
         """Return the end of a member's log."""
-        script = _UNIT_LOG if self._topology.etcd_external else _POD_LOG
-        node = self._topology.node(name)
-        return self._provider.execute(self._topology, node, ["sh", "-c", script]).output
+        return self._output(name, _UNIT_LOG if self._topology.etcd_external else _POD_LOG)
 
     @contextmanager
     def limit_quota(self, quota: int) -> Iterator[None]:
@@ -342,9 +353,12 @@ class LabInjector:
         script = f"{self._kill_fault.inject}\n{_WAIT_FOR_EXIT}; rm -rf {ETCD_DATA}/member"
         return self._inject([name], replace(self._kill_fault, inject=script), REPAIR_SECONDS)
 
-    def corrupt(self, name: str) -> AbstractContextManager[None]:
-        """Overwrite part of a member's database with random bytes."""
-        return self._inject([name], _corrupt_database(self._kill_fault))
+    @contextmanager
+    def corrupt(self, name: str) -> Iterator[Callable[[], str]]:
+        """Overwrite a member's database with random bytes, except for its meta pages."""
+        script = _NEW_UNIT_LOG if self._topology.etcd_external else _NEW_POD_LOG
+        with self._inject([name], _corrupt_database(self._kill_fault), REPAIR_SECONDS):
+            yield partial(self._output, name, script)
 
     def restore(self, snapshot: Path) -> None:
         """Restore a snapshot as `labtool etcd restore` does."""
@@ -360,6 +374,10 @@ class LabInjector:
 
         options = renew.RenewalRequest(names=("etcd-server", "etcd-peer"))
         renew.renew_locked(self._topology, self._provider, Console(quiet=True), options)
+
+    def _output(self, name: str, script: str) -> str:
+        node = self._topology.node(name)
+        return self._provider.execute(self._topology, node, ["sh", "-c", script]).output
 
     def _wait_for_quota(self, name: str, quota: int, *, reached: bool) -> None:
         """Wait until all members are ready and `name` has the quota, or no longer has it.

@@ -152,7 +152,7 @@ class LocalInjector:
             member.start()
 
     @contextmanager
-    def corrupt(self, name: str) -> Iterator[None]:
+    def corrupt(self, name: str) -> Iterator[Callable[[], str]]:
         """Overwrite a member's database with random bytes, except for its meta pages."""
         member = self.member(name)
         member.kill()
@@ -163,9 +163,10 @@ class LocalInjector:
             damaged.write(source.read(_META_BYTES))
             while chunk := source.read(MIB):
                 damaged.write(os.urandom(len(chunk)))
+        offset = member.log.stat().st_size
         member.start()
         try:
-            yield
+            yield lambda: member.log.read_bytes()[offset:].decode(errors="replace")
         finally:
             member.kill()
             original.replace(database)
