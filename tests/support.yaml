@@ -101,12 +101,15 @@ etcd drills:
   X1 to X8 and X15 to X17 on a lab:
     tests: [test_real_drill]
     limits: Stacked and external etcd, IPv4
-  X2 to X4, X7, X9 and X15 to X22 with `--local`:
+  X9 to X14 on a lab:
+    tests: [test_real_default_drill]
+    limits: Stacked etcd, IPv4
+  X1 to X13 and X15 to X22 with `--local`:
     tests: [test_local_drill, test_local_rehearsal, test_judge]
-    limits: etcd 3.4 to 3.7
-  "`--from`, `check --drill`, and X1, X8 and X10 to X12 with `--local`":
+    limits: etcd 3.7; X2, X18 to X20 and X22 from 3.4
+  "`--from` and `check --drill`":
     tests: [test_local_validation, test_validation_from_an_inventory]
-  X9 to X14 on a lab; X5, X6 and X13 with `--local`; `check --drill` with a lab: {}
+  "`check --drill` with a lab": {}
 Runtimes, proxy modes:
   CRI-O on `3-master`, beside containerd and in a blank lab:
     tests: [test_real_cri_o]

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Self
 
+import drill_evidence
 import etcd_releases
 import pytest
 from harness import CommandLine, execute, until
@@ -59,6 +62,53 @@ def test_drill_that_kills_all_members_warns_about_disabled_fsync(
     output = " ".join(cli.run("etcd", "drill", *args, cwd=tmp_path).out.split())
     assert "Passes kill-all Durability was not tested" in output
     assert "etcd ran with --unsafe-no-fsync" in output
+
+
+# -- the default drill ---------------------------------------------------------------------------
+
+
+def sample_local_member(directory: Path, name: str) -> drill_evidence.Sample:
+    """Query a member of the drill that has this TMPDIR. A hard link preserves its log."""
+    log = directory / f"{name}.log"
+    for original in directory.glob(f"labtool-scratch-*/{name}/log"):
+        if not log.exists():
+            log.hardlink_to(original)
+        files = (original.parents[1] / file for file in ("ca.crt", "client.crt", "client.key"))
+        with log.open() as lines:
+            for line in lines:
+                if '"msg":"starting an etcd server"' in line and line.endswith("\n"):
+                    settings = json.loads(line)
+                    urls = (settings[f"listen-{port}-urls"][0] for port in ("client", "peer"))
+                    return drill_evidence.sample(*urls, drill_evidence.tls_context(*files))
+    raise ConnectionError(f"{name} is not running")
+
+
+@pytest.fixture(scope="module")
+def evidence(cli, etcd_binaries, tmp_path_factory) -> drill_evidence.Evidence:
+    """The evidence of one default drill."""
+    directory, names = tmp_path_factory.mktemp("drill"), ("n1", "n2", "n3")
+    args = ("etcd", "drill", "--local", f"--etcd={etcd_binaries.etcd}", "--json")
+    queries = {name: partial(sample_local_member, directory, name) for name in names}
+    with drill_evidence.sampling(queries) as collected:
+        result = cli.run(*args, env={"TMPDIR": str(directory)}, code=None, timeout=900)
+    assert result.out, result
+    collected.report = result.data
+    collected.logs = {name: (directory / f"{name}.log").read_text().splitlines() for name in names}
+    return collected
+
+
+def test_default_drill_passes_locally(evidence):
+    expected = [f"X{number}" for number in (*range(1, 12), 13, 18, 19, 20, 12, 22)]
+    drill_evidence.assert_passed(evidence, *expected)
+    report = evidence.report
+    assert [fault["fault"] for fault in report["faults"]] == expected
+    assert (report["verdict"], report["same_data"]) == ("linearizable", True), report
+
+
+@pytest.mark.parametrize("fault", drill_evidence.CHECKS)
+def test_fault_of_the_default_drill_happens_locally(evidence, fault):
+    drill_evidence.assert_passed(evidence, fault)
+    drill_evidence.CHECKS[fault](evidence)
 
 
 # -- published bugs ------------------------------------------------------------------------------
