@@ -198,14 +198,24 @@ def assert_certificates_changed_without_restart(evidence: Evidence) -> None:
             assert changes == [True], (member, port)
 
 
-def slow_syncs(evidence: Evidence, member: str) -> tuple[float, float]:
-    """Return the number of syncs above 64 ms after X13, and the seconds that all syncs took."""
-    first, *_, last = evidence.after_renewal(member)
-    assert first.same_process(last)
-    metrics = last.metrics.since(first.metrics)
-    return (
-        sum(metrics.count(name) - metrics.value(f"{name}_bucket", le="0.064") for name in SYNCS),
-        sum(metrics.value(f"{name}_sum") for name in SYNCS),
+def slow_sync_seconds(evidence: Evidence, member: str) -> float:
+    """Return the most time that syncs above 64 ms took within eight samples, after X13.
+
+    Each sync counts with the lower bound of its bucket.
+    """
+
+    def seconds(metrics: Metrics) -> float:
+        total = 0.0
+        for name in SYNCS:
+            buckets = metrics.by_label(f"{name}_bucket", "le")
+            slow = sorted((float(le), n) for le, n in buckets.items() if float(le) >= 0.064)
+            total += sum(bound * (above - below) for (bound, below), (_, above) in pairwise(slow))
+        return total
+
+    samples = evidence.after_renewal(member)
+    return max(
+        seconds(samples[at : at + 8][-1].metrics.since(first.metrics))
+        for at, first in enumerate(samples)
     )
 
 

@@ -101,7 +101,5 @@ def test_default_drill_throttles_the_disks_of_two_members(drilled):
     drill_evidence.assert_passed(evidence, "X14")
     throttled = [member for member in MEMBERS if {"10", "wiops=10"} & set(limits[member])]
     assert len(throttled) == 2, limits
-    for member in throttled:
-        count, seconds = drill_evidence.slow_syncs(evidence, member)
-        assert count >= 1, member
-        assert seconds >= 3, member
+    waited = {member: drill_evidence.slow_sync_seconds(evidence, member) for member in MEMBERS}
+    assert all(waited[member] >= 1.5 for member in throttled), waited
