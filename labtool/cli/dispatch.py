@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import json
 import platform
+import signal
 from collections.abc import Sequence
 from contextlib import suppress
 from itertools import takewhile
@@ -86,6 +87,8 @@ def run_in_controller(argv: Sequence[str]) -> int:
         # The user's credential helper exists only here. The nodes may already have listed images.
         listed = _labs().get(spec.lab_name, {}).get("images", ())
         image_load.pull([name for name in spec.images if name not in listed], console)
+    if "--service" in options:  # otherwise the signal would be passed on as Ctrl-C
+        signal.signal(signal.SIGHUP, signal.SIG_IGN)
     listens = bool(_SERVERS & {positionals[0], " ".join(positionals[:2])})
     return session.run(argv, host_paths(argv), console, forward=listens)
 
@@ -107,6 +110,12 @@ def host_paths(argv: Sequence[str]) -> list[str]:
             settings.get("overrides", ""),
             *(m["host_path"] for m in settings.get("mounts", ())),
         ]
+    if command == "class":
+        for file in paths.state_dir().glob("classes/*/class.json"):
+            with suppress(OSError, ValueError, AttributeError):  # the command reports it
+                stored = json.loads(file.read_bytes())
+                candidates.append(stored.get("course_source") or stored.get("course"))
+                candidates += map((stored.get("address") or {}).get, ("tls_cert", "tls_key"))
     return [path for path in candidates if path]
 
 

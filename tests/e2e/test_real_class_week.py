@@ -20,9 +20,10 @@ import isolated_daemon
 import pace
 import pytest
 from browsers import CROSS_ACCESS, chromium, click, screenshot, type_command
-from harness import ROOT, CommandLine, execute, until
+from harness import RELEASE, ROOT, CommandLine, execute, until
 from playwright.sync_api import expect, sync_playwright
 
+from labtool.provision.artifacts import node_image_tag
 from labtool.provision.host import host_facts, packages
 
 pytestmark = [
@@ -31,7 +32,7 @@ pytestmark = [
     pytest.mark.skipif(os.geteuid() != 0, reason="starting a daemon requires root"),
 ]
 
-ANNA, FORMULA, BORIS = NAMES = "Anna", "=1+1", "Борис"
+ANNA, FORMULA, BORIS = "Anna", "=1+1", "Борис"
 QUOTA = "kubectl -n shop create quota memory --hard=limits.memory=256Mi"
 LIMITS = (
     """echo '{"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "m"}, "spec": """
@@ -84,9 +85,10 @@ class Week:
             d["Name"]: (d["State"]["Status"], d["Id"], d["State"]["StartedAt"]) for d in details
         }
 
-    def assign(self, task):
+    def assign(self, task, student="Everyone"):
+        self.trainer.get_by_label("Student", exact=True).select_option(label=student)
         self.trainer.get_by_label("Lesson or scenario").select_option(task)
-        click(self.trainer, "Start for everyone")
+        click(self.trainer, "Start task")
         expect(self.trainer.locator(".lead .spinner")).to_be_visible()
         self.await_trainer()
 
@@ -137,9 +139,8 @@ def week(cli, built):
             stack.callback(end, relay)
         stack.callback(lambda: week.server and end(week.server))
         yield week
-        for name, page in week.pages.items():
-            screenshot(page, f"week-last-{NAMES.index(name)}")
-        screenshot(week.trainer, "week-last-trainer")
+        for number, page in enumerate(filter(None, (week.trainer, *week.pages.values()))):
+            screenshot(page, f"week-last-{number}")
 
 
 def end(process):
@@ -175,6 +176,7 @@ def test_class_loses_no_work_link_or_score_in_a_week(week):
 
 def begin(week):
     (names := week.directory / "names.txt").write_text(f"{ANNA}\n{FORMULA}\n")
+    week.daemon.copy_image(node_image_tag(RELEASE, "flannel"))
     created = week.run("create", "k8s", "1-node", "--students", str(names), timeout=1800)
     assert "Creating 2 labs" in created.err
     execute(
@@ -248,6 +250,7 @@ def survive_restarts_of_the_docker_daemon(week):
     assert all(now[2] > before[name][2] for name, now in week.containers().items())
     week.assert_work_is_kept()
 
+    shows(week.pages[ANNA], "clear; cp ~/notes /tmp/draft; echo copied-$?", "copied-0")
     week.run("stop")
     spent = week.students()[FORMULA]["current"]["seconds"]
     expect(week.pages[ANNA].locator("#offline")).to_contain_text("Your lab is stopped")
@@ -257,16 +260,17 @@ def survive_restarts_of_the_docker_daemon(week):
     assert {state for state, *_ in week.containers().values()} == {"exited"}
     click(week.trainer, f"Start: {FORMULA}")
     expect(week.row(FORMULA).locator(".badge").first).to_have_text("running")
-    assert week.students()[FORMULA]["current"]["seconds"] < spent + pace.scaled(30)
+    assert week.students()[FORMULA]["current"]["seconds"] < spent + pace.scaled(15)
     week.run("start")
     week.assert_work_is_kept()
+    shows(week.pages[ANNA], "clear; echo draft: $(cat /tmp/draft)", "draft: file of Anna")
     expect(week.pages[FORMULA].locator(".course h3").first).to_contain_text("Run a pod")
 
 
 def add_a_late_student(week):
     before = week.containers()
     week.pages[BORIS] = week.open(week.run("add", BORIS).out.strip())
-    week.assign("tour/first-pod")
+    week.assign("tour/first-pod", BORIS)
     expect(week.pages[BORIS].locator(".course h3").first).to_contain_text("Meet the cluster")
     assert before.items() < week.containers().items()
     assert week.students()[FORMULA]["current"]["failing"]["times"] == 3
@@ -315,7 +319,8 @@ def give_an_exam(week):
     week.run("exam", "start", *only, f"--student={ANNA}", f"--student={FORMULA}", "--yes")
     click(week.trainer, "Start for the others")
     for page in week.pages.values():
-        expect(page.locator(".task h2")).to_contain_text("Set memory defaults")
+        expect(page.locator(".task")).to_contain_text("Set memory defaults")
+        expect(page.get_by_role("button", name="End exam")).to_be_visible()
         expect(page.locator(".exam-tasks button")).to_have_count(2)
     week.await_trainer()
     anna, other, _ = week.pages.values()

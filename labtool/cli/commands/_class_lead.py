@@ -10,7 +10,6 @@ from typing import Any
 
 import click
 
-from labtool import paths
 from labtool.cli.commands import _class
 from labtool.cli.commands import exam as exam_command
 from labtool.console import Console, counted, table
@@ -102,33 +101,40 @@ def start(
 ) -> None:
     """Draw the tasks, and start each student's clock.
 
-    Run it again for students who join late. With --student, those who have finished start over.
+    Run it again for students who join late. With only --student, they take the latest exam, even
+    if they have finished or it has ended.
     """
     classroom, provider = record.read(name := record.select(name)), DockerProvider()
-    students, paper = _class.students(classroom, who, console), classroom.open_exam
-    if any(map(_class.is_given, options)):
-        exams.require_none_open(classroom)
-    if paper:
+    students, draws = _class.students(classroom, who, console), any(map(_class.is_given, options))
+    repeats = classroom.open_exam or (who and not draws and classroom.exams)
+    class_exam, drawn = classroom.exams[-1] if repeats else None, None
+    if draws or class_exam is None:
+        scenarios = exam_command.candidates(options.pop("only"), options.pop("extra_dirs"))
+        if class_exam and options["seed"] is None:
+            options["seed"] = class_exam.seed
+        first = lab.find(students[0].lab)
+        drawn = lab_exams.compose(first, provider, scenarios, console, **options)
+        # The options of the open exam resume an interrupted start.
+        if class_exam and (drawn.tasks, drawn.minutes) != (class_exam.tasks, class_exam.minutes):
+            exams.require_none_open(classroom)
+    if class_exam:
         done = {"in progress"} if who else {"in progress", "finished"}
         skipped = {score.lab for score in scores.read(classroom).scores if score.state in done}
         students = [student for student in students if student.lab not in skipped]
     _confirm_reset(students, tasks.has_unsolved, console, yes=yes)
-    if paper is None:
-        scenarios = exam_command.candidates(options.pop("only"), options.pop("extra_dirs"))
-        drawn = lab_exams.compose(
-            lab.find(students[0].lab), provider, scenarios, console, **options
-        )
-        paper = exams.announce(name, drawn)
+    if drawn and not class_exam:
+        exams.announce(name, drawn)
+    class_exam = exams.set_ended(name, ended=False).exams[-1]
     operation = batch.Operation(
         "Start the exam",
-        lambda student: exams.start(lab.find(student.lab), provider, paper, console),
+        lambda student: exams.start(lab.find(student.lab), provider, class_exam, console),
         ["class", "exam", "start", name, "--yes", "--student"],
         retry=f"labtool class exam start {name}",
     )
     batch.run(operation, students, console)
     console.info(
         f"Started the exam for {counted(len(students), 'student')}: "
-        f"{counted(len(paper.tasks), 'task')} in {paper.minutes:g} minutes, seed {paper.seed}. "
+        f"{counted(len(class_exam.tasks), 'task')} in {class_exam.minutes:g} minutes, seed {class_exam.seed}. "
         f"next: labtool class exam end {name}"
     )
 
@@ -144,23 +150,28 @@ start.params += _DRAW_OPTIONS
 def end(console: Console, name: str | None, who: tuple[str, ...], *, yes: bool) -> None:
     """Grade everyone who has not finished, and show the scores."""
     classroom, provider = record.read(name := record.select(name)), DockerProvider()
-    if (paper := classroom.open_exam) is None:
+    if (class_exam := classroom.open_exam) is None:
         raise UsageError(
             f"class {name} is not taking an exam", next_step=f"labtool class exam scores {name}"
         )
     wanted = [*map(classroom.student, who)] or classroom.students
-    if working := _matching(wanted, lambda lab_name: exams.running(lab_name, paper)):
-        students = _class.students(classroom, [student.lab for student in working], console)
+    working = _matching(wanted, lambda lab_name: exams.running(lab_name, class_exam))
+    if students := [student for student in working if not student.stopped]:
         console.confirm(f"End the exam of {_class.names(students)}?", yes=yes)
         operation = batch.Operation(
             "Grade the exam",
             lambda student: exams.end(lab.find(student.lab), provider, console),
             ["class", "exam", "end", name, "--yes", "--student"],
+            retry=f"labtool class exam end {name}",
         )
         batch.run(operation, students, console)
+    if stopped := [student for student in working if student.stopped]:
+        raise LabtoolError(
+            f"cannot grade these students, whose labs are stopped: {_class.names(stopped)}",
+            next_step=f"labtool class start {name}; then labtool class exam end {name}",
+        )
     if not who:
-        exams.close(name)
-        _show_scores(console, scores.read(record.read(name)))
+        _show_scores(console, scores.read(exams.set_ended(name, ended=True)))
 
 
 @exam.command("scores")
@@ -182,7 +193,7 @@ def scores_(
     results = scores.read(record.read(record.select(name)), number or 0)
     if csv_file:
         try:
-            paths.write_private(csv_file, scores.as_csv(results).encode())
+            csv_file.write_bytes(scores.as_csv(results).encode())
         except OSError as error:
             raise UsageError(
                 f"cannot write {csv_file}: {error.strerror}", next_step="choose another --csv FILE"

@@ -71,19 +71,19 @@ def serve(
     """
     classroom, language = record.read(name := record.select(name)), phrases.language(lang)
     address = _address(classroom, options)
-    where = site.configure(address.listen, address.host, address.tls_cert, address.tls_key)
-    if where.address != site.LOOPBACK and in_controller():
+    endpoint = site.configure(address.listen, address.host, address.tls_cert, address.tls_key)
+    if endpoint.address != site.LOOPBACK and in_controller():
         raise UsageError(
             f"cannot listen on {address.listen}, because the Docker daemon runs in a VM",
             next_step="omit --listen and use SSH tunnels, or run the class on a Linux host",
         )
     if service:
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
-    router = ClassServer(name, where, DockerProvider(), language, xterm.ensure(console))
+    router = ClassServer(name, endpoint, DockerProvider(), language, xterm.ensure(console))
     with record.lock(name, "serve", f"class {name} is already being served"):
         last_port = int(classroom.origin.rpartition(":")[2] or DEFAULT_PORT)
-        sockets = where.bind(last_port if port is None else port)
-        origin = where.origin(sockets[0].getsockname()[1])
+        sockets = endpoint.bind(last_port if port is None else port)
+        origin = endpoint.origin(sockets[0].getsockname()[1])
         if classroom.origin not in {"", origin}:
             console.warn(f"the links have changed: they started with {classroom.origin}")
         classroom = record.update_fields(name, origin=origin, address=address)
@@ -98,7 +98,7 @@ def serve(
         console.warn(_class.NO_BOUNDARY)
         advice = f"To print the links: labtool class links {name}"
         console.info(f"Serving class {name}. {advice if service else 'Press Ctrl-C to stop.'}")
-        asyncio.run(server.run(router, where, sockets, router, router.stop))
+        asyncio.run(server.run(router, endpoint, sockets, router, router.stop))
     if not record.file(name).exists():
         console.info(f"Class {name} was deleted.")
 

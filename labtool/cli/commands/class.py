@@ -156,7 +156,7 @@ def _given_lab_options(*ignored: str) -> list[str]:
 
 
 def _confirm_creation(planned: Classroom, console: Console, *, yes: bool) -> None:
-    """Check the host, and say how many labs are to be created. Only a terminal is asked."""
+    """Check the host, and print how many labs are to be created. Prompt only in a terminal."""
     if missing := labs.check(planned, console):
         what = f"{counted(len(missing), 'lab')}, for {', '.join(s.name for s in missing)}"
         if console.interactive and not yes:
@@ -284,6 +284,11 @@ def reset(console: Console, args: tuple[str, ...], *, new_link: bool, yes: bool)
     """
     classroom, student_name = _class.split(args, "STUDENT")
     name, student = classroom.name, classroom.student(student_name)
+    if classroom.open_exam:
+        console.warn(
+            "a reset ends a running exam with the tasks graded so far. For a new attempt: "
+            f"labtool class exam start {name} --student {student.lab}"
+        )
     console.confirm(f"Discard lab {student.lab} of {student.name}?", yes=yes)
     started = time.monotonic()
     classroom = labs.reset(name, student, console, new_link=new_link)

@@ -8,7 +8,8 @@ course_copy.py  the class's own copy of its course
 batch.py        applies one operation to several labs in parallel
 labs.py         creates, resets and deletes the labs
 from_save.py    copies a save's data into a student's lab
-power.py        stops and starts a lab, and pauses its clocks
+power.py        stops and starts a lab
+clocks.py       gives back the time of a stop or an outage
 tasks.py        starts the trainer's lesson or scenario in a lab
 exams.py        gives all students one exam
 scores.py       the results of such an exam, also as CSV

@@ -36,7 +36,7 @@ class Operation:
     title: str
     action: Callable[[Student], None]
     arguments: Sequence[str]
-    retry: str = "run the same command again, which skips the labs that are done"
+    retry: str = "run the command again, with --student for each of these labs"
     stop_on_error: bool = False
 
 

@@ -44,7 +44,7 @@ def require(spec: LabSpec, count: int, total: int, console: Console) -> None:
         # The checks of the first lab cover the node image.
         disks = resources.gather(daemon, api_port=0, image_present=True)
         cpus = check_cpus(one, total, host.cpus)
-        inspection.require([cpus, memory, *resource_checks.check_disk(together, daemon, disks)])
+        inspection.require([memory, *resource_checks.check_disk(together, daemon, disks)])
         # This comes last, because as root it raises the limits.
         limits = resource_checks.check_inotify(together, host, daemon)
         inspection.enforce([cpus, *root_step.collect(limits)], console)
@@ -69,9 +69,9 @@ def creation_workers(spec: LabSpec) -> int:
     return max((os.cpu_count() or 1) // max(sum(parse_topology(spec.topology)), 1), 1)
 
 
-def check_cpus(one: Topology, count: int, cpus: int) -> Finding:
-    """Fail if the labs would use all cores even when idle, and warn if they would at work."""
-    idle = sum(_IDLE_CORES[node.role] for node in one.nodes)
+def check_cpus(lab: Topology, count: int, cpus: int) -> Finding:
+    """Warn if the labs would need more cores. It never fails, because cores differ in speed."""
+    idle = sum(_IDLE_CORES[node.role] for node in lab.nodes)
     working = idle + _WORK_CORES
     text = (
         f"{counted(cpus, 'core')} available; {counted(count, 'lab')} need {count * idle:.1f} when "
@@ -83,7 +83,7 @@ def check_cpus(one: Topology, count: int, cpus: int) -> Finding:
         f"this host sustains {counted(int(cpus / working), 'working student')}: use fewer students "
         "or a smaller topology (docs/teach/plan-a-class.md)"
     )
-    return Finding(Level.FAIL if count * idle > cpus else Level.WARN, "cpus", text, advice)
+    return Finding(Level.WARN, "cpus", text, advice)
 
 
 def check_memory(count: int, lab_mib: int, available_mib: int) -> Finding:

@@ -11,22 +11,19 @@ from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
 from labtool.provision.providers import Provider
-from labtool.training.classroom import record, tasks
+from labtool.training.classroom import clocks, record, tasks
 from labtool.training.classroom.record import ClassExam, Classroom
 from labtool.training.scenarios import exam, phrases, score_history
 from labtool.training.scenarios.exam import Exam
 
-# The server ends a student's exam within seconds of its time limit.
-_GRACE_SECONDS = 60
 
-
-def announce(name: str, drawn: Exam) -> ClassExam:
+def announce(name: str, drawn: Exam) -> None:
     """Store a new exam with the class.
 
     Raises:
         UsageError: another process has just done so.
     """
-    paper = ClassExam(
+    class_exam = ClassExam(
         certification=drawn.certification,
         seed=drawn.seed,
         minutes=drawn.minutes,
@@ -37,10 +34,10 @@ def announce(name: str, drawn: Exam) -> ClassExam:
 
     def add(classroom: Classroom) -> Classroom:
         require_none_open(classroom)
-        return classroom.model_copy(update={"exams": (*classroom.exams, paper)})
+        return classroom.model_copy(update={"exams": (*classroom.exams, class_exam)})
 
-    record.update(name, add)
-    return paper
+    for student in record.update(name, add).students:
+        clocks.forget(name, student.lab)
 
 
 def require_none_open(classroom: Classroom) -> None:
@@ -48,25 +45,26 @@ def require_none_open(classroom: Classroom) -> None:
     if classroom.open_exam:
         raise UsageError(
             f"class {classroom.name} is taking an exam",
-            next_step=f"labtool class exam end {classroom.name}",
+            next_step=f"labtool class exam start {classroom.name}, for those who lack it; or "
+            f"labtool class exam end {classroom.name}",
         )
 
 
-def running(lab: str, paper: ClassExam) -> Exam | None:
+def running(lab: str, class_exam: ClassExam) -> Exam | None:
     """Return the lab's exam if it is this one, and its first task was set up."""
     own = exam.current(lab)
-    return own if own and own.seed == paper.seed and (own.began or own.results) else None
+    return own if own and own.seed == class_exam.seed and (own.began or own.results) else None
 
 
-def start(topology: Topology, provider: Provider, paper: ClassExam, console: Console) -> None:
+def start(topology: Topology, provider: Provider, class_exam: ClassExam, console: Console) -> None:
     """Start the exam in a lab, after ending the student's own task or practice exam."""
-    if running(topology.name, paper):
+    if running(topology.name, class_exam):
         return
     if (own := exam.current(topology.name)) and (own.began or own.results):
         end(topology, provider, console)
     topology = tasks.end(topology, provider, console)
-    fields = paper.model_dump(exclude={"started", "ended"})
-    exam.start(topology, provider, Exam(**fields, grace=_GRACE_SECONDS), console)
+    fields = class_exam.model_dump(exclude={"started", "ended"})
+    exam.start(topology, provider, Exam(**fields, supervised=True), console)
 
 
 def end(topology: Topology, provider: Provider, console: Console) -> None:
@@ -76,11 +74,12 @@ def end(topology: Topology, provider: Provider, console: Console) -> None:
     exam.end(topology.name)
 
 
-def close(name: str) -> None:
-    """Record that the class's exam has ended."""
+def set_ended(name: str, *, ended: bool) -> Classroom:
+    """Record that the class's latest exam has ended, or open it again."""
 
     def change(classroom: Classroom) -> Classroom:
-        ended = tuple(paper.model_copy(update={"ended": True}) for paper in classroom.exams)
-        return classroom.model_copy(update={"exams": ended})
+        *earlier, latest = classroom.exams
+        exams = (*earlier, latest.model_copy(update={"ended": ended}))
+        return classroom.model_copy(update={"exams": exams})
 
-    record.update(name, change)
+    return record.update(name, change)

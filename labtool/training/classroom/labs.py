@@ -7,8 +7,8 @@ not recorded as ready holds no student's work, so resuming deletes it and starts
 from __future__ import annotations
 
 import shutil
-from collections.abc import Sequence
-from contextlib import AbstractContextManager, ExitStack
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from pathlib import Path
 
 from labtool import paths
@@ -21,7 +21,15 @@ from labtool.operations.saves import catalog
 from labtool.operations.saves.catalog import Save
 from labtool.provision import providers
 from labtool.provision.providers.docker import DockerProvider
-from labtool.training.classroom import batch, blueprint, capacity, course_copy, from_save, record
+from labtool.training.classroom import (
+    batch,
+    blueprint,
+    capacity,
+    clocks,
+    course_copy,
+    from_save,
+    record,
+)
 from labtool.training.classroom.record import Classroom, Student
 from labtool.training.courses import lab_config
 from labtool.training.scenarios import exam, failed_check, progress, score_history
@@ -148,13 +156,14 @@ def delete(name: str, console: Console) -> None:
 
 def _delete_data(name: str, student: Student, console: Console) -> None:
     if record.has_lab(name, student.lab):
-        _delete_lab(student.lab, DockerProvider(), console)
+        _delete_lab(student.lab, DockerProvider(), console, keep_score=False)
         catalog.remove_all(student.lab)
         shutil.rmtree(score_history.directory(student.lab), ignore_errors=True)
     elif student.lab in lab.directory_names():
         console.warn(f"lab {student.lab} was kept, because the class did not create it")
     progress.own_file(student.lab).unlink(missing_ok=True)
     failed_check.clear(student.lab)
+    clocks.forget(name, student.lab)
 
 
 def complete(classroom: Classroom) -> Sequence[Student]:
@@ -215,8 +224,7 @@ def _build(name: str, student: Student, console: Console) -> None:
     resume = f"labtool class create {name}"
     try:
         if record.has_lab(name, student.lab):
-            score_history.store_unfinished(student.lab, console)
-            _delete_lab(student.lab, provider, console)
+            _delete_lab(student.lab, provider, console, keep_score=True)
         record.claim_lab(name, student.lab)
         topology = lifecycle.create(spec, console).topology
         if classroom.course:
@@ -234,15 +242,21 @@ def _build(name: str, student: Student, console: Console) -> None:
     record.update_student(name, student.lab, ready=True, stopped=0.0, builds=student.builds + 1)
 
 
-def wait_for_commands(lab_name: str, console: Console) -> None:
-    """Wait until the server has cancelled a student's commands. Others wait only briefly."""
-    with (
-        console.step(f"Wait for the commands in {lab_name}", summary=False),
-        operations.lock(lab_name, operations.ALL_KINDS, _CANCEL_SECONDS),
-    ):
-        pass
+@contextmanager
+def without_commands(lab_name: str, console: Console) -> Iterator[None]:
+    """Wait for the commands that are running in a lab, and keep an exam from being graded."""
+    with ExitStack() as held:
+        with console.step(f"Wait for the commands in {lab_name}", summary=False):
+            held.enter_context(exam.lock(lab_name, _CANCEL_SECONDS))
+            with operations.lock(lab_name, operations.ALL_KINDS, _CANCEL_SECONDS):
+                pass  # `lifecycle` would wait only briefly for this lock
+        yield
 
 
-def _delete_lab(lab_name: str, provider: DockerProvider, console: Console) -> None:
-    wait_for_commands(lab_name, console)
+def _delete_lab(
+    lab_name: str, provider: DockerProvider, console: Console, *, keep_score: bool
+) -> None:
+    with without_commands(lab_name, console):
+        if keep_score:
+            score_history.store_unfinished(lab_name, console)
     lifecycle.delete(lab_name, [provider], console)

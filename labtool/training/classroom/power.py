@@ -3,18 +3,27 @@
 from __future__ import annotations
 
 import time
-from dataclasses import replace
+from contextlib import suppress
 
+from labtool.clients.kube import readiness
 from labtool.console import Console
 from labtool.errors import LabtoolError, WaitTimeoutError
+from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
 from labtool.model.state.operations import OperationKind
 from labtool.operations import lifecycle
 from labtool.provision.providers import Provider
-from labtool.training.classroom import labs, record
+from labtool.training.classroom import clocks, labs, record
 from labtool.training.classroom.record import Student
-from labtool.training.courses import attempts as course_attempts
-from labtool.training.scenarios import attempts, exam
+from labtool.training.scenarios import attempts
+from labtool.wait import poll
+
+# A node's /tmp is in memory, and students often write their manifests there.
+_ARCHIVE = "/var/tmp/labtool-tmp.tar"
+_SAVE_TMP = f"tar -cf {_ARCHIVE} -C /tmp --anchored --exclude='./systemd-private-*' . || [ $? = 1 ]"
+_RESTORE_TMP = f"[ ! -e {_ARCHIVE} ] || {{ tar -xpf {_ARCHIVE} -C /tmp && rm {_ARCHIVE}; }}"
+# The task may have broken the API server on purpose, so the wait for it is short.
+_API_SECONDS = 60
 
 
 def stop(name: str, student: Student, provider: Provider, console: Console) -> None:
@@ -22,35 +31,45 @@ def stop(name: str, student: Student, provider: Provider, console: Console) -> N
     with labs.lock(name, student):
         if not record.read(name).student(student.lab).stopped:
             record.update_student(name, student.lab, stopped=time.time())
-        labs.wait_for_commands(student.lab, console)
-        lifecycle.stop(lab.find(student.lab), provider, console)
+        with labs.without_commands(student.lab, console):
+            topology = lab.find(student.lab)
+            _on_nodes(topology, provider, f"{_RESTORE_TMP}; {_SAVE_TMP}", console)
+            lifecycle.stop(topology, provider, console)
+        with suppress(LabtoolError):  # `class status` reports a damaged record
+            if (task := attempts.current(student.lab)) and task.scenario.faults and not task.solved:
+                console.warn(f"the restart may remove the fault of {task.scenario.id}")
 
 
 def start(name: str, student: Student, provider: Provider, console: Console) -> None:
     """Start a student's lab and open their link, even if they have left the cluster broken."""
     with labs.lock(name, student):
         topology = lab.find(student.lab)
-        provider.states(topology)  # without a Docker daemon, the clocks must stay paused
-        if stopped := record.read(name).student(student.lab).stopped:
-            try:
-                _resume_clocks(student.lab, attempts.seconds_since(stopped))
-            except LabtoolError as error:
-                console.warn(error.what)
-            record.update_student(name, student.lab, stopped=0.0)
         has_task = any(o.kind is OperationKind.SCENARIO for o in operations.unfinished(student.lab))
         try:
             lifecycle.start(topology, provider, console, wait=not has_task)
         except WaitTimeoutError as error:
             console.warn(f"{error.what}. next: labtool status {student.lab}")
+        if has_task and topology.creates_cluster:
+            with console.step("Wait for the API server"):
+                _wait_for_api(topology)
+        _on_nodes(topology, provider, _RESTORE_TMP, console)
+        if stopped := record.read(name).student(student.lab).stopped:
+            try:
+                clocks.resume(name, student.lab, stopped)
+            except LabtoolError as error:
+                console.warn(error.what)
+            record.update_student(name, student.lab, stopped=0.0)
 
 
-def _resume_clocks(lab_name: str, pause: float) -> None:
-    def later(began: float) -> float:
-        return began and min(began + pause, time.time())
+def _wait_for_api(topology: Topology) -> None:
+    for _ in poll(_API_SECONDS * topology.patience, every=1):
+        if readiness.api_servers_ready(topology):
+            return
 
-    if running := exam.current(lab_name):
-        exam.save(lab_name, replace(running, began=later(running.began)))
-    if attempt := attempts.current(lab_name):
-        replace(attempt, began=later(attempt.began)).save(lab_name)
-    elif course_attempts.current(lab_name):
-        course_attempts.update(lab_name, lambda run: replace(run, began=later(run.began)))
+
+def _on_nodes(topology: Topology, provider: Provider, script: str, console: Console) -> None:
+    """Save or restore /tmp on the running nodes."""
+    states = provider.states(topology)
+    for node in (node for node in topology.nodes if states[node.name] == "running"):
+        if (result := provider.execute(topology, node, ["sh", "-c", script])).code:
+            console.warn(f"failed to keep /tmp of {node.machine}: {result.error.strip()[-200:]}")

@@ -53,7 +53,7 @@ def clean(name: str) -> str:
 
 
 def parse(count_or_file: str, existing: Sequence[str] = ()) -> list[str]:
-    """Return the names in a file with one name per line, or as many names as a count asks for.
+    """Return the names in a file with one name per line, or as many names as a count specifies.
 
     A count includes the existing students, and any further ones get numbered names.
 

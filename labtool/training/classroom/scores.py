@@ -58,27 +58,29 @@ def read(classroom: Classroom, number: int = 0) -> Results:
             + (f"only {len(classroom.exams)} of {number} exams" if classroom.exams else "no exam"),
             next_step=f"labtool class exam start {classroom.name}",
         )
-    paper, *later = classroom.exams[number - 1 :]
-    scores = tuple(_score(s, paper, later[0] if later else None) for s in classroom.students)
-    tasks = tuple(current_id(Path(directory).name) for directory in paper.tasks)
-    return Results(number, paper.certification, paper.seed, not paper.ended, tasks, scores)
+    class_exam, *later = classroom.exams[number - 1 :]
+    scores = tuple(_score(s, class_exam, later[0] if later else None) for s in classroom.students)
+    tasks = tuple(current_id(Path(directory).name) for directory in class_exam.tasks)
+    return Results(
+        number, class_exam.certification, class_exam.seed, not class_exam.ended, tasks, scores
+    )
 
 
-def _score(student: Student, paper: ClassExam, following: ClassExam | None) -> Score:
+def _score(student: Student, class_exam: ClassExam, following: ClassExam | None) -> Score:
     """Return the student's latest result from before the following exam, which may repeat it."""
     name, lab = student.name, student.lab
     try:
-        if not paper.ended and exams.running(lab, paper):
+        if not class_exam.ended and exams.running(lab, class_exam):
             return Score(name, lab, "in progress")
         for file in reversed(score_history.files(lab)):
             ended = score_history.ended(file)
-            if ended < paper.started or (following and ended > following.started):
+            if ended < class_exam.started or (following and ended > following.started):
                 continue
-            if (report := results.read([file])[0]).seed == paper.seed:
+            if (report := results.read([file])[0]).seed == class_exam.seed:
                 points = {current_id(task.scenario): task.reached for task in report.tasks}
                 summary = report.per_cent, report.passed, round(report.minutes)
                 return Score(name, lab, "finished", *summary, ended, points)
-    except (LabtoolError, OSError, ValueError, KeyError, TypeError):  # one must not hide the others
+    except (LabtoolError, OSError, ValueError):  # one must not hide the others
         return Score(name, lab, "unreadable")
     return Score(name, lab, "not started")
 

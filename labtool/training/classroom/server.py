@@ -138,7 +138,7 @@ class ClassServer(Router):
     def tidy(self) -> None:
         """End the sessions of labs that are being replaced, and the exams whose time is up."""
         self._refresh()
-        self._trainer.end_expired_exams()
+        self._trainer.supervise_exam()
         for seat in self._seats.values():
             seat.session.tidy()
 

@@ -121,6 +121,8 @@ def start(
             next_step=f"labtool exam end {topology.name}",
         )
     if is_open(topology.name, task):
+        if offline and not getattr(course_attempts.current(topology.name), "offline", False):
+            console.warn("the task is already open, so outside network access stays allowed")
         return
     topology = end(topology, provider, console)
     if isinstance(task, CourseScenario):

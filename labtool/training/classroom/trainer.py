@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import asdict
@@ -13,7 +12,7 @@ from labtool.errors import LabtoolError, UsageError
 from labtool.model import Json
 from labtool.model.state import lab
 from labtool.provision.providers import Provider
-from labtool.training.classroom import exams, labs, overview, scores, tasks
+from labtool.training.classroom import clocks, exams, labs, overview, scores, tasks
 from labtool.training.classroom.record import Classroom, Student
 from labtool.training.scenarios.model import Scenario
 from labtool.training.ui import practice, server
@@ -23,7 +22,7 @@ from labtool.training.ui.session import Parameters
 
 # An open page sends a request at least every 10 seconds while it is visible.
 _ONLINE_SECONDS = 30
-_END_ATTEMPTS = 8
+_RETRY_SECONDS = 20
 # The key of the job that applies to all students. Those of one student have their lab's name.
 _EVERYONE = ""
 
@@ -40,7 +39,7 @@ class Trainer:
         self.last_seen: dict[str, float] = {}
         self._readers: dict[str, overview.Reader] = {}
         self._jobs, self._exam_ends = Jobs(), Jobs()
-        self._end_attempts: Counter[tuple[str, int]] = Counter()
+        self._retry_at: dict[str, float] = {}
 
     def follow(self, classroom: Classroom) -> None:
         """Use the class's new state. Its course may have changed too."""
@@ -100,9 +99,10 @@ class Trainer:
         return self._run(lab_name, "start", f"--student={lab_name}")
 
     def assign(self, parameters: Parameters) -> Json:
-        """Start a task for everyone."""
+        """Start a task for one student, or else for everyone."""
         task = tasks.find(self._classroom, parameters["task"])
-        return self._run(_EVERYONE, "assign", "--yes", "--", task.id)
+        who = [f"--student={self._student(parameters).lab}"] if parameters["lab"] else []
+        return self._run(_EVERYONE, "assign", *who, "--yes", "--", task.id)
 
     def start_exam(self, parameters: Parameters) -> Json:
         """Start a new exam, or the open one for the students who lack it."""
@@ -121,19 +121,17 @@ class Trainer:
         by_lab = {student.lab: student for student in self._classroom.students}
         return by_lab[parameters.choice("lab", by_lab)]
 
-    def end_expired_exams(self) -> None:
-        """Grade each student whose time is up, so that their open task still counts."""
-        if (paper := self._classroom.open_exam) is None:
+    def supervise_exam(self) -> None:
+        """Give back the time of an outage, and grade each student whose time is up."""
+        if (class_exam := self._classroom.open_exam) is None:
             return
         for student in (s for s in self._classroom.students if s.ready and not s.stopped):
-            key, arguments = (student.lab, paper.seed), ["exam", "end", student.lab]
-            # The exam's state may be damaged, or the previous attempt may still be running.
-            with suppress(LabtoolError, ValueError, KeyError, TypeError):
-                if (own := exams.running(student.lab, paper)) is None or own.left > 0:
-                    self._end_attempts.pop(key, None)
-                elif self._end_attempts[key] < _END_ATTEMPTS:
-                    self._exam_ends.start(student.lab, "exam end", arguments)
-                    self._end_attempts[key] += 1
+            with suppress(LabtoolError, OSError):  # the lab is busy, or its state is damaged
+                clocks.note_served(self._classroom.name, student.lab)
+                own = exams.running(student.lab, class_exam)
+                if own and own.left <= 0 and time.monotonic() > self._retry_at.get(student.lab, 0):
+                    self._retry_at[student.lab] = time.monotonic() + _RETRY_SECONDS
+                    self._exam_ends.start(student.lab, "exam end", ["exam", "end", student.lab])
 
     def close(self) -> None:
         """Cancel all actions and wait for them."""

@@ -94,8 +94,7 @@ class Exam:
         parked: the tasks that stay set up, by task number.
         certification: the exam that it simulates, one of `curriculum.EXAMS`.
         missing: by domain, how many more tasks its weight called for than were available.
-        grace: the seconds after the time limit in which a task is still graded. A class has some,
-            because its server ends the exam only when the time is up.
+        supervised: whether a class's server ends it when the time is up, so no task is late.
     """
 
     seed: int
@@ -110,7 +109,7 @@ class Exam:
     parked: dict[int, Parked] = field(default_factory=dict)
     certification: str = curriculum.DEFAULT
     missing: dict[str, int] = field(default_factory=dict)
-    grace: float = 0.0
+    supervised: bool = False
 
     def result(self, number: int) -> TaskGrade | None:
         """Return the best result of a task so far."""
@@ -171,7 +170,7 @@ class Exam:
     @property
     def late(self) -> bool:
         """Whether work that is graded now earns no points."""
-        return self.left + self.grace < 0
+        return self.left < 0 and not self.supervised
 
 
 def _task_id(directory: str) -> str:
@@ -198,11 +197,24 @@ def draw(
 
 
 def current(lab: str) -> Exam | None:
-    """Return the lab's running exam, or None."""
+    """Return the lab's running exam, or None.
+
+    Raises:
+        UsageError: its state is damaged.
+    """
+    file = paths.lab_dir(lab) / _FILE
     try:
-        data: dict[str, Any] = json.loads((paths.lab_dir(lab) / _FILE).read_text("utf-8"))
+        return _from_dict(lab, json.loads(file.read_text("utf-8")))
     except OSError:
         return None
+    except (ValueError, KeyError, TypeError, AttributeError) as error:
+        raise UsageError(
+            f"the state of the exam on lab {lab} is damaged",
+            next_step=f"remove {file}, which discards the exam",
+        ) from error
+
+
+def _from_dict(lab: str, data: dict[str, Any]) -> Exam:
     results = tuple(
         TaskGrade(**{**entry, "wrong": tuple(entry["wrong"])}) for entry in data["results"]
     )
@@ -237,7 +249,8 @@ def require(lab: str) -> Exam:
 
 def save(lab: str, exam: Exam) -> Exam:
     """Store the exam in the lab's state directory, and return it."""
-    paths.write_private(paths.lab_dir(lab) / _FILE, json.dumps(asdict(exam), indent=1).encode())
+    content = json.dumps(asdict(exam), indent=1).encode()
+    paths.write_private(paths.lab_dir(lab) / _FILE, content, durable=True)
     return exam
 
 
@@ -286,7 +299,7 @@ def compose(  # noqa: PLR0913 - the options of `exam start`
 
 def start(topology: Topology, provider: Provider, exam: Exam, console: Console) -> Exam:
     """Open the first task of a new exam."""
-    with _lock(topology.name):
+    with lock(topology.name):
         clear_interrupted_start(topology, provider, console)
         return begin(topology, provider, exam, console)
 
@@ -330,7 +343,7 @@ def _supported(
 
 def open_task(topology: Topology, provider: Provider, number: int, console: Console) -> Exam:
     """Leave the current task and open another one."""
-    with _lock(topology.name):
+    with lock(topology.name):
         exam = _require_task(topology.name, number)
         if number == exam.number and _open_attempt(topology.name, exam):
             return exam
@@ -345,7 +358,7 @@ def next_task(topology: Topology, provider: Provider, console: Console) -> Exam:
 
     If there is no such task or time is up, `began` of the returned exam is 0.
     """
-    with _lock(topology.name):
+    with lock(topology.name):
         exam = submit(topology, provider, require(topology.name), console)
         if exam.left <= 0:
             return exam
@@ -360,7 +373,7 @@ def next_task(topology: Topology, provider: Provider, console: Console) -> Exam:
 
 def flag(lab: str, number: int, *, flagged: bool = True) -> Exam:
     """Flag a task for review, or remove its flag."""
-    with _lock(lab):
+    with lock(lab):
         exam = _require_task(lab, number)
         numbers = {*exam.flagged, number} if flagged else {*exam.flagged} - {number}
         return save(lab, replace(exam, flagged=tuple(sorted(numbers))))
@@ -369,7 +382,7 @@ def flag(lab: str, number: int, *, flagged: bool = True) -> Exam:
 def finish(topology: Topology, provider: Provider, console: Console) -> Exam:
     """Grade and reset all tasks. Call `end` once the score has been delivered."""
     lab = topology.name
-    with _lock(lab):
+    with lock(lab):
         try:
             exam = submit(topology, provider, require(lab), console)
             exam = _grade_parked(topology, provider, exam, console)
@@ -416,12 +429,12 @@ def overview(exam: Exam, language: str) -> dict[str, Any]:
     }
 
 
-def _lock(lab: str) -> AbstractContextManager[object]:
+def lock(lab: str, seconds: float = 3) -> AbstractContextManager[object]:
     """Serialize exam commands; the lab's own lock covers only one setup or reset."""
     busy = LabBusyError(
         f"another exam command is running on lab {lab}", next_step="wait for it to finish"
     )
-    return operations.acquire(paths.lab_dir(lab) / ".exam.lock", 3, busy)
+    return operations.acquire(paths.lab_dir(lab) / ".exam.lock", seconds, busy)
 
 
 def _require_task(lab: str, number: int) -> Exam:

@@ -58,7 +58,11 @@ def record(lab: str, title: Callable[[str], str], detail: str) -> None:
     titles, times, since = {language: title(language) for language in LANGUAGES}, 1, time.time()
     if (previous := current(lab)) and previous.titles == titles:
         times, since = previous.times + 1, previous.since
-    failure = FailedCheck(titles, detail[:_MAX_DETAIL], times, since)
+    save(lab, FailedCheck(titles, detail[:_MAX_DETAIL], times, since))
+
+
+def save(lab: str, failure: FailedCheck) -> None:
+    """Store the failing check of a lab."""
     paths.write_private(_file(lab), _FAILED_CHECK.dump_json(failure))
 
 

@@ -64,10 +64,9 @@ def store_unfinished(lab: str, console: Console) -> None:
         if (exam := exams.current(lab)) and exam.results:
             page = store(exam, lab, phrases.language(None))
             console.info(f"The exam on lab {lab} ends now. Its score so far is in {page}")
-    except (LabtoolError, ValueError, KeyError, TypeError) as error:
+    except LabtoolError as error:
         # A damaged exam or a full disk must not prevent the deletion of a lab.
-        reason = error.what if isinstance(error, LabtoolError) else "its state is damaged"
-        console.warn(f"discarding the running exam on lab {lab} without a score: {reason}")
+        console.warn(f"discarding the running exam on lab {lab} without a score: {error.what}")
 
 
 def ended(file: Path) -> str:

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from labtool.errors import LabtoolError
 from labtool.model import Json
+from labtool.model.state import operations
 from labtool.training.courses import attempts as course_attempts
 from labtool.training.scenarios import (
     attempts,
@@ -115,6 +116,7 @@ def state(session: UiSession, parameters: Parameters) -> Json:
         "task": task,
         "exam": exam.overview(running_exam, language) if running_exam else None,
         "course": courses.running(session, language),
+        "busy": operations.lock_holder(lab) is not None,
     }
 
 

@@ -23,6 +23,7 @@ from labtool.preflight.findings import Level
 from labtool.training.classroom import (
     batch,
     capacity,
+    clocks,
     course_copy,
     exams,
     record,
@@ -30,6 +31,7 @@ from labtool.training.classroom import (
     scores,
     tasks,
 )
+from labtool.training.classroom import power as class_power
 from labtool.training.classroom.record import Address, Classroom, Student
 from labtool.training.courses import catalog, loader
 from labtool.training.scenarios import attempts, exam, failed_check, progress, score_history
@@ -152,6 +154,8 @@ def power(monkeypatch):
 
     monkeypatch.setattr(lifecycle, "stop", lambda topology, *_: calls.append(topology.name))
     monkeypatch.setattr(lifecycle, "start", start)
+    monkeypatch.setattr(class_power, "_on_nodes", lambda *_: None)
+    monkeypatch.setattr(class_power, "_wait_for_api", lambda _: None)
     monkeypatch.setattr(capacity, "restore_limits", lambda labs, _: calls.append(len(labs)))
     return calls
 
@@ -160,7 +164,8 @@ def test_clocks_pause_while_the_class_is_stopped(run, named, power, monkeypatch)
     now = time.time()
     attempts.Attempt(SCENARIO, "shop", began=now - 60).save("k8s-2")
     exam.save("k8s-2", exam.Exam(1, 5, (SCENARIO,), began=now - 60))
-    run("stop")
+    failed_check.record("k8s-2", str, "")
+    assert "may remove the fault of service-refuses" in run("stop").err
     assert {row["state"] for row in students(run)} == {"stopped"}
     assert "labtool class start k8s" in run("assign", "tour/1", code=2).err
     monkeypatch.setattr(time, "time", lambda: now + 20_000)
@@ -171,6 +176,7 @@ def test_clocks_pause_while_the_class_is_stopped(run, named, power, monkeypatch)
     assert {row["state"] for row in students(run)} == {"running"}
     assert 60 <= exam.current("k8s-2").seconds < 90
     assert attempts.current("k8s-2").began == exam.current("k8s-2").began
+    assert failed_check.current("k8s-2").since > now + 49_900
 
 
 def test_student_is_stuck_after_three_failures_of_one_check(run, named):
@@ -288,12 +294,31 @@ def test_late_student_gets_the_same_exam_and_nobody_starts_twice(run, examined):
     assert exam_states(run) == ["in progress", "finished", "not started"]
     for command in (("exam", "start", "--tasks=4"), ("assign", "tour/1")):
         assert "is taking an exam" in run(*command, code=2).err
-    run("exam", "start")
+    run("exam", "start", "--tasks=3")
     assert exam_states(run) == ["in progress", "finished", "in progress"]
     assert exam.current("k8s-1") == first == replace(exam.current("k8s-3"), began=first.began)
     assert "End the exam of Anna, Student 4?" in run("exam", "end", code=2).err
     assert run("exam", "end", "--yes").out.count("0%") == 3
     assert record.read("k8s").open_exam is None
+    run("exam", "start", "--student=Boris")
+    assert exam_states(run) == ["finished", "in progress", "finished"]
+    assert exam.current("k8s-2").tasks == first.tasks
+
+
+def test_stopped_or_damaged_lab_does_not_keep_the_others_from_being_graded(run, examined):
+    run("exam", "start")
+    record.update_student("k8s", "k8s-1", stopped=1.0)
+    (paths.lab_dir("k8s-3") / "exam.json").write_text("")
+    assert "is damaged" in students(run)[2]["problem"]
+    assert "are stopped: Anna" in run("exam", "end", "--yes", code=1).err
+    assert exam_states(run) == ["in progress", "finished", "unreadable"]
+
+
+def test_class_stop_waits_until_an_exam_is_graded(run, examined, power, monkeypatch):
+    monkeypatch.setattr("labtool.training.classroom.labs._CANCEL_SECONDS", 0.1)
+    with exam.lock("k8s-1"):
+        assert "another exam command" in run("stop", "--student=Anna", code=1).err
+    assert not power
 
 
 def test_scores_are_those_of_the_selected_exam_only(run, examined):
@@ -312,11 +337,17 @@ def test_scores_are_those_of_the_selected_exam_only(run, examined):
     assert "only 2 of 3" in run("exam", "scores", "--number=3", code=2).err
 
 
-def test_task_counts_within_the_grace_period_of_a_class_exam(examined):
-    own = exam.current("k8s-1")
+def test_outage_of_the_server_costs_no_exam_time_or_points(examined):
+    own = exam.save("k8s-1", replace(exam.current("k8s-1"), began=time.time() - 1000))
     assert exams.running("k8s-1", record.read("k8s").open_exam) == own
-    assert [replace(own, spent=own.minutes * 60 + over).late for over in (10, 70)] == [False, True]
-    assert replace(own, spent=own.minutes * 60 + 10, grace=0).late
+    clocks.note_served("k8s", "k8s-1")
+    assert exam.current("k8s-1") == own
+    os.utime(record.directory("k8s") / ".k8s-1.served", (0, time.time() - 900))
+    for _ in range(2):
+        clocks.note_served("k8s", "k8s-1")
+        assert 99 < exam.current("k8s-1").seconds < 130
+    overdue = replace(own, spent=own.minutes * 60)
+    assert (overdue.late, replace(overdue, supervised=False).late) == (False, True)
 
 
 def test_any_student_name_stays_one_text_cell_in_the_csv():
@@ -332,9 +363,9 @@ def test_any_student_name_stays_one_text_cell_in_the_csv():
         assert row[1:] == ["k8s-1", "finished", "50", "", "3", "", "2", ""]
 
 
-def test_cpu_check_warns_about_work_and_fails_only_if_idle_labs_do_not_fit():
-    levels = [capacity.check_cpus(plan("1-node"), count, 2).level for count in (3, 12, 40)]
-    assert levels == [Level.OK, Level.WARN, Level.FAIL]
+def test_cpu_check_warns_if_the_students_work_needs_more_cores():
+    levels = [capacity.check_cpus(plan("1-node"), count, 2).level for count in (3, 12)]
+    assert levels == [Level.OK, Level.WARN]
     assert capacity.check_cpus(plan("3-master"), 40, 64).level is Level.OK
 
 

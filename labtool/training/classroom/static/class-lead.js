@@ -6,11 +6,12 @@ import { t } from "./i18n.js";
 const ORIGINS = { course: () => t("Course"), lessons: () => t("Guided tour"), scenarios: () => t("Scenarios") };
 
 /** Returns the error of a command that has failed. */
-export const jobError = (job) => job?.exit_code && failure(job.log.slice(Math.max(job.log.findIndex((line) => line.startsWith("error:")), 0)).join("\n"));
+export const jobError = (job) => Boolean(job?.exit_code) && failure(job.log.slice(Math.max(job.log.findIndex((line) => line.startsWith("error:")), 0)).join("\n"));
 
 /** Returns the element, and update(progress). The inputs keep their values during an update. */
 export function leadPanel(refresh) {
   const task = h("select.grow", { ariaLabel: t("Lesson or scenario"), onfocus: () => task.options.length || loadTasks() });
+  const who = h("select", { ariaLabel: t("Student") });
   const certification = h("select", { ariaLabel: t("Exam") }, ["cka", "ckad", "cks"].map((id) => option(id, id.toUpperCase())));
   const count = h("input", { type: "number", min: 1, max: 40, value: 8, required: true });
   const [controls, status, problem] = [h("fieldset.row.wrap"), h("div"), h("div")];
@@ -23,17 +24,18 @@ export function leadPanel(refresh) {
       const groups = Object.entries(await get("tasks")).filter(([, tasks]) => tasks.length);
       fill(task, groups.map(([origin, tasks]) => h("optgroup", { label: ORIGINS[origin]() }, tasks.map(({ id, title }) => option(id, title.replaceAll("`", ""))))));
     });
-  const assign = () => task.value && run(t("Start this task for everyone? Other open tasks are reset."), "assign", { task: task.value });
+  const assign = () => task.value && run(t("Start this task? Other open tasks are reset."), "assign", { task: task.value, lab: who.value });
   const startExam = (values) => run(t("Start the exam? Open tasks are reset."), "exam-start", values);
 
-  function update({ exam, job }) {
+  function update({ exam, job, students }) {
     controls.disabled = Boolean(job?.running);
     const warnings = job?.log.filter((line) => line.startsWith("warning:")).map((line) => h("div.notice.warn", line));
     fill(status, job?.running ? h("div.row", { role: "status" }, spinner(), h("small", job.log.at(-1) ?? t("Loading…"))) : jobError(job) || warnings);
     const waiting = exam?.open && exam.scores.some(({ state }) => state === "not started");
-    const key = JSON.stringify([exam?.open, waiting]);
+    const key = JSON.stringify([exam?.open, waiting, students.map(({ lab }) => lab)]);
     if (key === drawn) return;
     drawn = key;
+    fill(who, option("", t("Everyone")), students.map(({ lab, student }) => option(lab, student)));
     fill(
       controls,
       exam?.open
@@ -43,7 +45,7 @@ export function leadPanel(refresh) {
             button(t("End exam"), () => run(t("End the exam for everyone?"), "exam-end"), "primary"),
           ]
         : [
-            h("div.row.grow.assign", task, button(t("Start for everyone"), assign, "primary")),
+            h("div.row.grow.assign", task, who, button(t("Start task"), assign, "primary")),
             h("div.row", certification, h("label.row", t("Tasks"), count), button(t("Start exam"), () => count.reportValidity() && startExam({ exam: certification.value, tasks: count.value }))),
           ],
     );

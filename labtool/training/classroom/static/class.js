@@ -74,7 +74,8 @@ function action(label, row, run, disabled) {
 const openLab = async ({ lab }) => open((await get("link", { lab })).path, "_blank", "noopener,noreferrer");
 
 async function resetLab(row) {
-  if (!confirm(t("Replace the lab of {student} with a new one? Solved tasks are kept.", row))) return;
+  const warning = row.current?.kind === "exam" ? t("Their exam ends, and its open task earns no points.") : "";
+  if (!confirm(`${t("Replace the lab of {student} with a new one? Solved tasks are kept.", row)} ${warning}`)) return;
   await post("reset", { lab: row.lab });
   await refresh();
 }
@@ -103,7 +104,7 @@ function taskItem(task, total) {
 
 function render({ name, students, tasks, exam, job }) {
   if (lead?.language !== language) fill(leadSlot, (lead = { language, ...leadPanel(refresh) }).element);
-  lead.update({ exam, job });
+  lead.update({ exam, job, students });
   const stuck = students.filter((row) => row.current?.failing?.stuck).length;
   const online = students.filter((row) => row.online).length;
   document.title = `${t("Class")} ${name} · labtool`;

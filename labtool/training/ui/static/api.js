@@ -10,7 +10,7 @@ export function takeToken() {
 async function request(url, options) {
   const headers = { Authorization: `Bearer ${sessionStorage.token}` };
   const response = await fetch(`api/${url}`, { ...options, headers }).catch(() => {
-    throw new Error(t("Cannot reach labtool ui. This page reconnects when it is back."));
+    throw Object.assign(new Error(t("Cannot reach labtool ui. This page reconnects when it is back.")), { offline: true });
   });
   if (response.status === 423) dispatchEvent(new Event("labchange"));
   const body = await response.json();

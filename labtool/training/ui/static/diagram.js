@@ -25,7 +25,7 @@ export function liveDiagram(signal, onchange) {
       onchange(snapshot, svg);
       fill(canvas, svg);
     } catch (error) {
-      fill(problem, failure(error));
+      fill(problem, !error.offline && failure(error));
       canvas.classList.add("stale");
       await sleep(2000);
     }

@@ -22,7 +22,7 @@ export function practiceView(lab, signal) {
   const terminals = terminalPanel(lab);
   const workspace = h("div.column.grow", terminals.element);
   let finished = {};
-  let drawn, deadline, scenarios, player, diagram;
+  let drawn, deadline, scenarios, player, diagram, preparing;
 
   const job = jobRunner("practice", signal, async (latest) => {
     if (latest.running) content.parentElement.scrollTop = 0;
@@ -33,8 +33,14 @@ export function practiceView(lab, signal) {
 
   async function update(latest) {
     try {
-      const { task, exam, course } = await get("practice/state", { exam: selectedExam() });
+      const { task, exam, course, busy } = await get("practice/state", { exam: selectedExam() });
       if (signal.aborted) return;
+      // Another process, such as the trainer's, is setting up or resetting the task.
+      preparing = busy && (task ? !task.ready : course && !course.began);
+      if (preparing) {
+        drawn = null;
+        return fill(content, loading(t("Preparing the task…")));
+      }
       // Starting a course's scenario changes the login scripts. Its reset replaces the shells by itself, but a lesson's does not.
       const attempt = course ? course.began : null;
       if (attempt !== lastCourse) {
@@ -59,6 +65,7 @@ export function practiceView(lab, signal) {
       if (key !== drawn) fill(content, page(task, exam));
       drawn = key;
     } catch (error) {
+      if (error.offline) return dispatchEvent(new Event("labchange"));
       drawn = null;
       fill(content, failure(error));
     }
@@ -107,6 +114,7 @@ export function practiceView(lab, signal) {
   }
 
   repeat(() => content.disabled || update(), 10000, signal);
+  repeat(() => preparing && !content.disabled && update(), 2000, signal);
   repeat(() => content.disabled || tick(), 1000, signal);
   return h("div.view.practice", h("div.card.stack.task", job.element, content), workspace);
 }

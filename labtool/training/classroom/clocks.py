@@ -1,0 +1,54 @@
+"""Gives students back the time in which they could not work on their task or exam."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import replace
+from pathlib import Path
+
+from labtool.training.classroom import record
+from labtool.training.courses import attempts as course_attempts
+from labtool.training.scenarios import attempts, exam, failed_check
+
+# A running server calls `note_served` every few seconds.
+_OUTAGE_SECONDS = 15
+
+
+def _heartbeat(name: str, lab: str) -> Path:
+    return record.directory(name) / f".{lab}.served"
+
+
+def resume(name: str, lab: str, paused: float) -> None:
+    """Move a lab's clocks back by the time since the Unix time `paused`.
+
+    Raises:
+        LabtoolError: an exam command is running, or the lab's state is damaged.
+    """
+    now = time.time()
+
+    def later(began: float) -> float:
+        return began and began + max(now - max(paused, began), 0)
+
+    with exam.lock(lab, seconds=0):
+        if running := exam.current(lab):
+            exam.save(lab, replace(running, began=later(running.began)))
+        _heartbeat(name, lab).touch(0o600)
+    if attempt := attempts.current(lab):
+        replace(attempt, began=later(attempt.began)).save(lab)
+    elif course_attempts.current(lab):
+        course_attempts.update(lab, lambda run: replace(run, began=later(run.began)))
+    if failure := failed_check.current(lab):
+        failed_check.save(lab, replace(failure, since=later(failure.since)))
+
+
+def note_served(name: str, lab: str) -> None:
+    """Record that a lab's exam is being served, and give back any time in which it was not."""
+    file = _heartbeat(name, lab)
+    if file.exists() and time.time() - (last := file.stat().st_mtime) > _OUTAGE_SECONDS:
+        resume(name, lab, last)
+    file.touch(0o600)
+
+
+def forget(name: str, lab: str) -> None:
+    """Start counting outages afresh, because a new exam begins."""
+    _heartbeat(name, lab).unlink(missing_ok=True)
