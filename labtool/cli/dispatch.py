@@ -115,7 +115,8 @@ def host_paths(argv: Sequence[str]) -> list[str]:
             with suppress(OSError, ValueError, AttributeError):  # the command reports it
                 stored = json.loads(file.read_bytes())
                 candidates.append(stored.get("course_source") or stored.get("course"))
-                candidates += map((stored.get("address") or {}).get, ("tls_cert", "tls_key"))
+                address = stored.get("address") or {}
+                candidates += [address.get("tls_cert", ""), address.get("tls_key", "")]
     return [path for path in candidates if path]
 
 

@@ -134,8 +134,8 @@ def start(
     batch.run(operation, students, console)
     console.info(
         f"Started the exam for {counted(len(students), 'student')}: "
-        f"{counted(len(class_exam.tasks), 'task')} in {class_exam.minutes:g} minutes, seed {class_exam.seed}. "
-        f"next: labtool class exam end {name}"
+        f"{counted(len(class_exam.tasks), 'task')} in {class_exam.minutes:g} minutes, "
+        f"seed {class_exam.seed}. next: labtool class exam end {name}"
     )
 
 

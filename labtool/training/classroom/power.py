@@ -19,7 +19,7 @@ from labtool.training.scenarios import attempts
 from labtool.wait import poll
 
 # A node's /tmp is in memory, and students often write their manifests there.
-_ARCHIVE = "/var/tmp/labtool-tmp.tar"
+_ARCHIVE = "/var/lib/labtool-tmp.tar"
 _SAVE_TMP = f"tar -cf {_ARCHIVE} -C /tmp --anchored --exclude='./systemd-private-*' . || [ $? = 1 ]"
 _RESTORE_TMP = f"[ ! -e {_ARCHIVE} ] || {{ tar -xpf {_ARCHIVE} -C /tmp && rm {_ARCHIVE}; }}"
 # The task may have broken the API server on purpose, so the wait for it is short.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import io
+import re
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -12,6 +13,11 @@ from labtool.training.classroom import exams
 from labtool.training.classroom.record import ClassExam, Classroom, Student
 from labtool.training.scenarios import results, score_history
 from labtool.training.scenarios.aliases import current_id
+
+# These start with a letter, but a spreadsheet in English reads them as a boolean or a date.
+_VALUE = re.compile(
+    r"(true|false)$|(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\W*\d", re.IGNORECASE
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,4 +110,4 @@ def _text(cell: str) -> str:
 
     Source: owasp.org/www-community/attacks/CSV_Injection
     """
-    return cell if cell[:1].isalpha() else f"'{cell}"
+    return cell if cell[:1].isalpha() and not _VALUE.match(cell) else f"'{cell}"

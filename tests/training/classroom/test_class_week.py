@@ -353,7 +353,7 @@ def test_outage_of_the_server_costs_no_exam_time_or_points(examined):
 def test_any_student_name_stays_one_text_cell_in_the_csv():
     rng = random.Random(74)  # noqa: S311
     names = ["".join(rng.choices("=+-@1a Я,;\"'＝(", k=rng.randint(1, 6))) for _ in range(500)]  # noqa: RUF001
-    names = [roster.clean(name) for name in names if name.strip()]
+    names = [roster.clean(name) for name in names if name.strip()] + ["True", "March 5"]
     rows = tuple(scores.Score(n, "k8s-1", "finished", 50, None, 3, "", {"a": 2}) for n in names)
     text = scores.as_csv(scores.Results(1, "cka", 7, open=False, tasks=("a", "b"), scores=rows))
     assert text.startswith('\ufeff"student"')
