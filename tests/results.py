@@ -6,11 +6,12 @@ import csv
 import fcntl
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import astuple, dataclass, fields
+from dataclasses import astuple, dataclass, fields, replace
 from pathlib import Path
 
 FILE = Path(__file__).with_name("results.tsv")
 PASSED, FAILED, SKIPPED, NOT_RUN = "passed", "failed", "skipped", "not run"
+_STALE = "+"
 # The estimated duration of a test that has never run.
 _UNKNOWN_SECONDS = 60
 
@@ -20,7 +21,8 @@ class Result:
     """The latest result of a test.
 
     Attributes:
-        inputs: the digest of the code that the test covered (`groups.inputs_digest`).
+        inputs: the digest of the code that the test covered (`groups.inputs_digest`), with a `+`
+            if the test passed and `./lab test stale` last saw other code.
         note: why the test was skipped, or which checks passed only on retry.
     """
 
@@ -34,7 +36,18 @@ class Result:
 
     def state(self, inputs: str) -> str:
         """Return the outcome, or `changed` if the test passed with other inputs."""
-        return "changed" if self.outcome == PASSED and self.inputs != inputs else self.outcome
+        changed = self.outcome == PASSED and self.inputs.removesuffix(_STALE) != inputs
+        return "changed" if changed else self.outcome
+
+    def compared_with(self, inputs: str) -> Result:
+        """Return this result, marked as stale only if the test passed with other inputs."""
+        mark = _STALE if self.state(inputs) == "changed" else ""
+        return replace(self, inputs=self.inputs.removesuffix(_STALE) + mark)
+
+    @property
+    def stale(self) -> bool:
+        """Whether this pass is marked as stale."""
+        return self.inputs.endswith(_STALE)
 
 
 _COLUMNS = [field.name for field in fields(Result)]

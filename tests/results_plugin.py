@@ -46,7 +46,7 @@ class Results:
     ) -> Generator[None, None, None]:
         """Note each live test's inputs. With `stale`, keep only the most urgent ones."""
         if self._stale and self._config.args == self._config.getini("testpaths"):
-            self._sync([item.nodeid for item in items if groups.is_live(item)])
+            self._sync({i.nodeid: groups.inputs_digest(i) for i in items if groups.is_live(i)})
         yield
         if not self._enabled:
             return
@@ -64,12 +64,16 @@ class Results:
             self._config.hook.pytest_deselected(items=[i for i in items if i.nodeid not in urgent])
             items[:] = kept
 
-    def _sync(self, tests: list[str]) -> None:
-        """Add new tests to the record, and drop those that no longer exist."""
+    def _sync(self, inputs: dict[str, str]) -> None:
+        """Add new tests to the record, drop those that no longer exist, and mark stale passes.
+
+        The support matrix shows the stored marks, so a change of code does not outdate the manual.
+        """
         with results.editing(self._file) as record:
-            for test in record.keys() - set(tests):
+            for test in record.keys() - inputs.keys():
                 del record[test]
-            record.update({test: Result(test) for test in tests if test not in record})
+            for test, digest in inputs.items():
+                record[test] = record.get(test, Result(test)).compared_with(digest)
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> None:

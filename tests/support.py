@@ -39,6 +39,10 @@ class Row:
             return f"Partial ({passed} of {len(outcomes)})"
         return "Simulated" if self.substitute else "Real"
 
+    def status_with_staleness(self, record: Mapping[str, Result]) -> str:
+        stale = sum(result.stale for test, result in record.items() if self.selects(test))
+        return self.status(record) + (f", {stale} stale" if stale else "")
+
 
 def rows() -> list[Row]:
     areas = yaml.safe_load(FILE.read_text(encoding="utf-8"))
@@ -51,6 +55,12 @@ def table() -> str:
     lines = ["| Area | Configuration | Status | Substitute | Limits |", "|--|--|--|--|--|"]
     for row in rows():
         area, previous = row.area if row.area != previous else "", row.area
-        cells = (area, row.configuration, row.status(record), row.substitute, row.limits)
+        cells = (
+            area,
+            row.configuration,
+            row.status_with_staleness(record),
+            row.substitute,
+            row.limits,
+        )
         lines.append(f"| {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"

@@ -119,6 +119,22 @@ def test_result_depends_on_the_tests_helpers_and_only_on_its_own_scenario(projec
     assert bool(project.run("stale")[1]) == stale
 
 
+def test_only_stale_marks_a_pass_and_a_revert_or_a_new_pass_clears_the_mark(project):
+    def marked_after(*arguments):
+        project.run(*arguments)
+        return [name for name, result in project.record.items() if result.stale]
+
+    assert marked_after("stale") == []
+    (edited := project.root / "roles/etcd/main.yml").parent.mkdir(parents=True)
+    edited.touch()
+    assert marked_after("-m", "not e2e") == []
+    assert marked_after("stale", "--collect-only", "-k", "fails") == ["passes"]
+    edited.unlink()
+    assert marked_after("stale", "--collect-only") == []
+    edited.touch()
+    assert marked_after("stale") == []
+
+
 def test_stale_keeps_finished_results_when_it_is_interrupted(project, monkeypatch):
     monkeypatch.setenv("INTERRUPT", "1")
     project.run("stale")

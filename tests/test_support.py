@@ -28,6 +28,23 @@ def test_status_follows_the_outcomes_of_the_rows_own_tests(outcomes, substitute,
     assert Row("", "", ("mine",), substitute=substitute).status(record) == status
 
 
+def test_matrix_counts_the_stale_passes_of_each_row(monkeypatch, tmp_path):
+    monkeypatch.setattr(results, "FILE", tmp_path / "results.tsv")
+    monkeypatch.setattr(support, "rows", lambda: [Row("CNI", name, (name,)) for name in "abc"])
+    stored = {
+        "a1": ("passed", "then"),
+        "a2": ("passed", "now"),
+        "b1": ("passed", "now"),
+        "c1": ("passed", "then"),
+        "c2": ("failed", "then"),
+    }
+    with results.editing(results.FILE) as record:
+        for test, (outcome, inputs) in stored.items():
+            record[test] = Result(test, outcome, inputs=inputs).compared_with("now")
+    statuses = [line.split(" | ")[2] for line in support.table().splitlines()[2:]]
+    assert statuses == ["Real, 1 stale", "Real", "Failing (1 of 2), 1 stale"]
+
+
 def test_every_row_names_existing_tests_and_every_live_test_has_a_row():
     tests, rows = results.read(results.FILE), support.rows()
     patterns = [pattern for row in rows for pattern in row.tests]
