@@ -39,6 +39,9 @@ Installation:
     limits: Includes `verify` and the web UI
   Labs, saves and bundles from labtool 0.2 and earlier:
     tests: [test_real_earlier_release, test_real_old_bundle, test_real_release_0_2, test_migration_e2e]
+  A lab, a save, a class and course progress from labtool 0.3:
+    tests: [test_real_release_0_3]
+    limits: "`1-node`, and a class of one student"
 Binaries:
   Release downloads, mirrors and proxies:
     tests: [test_real_releases]
