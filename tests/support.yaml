@@ -36,7 +36,7 @@ Engine:
 Installation:
   A wheel and a git URL:
     tests: [test_real_installations, test_installed_wheel]
-    limits: Includes `verify` and the web UI
+    limits: Includes `verify`, the web UI and the start of the tour
   Labs, saves and bundles from labtool 0.2 and earlier:
     tests: [test_real_earlier_release, test_real_old_bundle, test_real_release_0_2, test_migration_e2e]
   A lab, a save, a class and course progress from labtool 0.3:

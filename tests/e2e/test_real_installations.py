@@ -6,9 +6,11 @@ import sys
 
 import browsers
 import pytest
-from harness import ROOT, CommandLine, execute
+from harness import ROOT, CommandLine, execute, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.packaging]
+
+TRAINER_PAGE = "labtool/training/classroom/static"
 
 
 @pytest.mark.parametrize("source", ["wheel", "git"])
@@ -22,10 +24,32 @@ def test_installed_labtool_creates_verifies_and_shows_a_lab(labs, source, tmp_pa
     execute(sys.executable, "-m", "venv", "--without-pip", str(venv))
     pip = (sys.executable, "-m", "pip", "--python", str(venv / "bin/python"), "--no-input")
     execute(*pip, "install", "--quiet", "--no-compile", requirement, timeout=900)
+    (site,) = venv.glob("lib/python*/site-packages")
+    assert file_names(site / TRAINER_PAGE) == file_names(ROOT / TRAINER_PAGE)
     command = ("env", "-C", str(tmp_path), str(venv / "bin/labtool"))
     cli = CommandLine(labs.cli.home, labs.cli.cache, command)
     lab = labs.create("1-node", source, cli=cli)
     assert str(ROOT) not in (lab.state / "ansible.cfg").read_text(encoding="utf-8")
     assert lab.verified()
     browsers.assert_ui_works(cli, lab.name, tmp_path)
+    assert_tour_starts(lab)
     lab.delete()
+
+
+def file_names(directory):
+    return {path.name for path in directory.iterdir()}
+
+
+def assert_tour_starts(lab):
+    """Take the first lesson up to its first check, which needs one of the tour's files."""
+
+    def scenario(verb, *args, **options):
+        return lab.cli.run("scenario", verb, lab.name, *args, **options)
+
+    assert scenario("start", "tour/1", "--json").data["scenario"] == "tour/first-pod"
+    scenario("next")
+    assert "kubectl apply -f /tour/web.yaml" in scenario("next", "--json").data["text"]
+    assert "pod/web does not exist" in scenario("check", code=1).out
+    lab.on("m1", "bash", "-lc", "kubectl apply -f /tour/web.yaml")
+    until(lambda: scenario("check", code=None).code == 0, 90, "the lesson's first check")
+    scenario("reset")
