@@ -79,7 +79,7 @@ compatibility:
   tests: labs, saves and bundles from earlier releases
   labtool:
     [cli/commands/bundle, collections, model/plan, model/spec, model/state, operations/lifecycle,
-     operations/saves, provision/artifacts, provision/providers]
+     operations/saves, provision/artifacts, provision/providers, training/classroom]
   paths: [tests/released]
 packaging:
   tests: installations from a wheel and from a git URL
