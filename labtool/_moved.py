@@ -6,7 +6,7 @@ import importlib
 import sys
 import warnings
 from importlib.machinery import ModuleSpec
-from types import ModuleType
+from types import CodeType, ModuleType
 
 # Names below `labtool`. A package's entry also applies to those of its modules that have none.
 MOVED = {
@@ -161,6 +161,11 @@ class Importer:
             return None
         is_package = spec.submodule_search_locations is not None
         return ModuleSpec(name, self, is_package=is_package)  # type: ignore[arg-type]
+
+    def get_code(self, name: str) -> CodeType:
+        """Support `python -m`, which a server that was started before an upgrade still runs."""
+        run = f"import runpy; runpy.run_module({current_name(name)!r}, run_name='__main__')"
+        return compile(run, name, "exec")
 
     def create_module(self, _spec: ModuleSpec) -> None:
         return None

@@ -110,3 +110,13 @@ import labtool.plan.no_such_module
     ).stderr
     assert "<string>:4: DeprecationWarning: labtool.machines has moved to labtool.prov" in errors
     assert errors.endswith("No module named 'labtool.plan.no_such_module'\n")
+
+
+def test_helper_process_starts_under_its_former_name():
+    """A server from before an upgrade starts it for each terminal. It fails without arguments."""
+    former, current = (
+        subprocess.run([sys.executable, "-m", name], capture_output=True, text=True, check=False)
+        for name in ("labtool.host.container_exec", "labtool.provision.host.container_exec")
+    )
+    assert "container_exec.py" in former.stderr
+    assert former.stderr.splitlines()[-1] == current.stderr.splitlines()[-1]

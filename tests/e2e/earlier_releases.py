@@ -27,7 +27,8 @@ def install(commit: str, directory: Path) -> tuple[str, ...]:
         execute(sys.executable, "-m", "pip", "install", "--quiet", f"--target={site}", *packages)
     (site / "source.pth").write_text(f"{directory}\n{sysconfig.get_path('purelib')}\n")
     # `python -m` imports labtool from the working directory first.
-    command = ("env", "-C", str(directory), str(environment / "bin/python"), "-m", "labtool")
+    python = str(environment / "bin/python")
+    command = ("env", "-u", "PYTHONPATH", "-C", str(directory), python, "-m", "labtool")
     execute(*command, "--version")
     return command
 

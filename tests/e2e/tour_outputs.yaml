@@ -64,5 +64,5 @@ quorum:
 add-ons:
   - ['\nweb-[\w-]+\n404 page not found']
   - ['local-path \(default\)', 'Bound +tour/data-db-0']
-  - ['m1 +\d+m', Metrics API not available, 'm1 +Ready']
+  - ['m1 +\d+m', '(Metrics API not available|ServiceUnavailable)', 'm1 +Ready']
   - ['m1 +\d+m', {3-master: '(\n\S+ \d+ ms){3}', 1-node: '\n\S+ \d+ ms'}]
