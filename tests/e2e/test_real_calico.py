@@ -8,14 +8,39 @@ import shutil
 import sys
 
 import pytest
-from harness import Lab, Labs, execute
+from harness import Lab, Labs, execute, until
 
 from labtool.model import render
 from labtool.model.plan.topology import Topology
 from labtool.provision.ansible import inventory
 from labtool.provision.artifacts.cni import cni_crds
+from labtool.training.scenarios import library
 
 pytestmark = [pytest.mark.e2e, pytest.mark.cni]
+
+POLICY_SCENARIOS = [
+    scenario
+    for scenario in library.all_scenarios()
+    if "network policies" in scenario.only and "flannel" not in scenario.only
+]
+
+
+def assert_healthy(lab: Lab) -> None:
+    """Assert that `status` and `diff` report nothing."""
+    status = lab.run("status", "--json", "--strict").data
+    assert status["causes"] == []
+    assert lab.run("diff", "--json").data["differences"] == []
+
+
+def unobserved_steps(lab: Lab) -> list[str]:
+    """Trace a Deployment with a Service, and return the steps that were not observed."""
+    steps = lab.run("trace", "--deployment", "--json").data["steps"]
+    return [step["id"] for step in steps if step["state"] != "observed"]
+
+
+def self_test(lab: Lab, name: str) -> None:
+    result = lab.cli.run("scenario", "test", lab.name, name, "--yes", timeout=1800)
+    assert result.out.count("passes; start") == len(library.find(name).solutions)
 
 
 def test_api_server_accepts_calico_manifests(ha_lab: Lab) -> None:
@@ -43,6 +68,49 @@ def test_calico_lab_passes_verify_and_has_no_flannel_interfaces(calico_lab: Lab)
         assert not [link["ifname"] for link in links if "flannel" in link["ifname"]]
     pools = calico_lab.script("m1", "calicoctl get ippools -o wide")
     assert calico_lab.topology["pod_cidr"] in pools
+
+
+def test_status_diff_and_trace_find_nothing_wrong_with_calico(calico_lab: Lab) -> None:
+    assert_healthy(calico_lab)
+    assert unobserved_steps(calico_lab) == []
+
+
+def test_status_names_a_missing_calico_binary_and_load_restores_it(calico_lab: Lab) -> None:
+    """The save must also restore the pods' addresses and the policies that Felix enforces."""
+    lab, binary = calico_lab, "/opt/cni/bin/calico-ipam"
+    lab.run("save", "clean", timeout=900)
+    with lab.at_risk():
+        lab.on("w1", "rm", binary)
+        cause = lab.run("status", "--json", code=1).data["causes"][0]
+        assert cause["nodes"] == ["w1"]
+        assert binary in cause["what"]
+        lab.run("load", "clean", "--yes", timeout=900)
+        lab.verified("CNI", "NETPOL", "DNS-SERVICE")
+    until(lambda: not lab.run("status", "--strict", code=None).code, 120, "the lab is healthy")
+
+
+@pytest.mark.parametrize("name", [s.id for s in POLICY_SCENARIOS if s.topology == "1-node"])
+def test_policy_scenario_passes_its_self_test_with_calico(calico_lab: Lab, name: str) -> None:
+    self_test(calico_lab, name)
+
+
+@pytest.mark.usefixtures("calico_images")
+def test_highly_available_calico_lab_passes_verify_and_its_policy_scenarios(labs: Labs) -> None:
+    lab = labs.create("3-master", "calico-ha", "--cni", "calico")
+    lab.verified("CNI", "NETPOL")
+    for scenario in POLICY_SCENARIOS:
+        if scenario.topology == "3-master":
+            self_test(lab, scenario.id)
+    lab.delete()
+
+
+@pytest.mark.usefixtures("calico_images")
+def test_stock_lab_with_calico_passes_verify(labs: Labs) -> None:
+    lab = labs.create("1-master-1-worker", "calico-st", "--stock", "--cni", "calico", timeout=900)
+    assert_healthy(lab)
+    assert {"V-CNI-CALICO-READY[w1]", "V-CNI-CALICO-POOL"} <= {row["id"] for row in lab.verified()}
+    assert unobserved_steps(lab) == ["admission"]
+    lab.delete()
 
 
 @pytest.mark.usefixtures("calico_images")
@@ -92,6 +160,8 @@ def test_calico_bgp_passes_verify_with_ipv6_and_has_no_arp_table(labs: Labs, fam
     settings = ("--set", "calico.routing=bgp", "--set", f"network.family={family}")
     lab = labs.create("1-master-1-worker", "bgp6", "--cni", "calico", *settings)
     lab.verified()
+    assert_healthy(lab)
+    assert "proto bird" in lab.script("m1", "ip -6 route")
     assert "calico-arp" not in lab.script("w1", "nft list tables")
     lab.delete()
 
