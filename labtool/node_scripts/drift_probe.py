@@ -181,6 +181,7 @@ def scan(image_files: list[str]) -> dict[str, Any]:
         "units": unit_changes(units),
         "images": tags,
         "cni": any(p.suffix in {".conf", ".conflist"} for p in Path("/etc/cni/net.d").glob("*")),
+        "cni_binaries": [str(p) for p in Path("/opt/cni/bin").glob("*") if p.exists()],
         "kubelet_conf": (KUBERNETES / "kubelet.conf").exists(),
         "encryption": encryption_configs(unedited),
         "etcd_data": has_etcd_data(rows),

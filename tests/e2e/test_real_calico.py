@@ -75,15 +75,23 @@ def test_status_diff_and_trace_find_nothing_wrong_with_calico(calico_lab: Lab) -
     assert unobserved_steps(calico_lab) == []
 
 
-def test_status_names_a_missing_calico_binary_and_load_restores_it(calico_lab: Lab) -> None:
-    """The save must also restore the pods' addresses and the policies that Felix enforces."""
+def test_status_names_a_missing_calico_binary_and_create_restores_it(calico_lab: Lab) -> None:
     lab, binary = calico_lab, "/opt/cni/bin/calico-ipam"
-    lab.run("save", "clean", timeout=900)
     with lab.at_risk():
         lab.on("w1", "rm", binary)
-        cause = lab.run("status", "--json", code=1).data["causes"][0]
+        cause = lab.run("status", "--json", "--strict", code=1).data["causes"][0]
         assert cause["nodes"] == ["w1"]
         assert binary in cause["what"]
+        assert f"Restoring binary {binary} on w1" in lab.create().err
+        lab.on("w1", "test", "-x", binary)
+
+
+def test_load_restores_a_calico_lab(calico_lab: Lab) -> None:
+    lab = calico_lab
+    lab.run("save", "clean", timeout=900)
+    with lab.at_risk():
+        lab.kubectl("delete", "ippools.crd.projectcalico.org", "--all")
+        lab.script("w1", "rm -r /opt/cni/bin/calico /var/lib/calico")
         lab.run("load", "clean", "--yes", timeout=900)
         lab.verified("CNI", "NETPOL", "DNS-SERVICE")
     until(lambda: not lab.run("status", "--strict", code=None).code, 120, "the lab is healthy")

@@ -128,6 +128,15 @@ def _on_node(topology: Topology, node: Node, report: Report) -> Iterator[Differe
         for applies, key, kind, subject in expected:
             if applies and not report[key]:
                 yield Difference(name, kind, subject, "missing")
+        # The CNI pod installs its binaries before it writes the configuration.
+        for path in cni_binaries(topology) if node.role in CLUSTER and report["cni"] else ():
+            if path not in report["cni_binaries"]:
+                yield Difference(name, "binary", path, "missing")
+
+
+def cni_binaries(topology: Topology) -> list[str]:
+    """Return the paths of the binaries that the CNI plugin's own pod installs on each node."""
+    return [p for p in topology.cni.leftovers.get("files", ()) if p.startswith("/opt/cni/bin/")]
 
 
 def _changed_by_restore(topology: Topology, row: dict[str, Any]) -> bool:

@@ -123,7 +123,7 @@ class Repair:
         return all((n.name, sign) in missing for n in self.topology.etcd_members for sign in signs)
 
     def after_roles(self) -> int:
-        """Restore Nodes and the CNI configuration; return the total number of repairs."""
+        """Restore Nodes and the files of the CNI pod; return the total number of repairs."""
         differences = self._scan.differences
         if self._scan.unchecked and self.topology.configures_cluster:
             with suppress(LabtoolError):  # the readiness check reports it
@@ -131,7 +131,7 @@ class Repair:
                     self.topology, self._provider, self._scan.reports
                 )
         missing = [difference for difference in differences if difference.change == "missing"]
-        files = {scan.CNI_CONFIG, scan.KUBELET_CONF}
+        files = {scan.CNI_CONFIG, scan.KUBELET_CONF, *scan.cni_binaries(self.topology)}
         names = {
             difference.node
             for difference in missing

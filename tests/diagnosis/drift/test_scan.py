@@ -44,3 +44,23 @@ def test_cluster_token_set_by_etcd_restore_is_not_a_manual_change(
     monkeypatch.setattr(scan, "api_differences", lambda *_: [])
     names = [difference.name for difference in scan.scan(topology, None).differences]
     assert (row["path"] in names) == listed
+
+
+@pytest.mark.parametrize(
+    ("cni", "configured", "missing"),
+    [
+        ("calico", True, ["/opt/cni/bin/calico-ipam"]),
+        ("calico", False, []),
+        ("cilium", True, ["/opt/cni/bin/cilium-cni"]),
+        ("flannel", True, []),
+    ],
+)
+def test_missing_binary_of_a_cni_pod_is_a_difference(monkeypatch, cni, configured, missing):
+    topology = plan(cni=cni)
+    report = {key: {} for key in ("files", "added", "units", "sysctls", "installed", "roles")}
+    report |= {"images": None, "cni": configured, "cni_binaries": ["/opt/cni/bin/calico"]}
+    monkeypatch.setattr(scan, "probe", lambda *_: {topology.masters[0]: report})
+    monkeypatch.setattr(scan, "api_differences", lambda *_: [])
+    monkeypatch.setattr(scan, "installed_files", lambda *_: {})
+    differences = scan.scan(topology, None).differences
+    assert [d.name for d in differences if d.kind == "binary"] == missing
