@@ -35,9 +35,9 @@ from labtool.provision.providers.archives import RECORDS
 from labtool.provision.providers.files import put_file
 
 # Restarts the kubelet and recreates all pods except the static control-plane pods, then waits up to
-# $1 seconds for a CNI configuration. A kubelet registers its Node only at startup, and may then get
-# another pod CIDR, so the bridge is deleted. A new sandbox makes the CNI pod write its
-# configuration again.
+# $1 seconds for a CNI configuration and for the files in $2. A kubelet registers its Node only at
+# startup, and may then get another pod CIDR, so the bridge is deleted. A new sandbox makes the CNI
+# pod install its files again.
 _REREGISTER = """
 systemctl stop kubelet
 static=$(crictl pods -q --label tier=control-plane)
@@ -48,7 +48,7 @@ ip link delete cni0 2>/dev/null || true
 rm -f /run/flannel/subnet.env
 systemctl start kubelet
 for _ in $(seq "$1"); do
-  ! ls /etc/cni/net.d/*.conf* >/dev/null 2>&1 || break
+  ! ls /etc/cni/net.d/*.conf* $2 >/dev/null 2>&1 || break
   sleep 1
 done
 """
@@ -131,7 +131,8 @@ class Repair:
                     self.topology, self._provider, self._scan.reports
                 )
         missing = [difference for difference in differences if difference.change == "missing"]
-        files = {scan.CNI_CONFIG, scan.KUBELET_CONF, *scan.cni_binaries(self.topology)}
+        binaries = scan.cni_binaries(self.topology)
+        files = {scan.CNI_CONFIG, scan.KUBELET_CONF, *binaries}
         names = {
             difference.node
             for difference in missing
@@ -141,7 +142,7 @@ class Repair:
         seconds = 60 * self.topology.patience if self.topology.pod_network else 0
         for node in nodes:
             with self._console.step(f"Restart the kubelet and pods on {node.name}"):
-                self._run(node, ["sh", "-ec", _REREGISTER, "sh", str(seconds)])
+                self._run(node, ["sh", "-ec", _REREGISTER, "sh", str(seconds), " ".join(binaries)])
         if self._store.undistributed.exists():
             distribute.to_pods(self.topology, self._store, self._console)
             self.changed += 1
