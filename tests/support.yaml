@@ -110,7 +110,7 @@ etcd drills:
 Runtimes, proxy modes:
   CRI-O on `3-master`, beside containerd and in a blank lab:
     tests: [test_real_cri_o]
-    limits: "Needs CRI-O's binaries. Not covered: upstream's release bundle"
+    limits: Built from source, not upstream's release bundle
   CRI-O with other minor versions, `upgrade`, bundles, VM nodes, SSH hosts or stock labs: {}
   IPVS mode:
     tests: [test_cluster_on_a_vm, detects_ipvs]
@@ -126,7 +126,7 @@ Network:
     limits: Flannel, IPv4, Docker on Linux
   Calico with VXLAN, BGP, IPv6 and dual-stack:
     tests: [test_real_calico, detects_calico]
-    limits: Needs Calico's images. The official ones have never been tested
+    limits: Images built from source, not the official ones
   Cilium with IPv4:
     tests: [test_real_cilium, detects_cilium]
     limits: Images built from source, not the official ones
@@ -139,7 +139,7 @@ Add-ons:
     tests: ['test_real_cloud.*cloud_controller', 'dashboard_faults\[cloud-controller']
   The `dashboard` add-on:
     tests: [test_headlamp, 'dashboard_faults\[dashboard']
-    limits: The login test needs Headlamp's image. The official one has never been tested
+    limits: An image built from source, not the official one
 Configuration:
   kind and kubeadm configurations; `kubeconfig --internal`; the GitHub Action's commands:
     tests: [test_real_kind, test_real_own_cluster]
@@ -182,6 +182,7 @@ Trace, diagram, web UI:
     substitute: Containers that run sshd
   Labs with Calico:
     tests: [work_on_a_calico_lab]
+    limits: Built from source
   Blank labs, Cilium; Safari: {}
 Practice:
   The guided tour:
@@ -206,7 +207,10 @@ kubeadm:
     limits: Flannel, IPv4
   The tasks of kubernetes.io:
     tests: [test_kubernetes_io, test_real_tasks]
-  Stock labs with Calico, Cilium or IPv6: {}
+  Stock labs with Calico:
+    tests: [stock_lab_with_calico]
+    limits: Built from source
+  Stock labs with Cilium or IPv6: {}
 VM nodes:
   Console, `reboot`, swap, modules and clock:
     tests: [test_real_vm_guest]
