@@ -128,7 +128,7 @@ def measure(size: int, seconds: float) -> None:
 def main() -> None:
     """Measure each size, and delete the class."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
-    parser.add_argument("sizes", nargs="*", metavar="SIZE", type=int, default=[4, 6, 8, 10])
+    parser.add_argument("sizes", nargs="*", metavar="SIZE", type=int, default=[4, 6, 7, 8])
     parser.add_argument("--topology", default="1-node")
     parser.add_argument("--seconds", type=int, default=90)
     options = parser.parse_args()

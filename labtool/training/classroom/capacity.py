@@ -19,7 +19,8 @@ from labtool.provision.host import engine, host_facts, resources
 
 # For each student: their pods, and the commands that the web UI runs for them on the host.
 _WORK_MIB = 300
-# In cores, from bench/class_size.py: each idle node, and the work of each student.
+# bench/class_size.py measured 0.13 cores for an idle control-plane node, and 0.07 for a student's
+# work, which is doubled for bursts. The figures of the other roles are allowances.
 _IDLE_CORES = {Role.MASTER: 0.13, Role.WORKER: 0.04, Role.ETCD: 0.03, Role.LOAD_BALANCER: 0.01}
 _WORK_CORES = 0.15
 
