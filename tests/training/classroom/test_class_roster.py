@@ -8,12 +8,13 @@ from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
-from plans import HOST
+from plans import HOST, plan
 
 from labtool.console import Console
 from labtool.errors import PreflightError, UsageError
 from labtool.model.spec import lab_yaml
 from labtool.preflight.findings import Level
+from labtool.provision.host.engine import EngineFacts, PingResult
 from labtool.training.classroom import capacity, roster
 
 NAMES = ["Anna O'Neil", "Борис", "李 明", "<b>[red]x</b>", "--help", "$(id); ../x", "7"]
@@ -89,3 +90,14 @@ def test_class_that_lacks_memory_changes_no_host_setting(monkeypatch):
     with pytest.raises(PreflightError, match="40 x 1860 MiB"):
         capacity.require(lab_yaml.build({"topology": "3-master"}), 40, 40, Console())
     fixes.assert_not_called()
+
+
+def test_class_start_raises_the_inotify_limit_for_all_labs_together(monkeypatch):
+    daemon = EngineFacts("", PingResult.READY)
+    monkeypatch.setattr(capacity, "engine", Mock(require_supported=lambda: daemon))
+    monkeypatch.setattr(capacity.host_facts, "gather", lambda: replace(HOST, inotify_instances=128))
+    monkeypatch.setattr(capacity.inspection, "apply_fixes", fixes := Mock(return_value=[]))
+    for count in (1, 12):
+        capacity.restore_limits([plan("1-node")] * count, Console())
+    commands = [[f.fix[-1] for f in call.args[0] if f.fix] for call in fixes.call_args_list]
+    assert commands == [[], ["fs.inotify.max_user_instances=1024"]]
