@@ -206,7 +206,7 @@ def test_ui_draws_a_trace_as_a_waterfall(page):
 @pytest.mark.usefixtures("ha_lab")
 def test_ui_marks_a_scenario_solved_after_a_fix_in_its_terminal(page):
     click(page, "Practice", "link")
-    expect(page.locator(".task .item").first).to_be_visible()
+    expect(page.locator(".task section .item").first).to_be_visible()
     screenshot(page, "catalog")
     page.get_by_label("Filter").fill("service-refuses")
     page.get_by_role("button", name="Start:").click()
