@@ -2,8 +2,8 @@
 
     python bench/class_size.py [--topology 1-node] [--seconds 90] [SIZE ...]
 
-At work, each student repeats the first lesson with a command every 10 seconds, and has a page with
-the live diagram open. The host sustains a size if no command fails, no container of the cluster
+Under load, each student repeats the first lesson with a command every 10 seconds, and has the
+live diagram open. The host sustains a size if no command fails, no container of the cluster
 restarts, and 95% of the `kubectl get` commands take less than 2 seconds.
 """
 
@@ -118,7 +118,7 @@ def measure(size: int, seconds: float) -> None:
     slow, restarted = statistics.quantiles(durations, n=20)[-1], restarts(labs) - before
     verdict = "not sustained" if failures or restarted or slow >= SLOW_SECONDS else "sustained"
     print(
-        f"{size} students: {verdict}; cores idle {idle:.2f}, at work {used:.2f}; kubectl get "
+        f"{size} students: {verdict}; cores idle {idle:.2f}, under load {used:.2f}; kubectl get "
         f"median {statistics.median(durations):.2f} s, p95 {slow:.2f} s; {failures} failures, "
         f"{restarted} restarts; assign {assigned.wall:.0f} s; {free_mib} MiB available",
         flush=True,

@@ -76,7 +76,7 @@ def check_cpus(lab: Topology, count: int, cpus: int) -> Finding:
     working = idle + _WORK_CORES
     text = (
         f"{counted(cpus, 'core')} available; {counted(count, 'lab')} need {count * idle:.1f} when "
-        f"idle and {count * working:.1f} at work"
+        f"idle and {count * working:.1f} under load"
     )
     if count * working <= cpus or not cpus:
         return Finding(Level.OK, "cpus", text)
