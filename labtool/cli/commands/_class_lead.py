@@ -124,7 +124,7 @@ def start(
     _confirm_reset(students, tasks.has_unsolved, console, yes=yes)
     if drawn and not class_exam:
         exams.announce(name, drawn)
-    class_exam = exams.set_ended(name, ended=False).exams[-1]
+    class_exam = record.read(name).open_exam or exams.set_ended(name, ended=False).exams[-1]
     operation = batch.Operation(
         "Start the exam",
         lambda student: exams.start(lab.find(student.lab), provider, class_exam, console),

@@ -44,6 +44,8 @@ _NOT_FOR_CLASSES = frozenset({
 })  # fmt: skip
 _LAB_PARAMETERS = [p for p in create.command.params if p.name not in _NOT_FOR_CLASSES]
 
+_student_argument = click.argument("args", nargs=-1, metavar="[CLASS] STUDENT")
+
 
 @click.group(
     "class",
@@ -158,7 +160,7 @@ def _given_lab_options(*ignored: str) -> list[str]:
 def _confirm_creation(planned: Classroom, console: Console, *, yes: bool) -> None:
     """Check the host, and print how many labs are to be created. Prompt only in a terminal."""
     if missing := labs.check(planned, console):
-        what = f"{counted(len(missing), 'lab')}, for {', '.join(s.name for s in missing)}"
+        what = f"{counted(len(missing), 'lab')}, for {_class.names(missing)}"
         if console.interactive and not yes:
             console.confirm(f"Create {what}?")
         else:
@@ -273,7 +275,7 @@ def _describe(task: overview.Activity) -> str:
 
 
 @command.command()
-@click.argument("args", nargs=-1, metavar="[CLASS] STUDENT")
+@_student_argument
 @click.option("--new-link", is_flag=True, help="Also replace the student's link.")
 @_class.yes_option
 @click.pass_obj
@@ -300,7 +302,7 @@ def reset(console: Console, args: tuple[str, ...], *, new_link: bool, yes: bool)
 
 
 @command.command()
-@click.argument("args", nargs=-1, metavar="[CLASS] STUDENT")
+@_student_argument
 @_class.yes_option
 @click.pass_obj
 def add(console: Console, args: tuple[str, ...], *, yes: bool) -> None:
@@ -321,7 +323,7 @@ def add(console: Console, args: tuple[str, ...], *, yes: bool) -> None:
 
 
 @command.command()
-@click.argument("args", nargs=-1, metavar="[CLASS] STUDENT")
+@_student_argument
 @_class.yes_option
 @click.pass_obj
 def remove(console: Console, args: tuple[str, ...], *, yes: bool) -> None:

@@ -53,14 +53,14 @@ def require_none_open(classroom: Classroom) -> None:
 def running(lab: str, class_exam: ClassExam) -> Exam | None:
     """Return the lab's exam if it is this one, and its first task was set up."""
     own = exam.current(lab)
-    return own if own and own.seed == class_exam.seed and (own.began or own.results) else None
+    return own if own and own.seed == class_exam.seed and own.started else None
 
 
 def start(topology: Topology, provider: Provider, class_exam: ClassExam, console: Console) -> None:
     """Start the exam in a lab, after ending the student's own task or practice exam."""
     if running(topology.name, class_exam):
         return
-    if (own := exam.current(topology.name)) and (own.began or own.results):
+    if (own := exam.current(topology.name)) and own.started:
         end(topology, provider, console)
     topology = tasks.end(topology, provider, console)
     fields = class_exam.model_dump(exclude={"started", "ended"})

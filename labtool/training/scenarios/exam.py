@@ -168,6 +168,11 @@ class Exam:
         return self.minutes * 60 - self.spent - self.seconds
 
     @property
+    def started(self) -> bool:
+        """Whether its first task was set up. Otherwise its start was interrupted, or is running."""
+        return bool(self.began or self.results)
+
+    @property
     def late(self) -> bool:
         """Whether work that is graded now earns no points."""
         return self.left < 0 and not self.supervised
@@ -461,7 +466,7 @@ def clear_interrupted_start(topology: Topology, provider: Provider, console: Con
     """
     if (exam := current(topology.name)) is None:
         return
-    if exam.began or exam.results:
+    if exam.started:
         raise UsageError(
             f"an exam is already running on lab {topology.name}",
             next_step=f"labtool exam end {topology.name}",
