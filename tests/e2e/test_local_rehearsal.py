@@ -82,7 +82,7 @@ def test_drill_fails_a_fault_that_exceeds_max_outage_and_continues(drill):
     one_way, link = result["faults"]
     assert "(limit: 0.5 s)" in one_way["error"]
     assert one_way["elections"]
-    assert link["fault"] == "X16"
+    assert (link["fault"], link["no_effect"]) == ("X16", "")
 
 
 @pytest.mark.parametrize("version", etcd_releases.VERSIONS)

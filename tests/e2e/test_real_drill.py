@@ -21,6 +21,7 @@ def run_passing_drill(lab: Lab, directory: Path, *args: str) -> dict[str, Any]:
         "etcd", "drill", lab.name, *args, *options, timeout=900
     ).data
     assert (report["verdict"], report["same_data"]) == ("linearizable", True), report
+    assert not [fault["no_effect"] for fault in report["faults"] if fault["no_effect"]]
     page = (directory / "drill.html").read_text()
     assert all(fault["name"] in page for fault in report["faults"])
     return report

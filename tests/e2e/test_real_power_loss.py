@@ -52,6 +52,7 @@ def test_power_loss_of_all_members_loses_no_acknowledged_write(vm_lab: Lab) -> N
 def test_cluster_survives_hardware_faults_of_its_leader(vm_lab: Lab) -> None:
     report = drill(vm_lab, "X25", "X26", "X24", "X27")
     assert (report["verdict"], report["same_data"]) == ("linearizable", True)
+    assert not [fault["no_effect"] for fault in report["faults"] if fault["no_effect"]]
     assert all(fault["elections"] for fault in report["faults"][2:])
     assert all(abs(clock_offset(vm_lab, node)) < 60 for node in MEMBERS)
 

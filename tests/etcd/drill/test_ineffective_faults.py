@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from contextlib import nullcontext
 from dataclasses import replace
 from unittest.mock import MagicMock, Mock
@@ -14,7 +15,7 @@ from labtool.clients.etcd.metrics import Metrics
 from labtool.errors import LabtoolError
 from labtool.etcd.drill import failover, faults
 from labtool.etcd.drill.failover import NoEffectError
-from labtool.etcd.drill.faults import repairs
+from labtool.etcd.drill.faults import effects, repairs, vm_faults
 from labtool.etcd.drill.injectors import injector as injector_module
 from labtool.etcd.drill.timing import Timing
 
@@ -131,10 +132,47 @@ def syncs(*durations):
 def test_throttling_has_an_effect_only_if_both_members_wait_for_their_disks(
     injector, monkeypatch, leader, has_effect
 ):
-    monkeypatch.setattr(faults, "time", Mock())
+    monkeypatch.setattr(effects, "time", Mock())
     earlier = [3.0] * 10
     scrapes = [syncs(), syncs(*[0.2] * 25), syncs(*earlier), syncs(*earlier, *leader)]
     injector.client.metrics.side_effect = scrapes
     with nullcontext() if has_effect else pytest.raises(NoEffectError, match=r"writes of m1$"):
         run("throttle-disks", injector, seconds=5)
     assert [call.args for call in injector.throttle_disk.call_args_list] == [("m2",), ("m1",)]
+
+
+@pytest.mark.parametrize(("fault", "member"), [("degrade-network", "m2"), ("break-link", "m3")])
+def test_network_fault_has_an_effect_only_if_reads_wait(injector, monkeypatch, fault, member):
+    clock = [0.0]
+
+    def wait(seconds):
+        clock[0] += seconds
+
+    def time_out(*_, seconds):
+        wait(seconds)
+        raise NoResponseError("timed out")
+
+    monkeypatch.setattr(effects, "time", Mock(monotonic=lambda: clock[0], sleep=wait))
+    for read in (lambda *_, **__: wait(0.15), time_out):
+        injector.client.call.side_effect = read
+        run(fault, injector, seconds=5)
+    injector.client.call.side_effect = lambda *_, **__: wait(0.005)
+    with pytest.raises(NoEffectError, match=f"^{member} still served linearizable reads"):
+        run(fault, injector, seconds=5)
+
+
+def test_clock_step_has_an_effect_only_if_the_clock_stays_ahead(injector, monkeypatch):
+    monkeypatch.setattr(vm_faults, "_machines", lambda injector: injector)
+    injector.clock.return_value = time.time() + 3600
+    run("step-clock", injector)
+    injector.clock.return_value = time.time()
+    with pytest.raises(NoEffectError, match="the clock of m1"):
+        run("step-clock", injector)
+
+
+def test_slow_virtual_disk_has_an_effect_only_if_the_leader_waits_for_it(injector, monkeypatch):
+    monkeypatch.setattr(vm_faults, "_machines", lambda injector: injector)
+    injector.client.metrics.side_effect = [syncs(), syncs(0.2), syncs(), syncs(0.002)]
+    run("slow-disk", injector)
+    with pytest.raises(NoEffectError, match=r"writes of m1$"):
+        run("slow-disk", injector)

@@ -48,8 +48,8 @@ def test_default_drill_includes_vm_faults_only_if_the_members_are_vms():
 def test_vm_fault_on_other_members_suggests_the_vm_option(name):
     with pytest.raises(UsageError, match=f"{faults.BY_ID[name].name} requires .* --vm etcd"):
         selected([name], vms=False)
-    with pytest.raises(UsageError, match="--vm etcd"):
-        faults.BY_ID[name].inject(object(), 1)
+    with pytest.raises(UsageError, match="--vm etcd"), faults.BY_ID[name].inject(object(), 1):
+        pass
 
 
 def test_fault_that_reboots_a_member_rejects_a_simulated_network():

@@ -7,15 +7,12 @@ vm_faults.py are the exceptions.
 
 from __future__ import annotations
 
-import math
-import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
-from labtool.clients.etcd.metrics import Metrics
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import names
@@ -30,7 +27,7 @@ from labtool.etcd.drill.failover import (
     leader_of,
     on_leader,
 )
-from labtool.etcd.drill.faults import local_faults, vm_faults
+from labtool.etcd.drill.faults import effects, local_faults, vm_faults
 from labtool.etcd.drill.faults.repairs import (
     corrupt_follower,
     out_of_space,
@@ -43,7 +40,6 @@ from labtool.etcd.drill.injectors import disk_stall
 from labtool.etcd.drill.injectors.injector import (
     FaultContext,
     FaultInjector,
-    url_of,
     wait_until_ready,
 )
 from labtool.etcd.drill.settings.sites import Sites
@@ -91,11 +87,6 @@ class Fault:
 
 
 _SETTLE_SECONDS = 60
-_SYNCS = ("etcd_disk_wal_fsync_duration_seconds", "etcd_disk_backend_commit_duration_seconds")
-# A sync takes 100 ms or more on a throttled disk. This is the next lower bucket of etcd's metrics.
-_SLOW_SYNC_SECONDS = 0.064
-# A throttled member waits for its disk all the time, but the buckets only prove half of that.
-_SLOW_SHARE = 0.2
 
 
 def _held(inject: Callable[[FaultInjector], FaultContext]) -> _Inject:
@@ -122,10 +113,16 @@ def _block_incoming(injector: FaultInjector, leader: str) -> FaultContext:
     return injector.block([(name, leader) for name in injector.names if name != leader])
 
 
-def _break_link(injector: FaultInjector) -> FaultContext:
+def _degrade_network(injector: FaultInjector, seconds: float) -> FaultContext:
+    member = (followers_of(injector) or injector.names)[0]
+    return effects.slowing_reads(injector, member, injector.degrade_network(), seconds)
+
+
+def _break_link(injector: FaultInjector, seconds: float) -> FaultContext:
     leader = leader_of(injector)
     other = next(name for name in reversed(injector.names) if name != leader)
-    return injector.block([(leader, other), (other, leader)])
+    broken = injector.block([(leader, other), (other, leader)])
+    return effects.slowing_reads(injector, other, broken, seconds)
 
 
 def _site_lost(
@@ -157,46 +154,10 @@ def _kill_majority(injector: FaultInjector) -> FaultContext:
     return _killed(injector, leader_first[: quorum_size(len(leader_first))])
 
 
-@contextmanager
-def _disk_slow(injector: FaultInjector, seconds: float) -> Iterator[None]:
-    """Throttle a follower's disk, which is harmless, then the leader's, which delays all writes.
-
-    Raises:
-        NoEffectError: a member's metrics show that its disk stayed fast.
-    """
-    unaffected = []
-    for name in (followers_of(injector)[0], leader_of(injector)):
-        before = _metrics(injector, name)
-        with injector.throttle_disk(name):
-            time.sleep(seconds)
-        if _slow_sync_seconds(_metrics(injector, name).since(before)) < _SLOW_SHARE * seconds:
-            unaffected.append(name)
-    if unaffected:
-        raise NoEffectError(
-            f"the cgroup's I/O limit did not slow down the writes of {' and '.join(unaffected)}"
-        )
-    yield
-
-
-def _metrics(injector: FaultInjector, name: str) -> Metrics:
-    """Return a member's metrics, once it has finished the syncs that were held up."""
-    target = injector.target
-    wait_until_ready(target, _SETTLE_SECONDS * target.patience)
-    with target.client(url_of(injector, name)) as client:
-        return client.metrics()
-
-
-def _slow_sync_seconds(metrics: Metrics) -> float:
-    """Return a lower bound on the time spent in slow syncs.
-
-    Each bucket's bound is twice the previous one, so a sync that exceeds it counts for half more.
-    """
-    return sum(
-        (metrics.count(name) - faster) * float(bound) / 2
-        for name in _SYNCS
-        for bound, faster in metrics.by_label(f"{name}_bucket", "le").items()
-        if _SLOW_SYNC_SECONDS <= float(bound) < math.inf
-    )
+def _throttle_disks(injector: FaultInjector, seconds: float) -> FaultContext:
+    """Throttle a follower's disk, which is harmless, then the leader's, which delays all writes."""
+    members = (followers_of(injector)[0], leader_of(injector))
+    return effects.slowing_syncs(injector, members, injector.throttle_disk, seconds)
 
 
 @contextmanager
@@ -217,8 +178,7 @@ FAULTS = (
     _failover("X3", "freeze-leader", "freeze the leader", _at_leader(lambda i, m: i.pause([m]))),
     _failover("X4", "isolate-leader", "isolate the leader",
               _at_leader(lambda i, m: i.partition(m))),
-    _failover("X5", "degrade-network", "degrade the peer network",
-              _held(lambda i: i.degrade_network())),
+    _failover("X5", "degrade-network", "degrade the peer network", _degrade_network),
     Fault("X6", "kill-majority", "kill a majority", _held(_kill_majority)),
     Fault("X7", "kill-all", "kill all members", _held(lambda i: _killed(i, i.names))),
     Fault("X8", "exceed-quota", "exceed the space quota", out_of_space),
@@ -227,9 +187,9 @@ FAULTS = (
     Fault("X11", "corrupt-follower", "corrupt a follower's database", corrupt_follower),
     Fault("X12", "restore-snapshot", "restore a snapshot", restore_snapshot, pauses_clients=True),
     Fault("X13", "renew-certificates", "renew the certificates", renew_certificates),
-    _failover("X14", "throttle-disks", "throttle the disks", _disk_slow, needs_nodes=True),
+    _failover("X14", "throttle-disks", "throttle the disks", _throttle_disks, needs_nodes=True),
     Fault("X15", "lose-site", "lose site", _site_lost),
-    _failover("X16", "break-link", "break one link", _held(_break_link)),
+    _failover("X16", "break-link", "break one link", _break_link),
     Fault("X17", "partition-one-way", "partition the leader one way", _at_leader(_block_incoming),
           rounds=FAILOVER_ROUNDS + 1),
     _local("X18", "compact-at-deletion", "compact at a deletion", local_faults.compact_at_deletion,

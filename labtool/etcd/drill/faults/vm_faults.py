@@ -13,7 +13,8 @@ from labtool.clients.etcd.target import Target
 from labtool.diagnosis.root_cause.upstream_errors import DAMAGED_DATA
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
 from labtool.etcd.drill.checkers.history import Operation
-from labtool.etcd.drill.failover import OutageError, hold, leader_of, on_leader
+from labtool.etcd.drill.failover import NoEffectError, OutageError, hold, leader_of, on_leader
+from labtool.etcd.drill.faults import effects
 from labtool.etcd.drill.injectors.injector import (
     SETTLE_SECONDS,
     FaultContext,
@@ -23,6 +24,7 @@ from labtool.etcd.drill.injectors.injector import (
 from labtool.etcd.drill.workloads.ledger import DataLossError, Ledger
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.quorum import quorum_size
+from labtool.provision.providers.guest_faults import CLOCK_STEP_SECONDS
 from labtool.wait import poll, retry
 
 REQUIREMENT = "etcd members that are virtual machines (labtool create --vm etcd)"
@@ -42,6 +44,9 @@ class Machines(Protocol):
 
     def step_clock(self, name: str) -> FaultContext:
         """Step a member's clock forward, and back on exit."""
+
+    def clock(self, name: str) -> float:
+        """Return the Unix time on a member's machine."""
 
     def slow_disk(self, name: str) -> FaultContext:
         """Limit a member's virtual disk to a few writes per second."""
@@ -78,14 +83,24 @@ def leader_loses_power(injector: FaultInjector, seconds: float) -> FaultContext:
     )
 
 
-def clock_stepped(injector: FaultInjector, seconds: float) -> FaultContext:
-    """Step the leader's clock forward and back. Raft's timers must not notice."""
-    return hold(_machines(injector).step_clock(leader_of(injector)), seconds)
+@contextmanager
+def clock_stepped(injector: FaultInjector, seconds: float) -> Iterator[None]:
+    """Step the leader's clock forward and back. Raft's timers must not notice.
+
+    Raises:
+        NoEffectError: the clock was no longer ahead at the end, for example because of NTP.
+    """
+    machines, leader = _machines(injector), leader_of(injector)
+    with hold(machines.step_clock(leader), seconds):
+        yield
+        if machines.clock(leader) - time.time() < CLOCK_STEP_SECONDS / 2:
+            raise NoEffectError(f"the clock of {leader} did not stay ahead")
 
 
 def disk_slow(injector: FaultInjector, seconds: float) -> FaultContext:
     """Throttle the leader's disk."""
-    return hold(_machines(injector).slow_disk(leader_of(injector)), seconds)
+    throttle = _machines(injector).slow_disk
+    return effects.slowing_syncs(injector, [leader_of(injector)], throttle, seconds)
 
 
 def disk_fails(injector: FaultInjector, seconds: float) -> FaultContext:

@@ -324,6 +324,11 @@ class LabInjector:
         """Step the clock of a member's VM forward, and back on exit."""
         return self._on_machine(name, guest_faults.step_clock)
 
+    def clock(self, name: str) -> float:
+        """Return the Unix time on a member's node, or 0 if the node does not respond."""
+        output = self._output(name, "date +%s").strip()
+        return float(output) if output.isdecimal() else 0.0
+
     def slow_disk(self, name: str) -> AbstractContextManager[None]:
         """Limit the write IOPS of a member's virtual disk."""
         return self._on_machine(name, guest_faults.slow_disk)
