@@ -41,6 +41,8 @@ def own_labs(cli, tmp_path_factory, testrun_uid):
         if directory := os.environ.get("LABTOOL_TEST_CRI_O"):
             upstream.publish(cri_o_part(RELEASE), lambda _, n: Path(directory, n).read_bytes())
             own.env |= {"LABTOOL_MIRRORS": upstream.mirrors, "LABTOOL_MIRRORS_ONLY": "1"}
+        else:  # CRI-O has no source build
+            del own.env["LABTOOL_MIRRORS_ONLY"]
         yield labs
     labs.delete_all()
     shutil.rmtree(cache)

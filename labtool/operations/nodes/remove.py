@@ -153,7 +153,7 @@ def _remove_node(context: ChangeContext, topology: Topology, node: Node) -> Topo
     lab.save(without_node)
     with context.console.step(f"Remove {node.name}") as step:
         _decommission(context, with_node, node)
-        step.update("machine")
+        step.update("deleting the node")
         context.provider.remove(with_node, node)
         # Its pods are only guaranteed to have stopped once the container is deleted.
         if node.role in CLUSTER:
