@@ -24,8 +24,11 @@ kc() {
 
 # any_api: set API to the first control-plane node whose API server is ready
 any_api() {
-  for API in $MASTERS; do
-    if curl -sf -m $((3 * PACE)) --cacert $PKI/ca.crt "https://$API:6443/readyz" >/dev/null; then return; fi
+  local limit
+  for limit in 2 6; do # on a busy host, a ready server can miss the first limit
+    for API in $MASTERS; do
+      if curl -sf -m $((limit * PACE)) --cacert $PKI/ca.crt "https://$API:6443/readyz" >/dev/null; then return; fi
+    done
   done
   cannot "no API server is ready"
 }

@@ -373,3 +373,11 @@ def test_firewall_scenario_check_probes_the_port_instead_of_reading_rules(tmp_pa
     finally:
         os.kill(int((tmp_path / "pid").read_text()), signal.SIGTERM)
     assert run_script(tmp_path, client_fakes, script).returncode == 0
+
+
+@pytest.mark.parametrize(("seconds", "output"), [(1, "ready"), (5, "ready"), (9, "no API server")])
+def test_slow_api_server_is_not_mistaken_for_a_failed_one(tmp_path, seconds, output):
+    helpers = paths.asset("scenarios") / "helpers.sh"
+    curl = f'curl() {{ test "$3" -gt {seconds}; }}'  # $3 is the timeout
+    result = run_script(tmp_path, f". {helpers}\n{curl}", "any_api; echo ready")
+    assert result.stdout.startswith(output)
