@@ -140,6 +140,7 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeNode:
     for plugin in (apply, wait_static_pods):
         monkeypatch.setattr(plugin, "AnsibleModule", lambda **_: node)
     monkeypatch.setattr(crash_loops, "POD_LOGS", tmp_path / "pods")
+    monkeypatch.setattr(crash_loops, "MANIFESTS", tmp_path / "manifests")
     monkeypatch.setattr(apply, "admin_tls_context", lambda: None)
     monkeypatch.setattr(apply, "API_SERVER", tmp_path)
     node.masters = str(tmp_path / "no-masters.json")
@@ -1224,6 +1225,26 @@ def test_apply_module_fails_early_if_the_api_server_is_in_a_crash_loop(
     with pod_log(tmp_path, "kube-apiserver", 1, "2026-01-01T23:59:58.0Z", "a").open("a") as log:
         log.write("2026-01-02T00:00:04.5Z stderr F etcd is unreachable\n")
     assert not crash_loops.keeps_exiting("kube-apiserver")
+
+
+@pytest.mark.usefixtures("node")
+@pytest.mark.parametrize("fixed", ["manifests/kube-apiserver.yaml", "policy.yaml"])
+def test_crashes_before_a_fix_are_not_a_crash_loop(tmp_path: Path, fixed: str) -> None:
+    manifest, policy = tmp_path / "manifests/kube-apiserver.yaml", tmp_path / "policy.yaml"
+    manifest.parent.mkdir()
+    manifest.write_text(f"    - --audit-policy-file={policy}\n", encoding="utf-8")
+    policy.touch()
+    for file in (manifest, policy):
+        os.utime(file, (time.time() - 100,) * 2)
+
+    def crash(start: int) -> bool:
+        pod_log(tmp_path, "kube-apiserver", start, "2026-01-01T00:00:00.0Z", "invalid policy")
+        return crash_loops.keeps_exiting("kube-apiserver")
+
+    assert [crash(0), crash(1)] == [False, True]
+    os.utime(tmp_path / fixed, (time.time() - 50,) * 2)
+    assert not crash_loops.keeps_exiting("kube-apiserver")
+    assert [crash(20), crash(21)] == [False, True]
 
 
 def test_apply_module_fails_early_if_the_kubelet_is_in_a_crash_loop(

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from ansible.module_utils.basic import AnsibleModule
 
+MANIFESTS = Path("/etc/kubernetes/manifests")
 POD_LOGS = Path("/var/log/pods")
 REPORTED_LINES = 8
 # Read far enough back to find the error that precedes a stack trace.
@@ -50,8 +51,12 @@ def check(module: AnsibleModule, component: str) -> None:
 
 
 def keeps_exiting(component: str) -> bool:
-    """Return whether the last two containers of a static pod both exited immediately."""
-    files = _logs(component)[-2:]
+    """Return whether the last two containers of a static pod both exited immediately.
+
+    Crashes before the last change of its configuration do not count, because that may be the fix.
+    """
+    changed = _last_change(component)
+    files = [file for file in _logs(component) if file.stat().st_mtime > changed][-2:]
     texts = [file.read_text(encoding="utf-8", errors="replace") for file in files]
     return (
         len(files) > 1
@@ -75,6 +80,14 @@ def relevant_lines(lines: list[str]) -> list[str]:
     """Return the last distinct error lines, or the last lines if there are no errors."""
     relevant = [line for line in lines if ERROR_LINE.search(line)] or lines
     return list(dict.fromkeys(relevant))[-REPORTED_LINES:]
+
+
+def _last_change(component: str) -> float:
+    """Return when a static pod's manifest, or a file that its flags name, was last written."""
+    manifest = MANIFESTS / f"{component}.yaml"
+    text = manifest.read_text(encoding="utf-8", errors="replace") if manifest.exists() else ""
+    named = map(Path, re.findall(rf"=({re.escape(str(MANIFESTS.parent))}/\S+)", text))
+    return max((file.stat().st_mtime for file in (manifest, *named) if file.is_file()), default=0)
 
 
 def _logs(component: str) -> list[Path]:
