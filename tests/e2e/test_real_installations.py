@@ -26,7 +26,7 @@ def test_installed_labtool_creates_verifies_and_shows_a_lab(labs, source, tmp_pa
     execute(*pip, "install", "--quiet", "--no-compile", requirement, timeout=900)
     (site,) = venv.glob("lib/python*/site-packages")
     assert file_names(site / TRAINER_PAGE) == file_names(ROOT / TRAINER_PAGE)
-    command = ("env", "-C", str(tmp_path), str(venv / "bin/labtool"))
+    command = ("env", "-u", "PYTHONPATH", "-C", str(tmp_path), str(venv / "bin/labtool"))
     cli = CommandLine(labs.cli.home, labs.cli.cache, command)
     lab = labs.create("1-node", source, cli=cli)
     assert str(ROOT) not in (lab.state / "ansible.cfg").read_text(encoding="utf-8")
