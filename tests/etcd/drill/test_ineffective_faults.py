@@ -142,8 +142,11 @@ def test_throttling_has_an_effect_only_if_both_members_wait_for_their_disks(
 
 
 @pytest.mark.parametrize(("fault", "member"), [("degrade-network", "m2"), ("break-link", "m3")])
-def test_network_fault_has_an_effect_only_if_reads_wait(injector, monkeypatch, fault, member):
-    clock = [0.0]
+@pytest.mark.parametrize("patience", [1, 5])
+def test_network_fault_has_an_effect_only_if_reads_wait(
+    injector, monkeypatch, fault, member, patience
+):
+    clock, injector.target.patience = [0.0], patience
 
     def wait(seconds):
         clock[0] += seconds

@@ -42,15 +42,15 @@ def slowing_reads(
     Raises:
         NoEffectError: the reads stayed fast.
     """
-    target, slow_seconds = injector.target, 0.0
-    with block, target.client(url_of(injector, name)) as client:
+    pause, slow_seconds = _SLOW_READ_SECONDS * slowdown(injector.target), 0.0
+    with block, injector.target.client(url_of(injector, name)) as client:
         end = time.monotonic() + seconds
         while (start := time.monotonic()) < end:
             with suppress(LabtoolError):
                 client.call("kv/range", {"key": encode(READ_KEY)}, seconds=_READ_TIMEOUT_SECONDS)
             if (duration := time.monotonic() - start) >= _SLOW_READ_SECONDS:
-                slow_seconds += duration
-            time.sleep(_SLOW_READ_SECONDS * slowdown(target))
+                slow_seconds += duration + pause  # the read is a sample of this period
+            time.sleep(pause)
         yield
     if slow_seconds < _SLOW_SHARE * seconds:
         raise NoEffectError(f"{name} still served linearizable reads without delay")
