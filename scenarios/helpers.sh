@@ -22,15 +22,17 @@ kc() {
     --server="https://${API:-$ADDRESS}:6443" "$@"
 }
 
+# _responds_ready ADDRESS SECONDS: succeed if the API server at ADDRESS reports in time that it is ready
+_responds_ready() { curl -sf -m $(($2 * PACE)) --cacert $PKI/ca.crt "https://$1:6443/readyz" >/dev/null; }
+
 # any_api: set API to the first control-plane node whose API server is ready
 any_api() {
-  local limit
-  for limit in 2 6; do # on a busy host, a ready server can miss the first limit
-    for API in $MASTERS; do
-      if curl -sf -m $((limit * PACE)) --cacert $PKI/ca.crt "https://$API:6443/readyz" >/dev/null; then return; fi
-    done
+  for API in $MASTERS; do
+    if _responds_ready "$API" 2; then return; fi
   done
-  cannot "no API server is ready"
+  # On a busy host, a ready server needs longer. One probe after another could exceed a check's timeout.
+  API=$(for API in $MASTERS; do _responds_ready "$API" 6 && echo "$API" & done 2>/dev/null | head -1)
+  [ -n "$API" ] || cannot "no API server is ready"
 }
 
 # found TEXT: fail the check with what was observed; cannot TEXT: report that the check could not run

@@ -381,3 +381,14 @@ def test_slow_api_server_is_not_mistaken_for_a_failed_one(tmp_path, seconds, out
     curl = f'curl() {{ test "$3" -gt {seconds}; }}'  # $3 is the timeout
     result = run_script(tmp_path, f". {helpers}\n{curl}", "any_api; echo ready")
     assert result.stdout.startswith(output)
+
+
+def test_slow_api_servers_are_probed_in_parallel(tmp_path):
+    """The last server responds only after every server has received its long probe."""
+    helpers = paths.asset("scenarios") / "helpers.sh"
+    probe = """_responds_ready() {
+      test "$2" -gt 2 || return; touch "probed-$1"
+      soon 5 'test "$(ls probed-* | wc -l)" = 3' >&2 && touch "saw-all-$1" && test "$1" = "$M3"
+    }"""
+    body = 'any_api; soon 5 "test -e saw-all-$M1"; test "$API" = "$M3"'
+    assert run_script(tmp_path, f". {helpers}\n{probe}", body).returncode == 0
