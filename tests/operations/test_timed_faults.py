@@ -104,6 +104,13 @@ def test_next_command_reverts_faults_of_a_killed_drill(
     assert sorted(script for _, script in fake_provider.ran)[-2:] == ["etcd-begin", "etcd-begin"]
 
 
+def test_drill_reports_a_node_that_does_not_return_its_clock(fake_provider, monkeypatch):
+    monkeypatch.setattr(lab_injector.target, "of_lab", lambda *_: etcd_fakes.target())
+    injector = lab_injector.LabInjector(etcd_fakes.LAB, as_provider(fake_provider), 5)
+    with pytest.raises(LabtoolError, match="cannot read the clock of m1"):
+        injector.clock("m1")
+
+
 def test_drill_kill_fault_stops_kubelet_if_stacked_and_unit_if_external(
     fake_provider: ScriptRecorder, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -16,7 +16,7 @@ from labtool import parallel
 from labtool.clients.etcd import target
 from labtool.clients.nodes import remote_call
 from labtool.console import Console
-from labtool.errors import WaitTimeoutError
+from labtool.errors import ProviderError, WaitTimeoutError
 from labtool.etcd.drill.failover import MAX_ROUNDS
 from labtool.etcd.drill.injectors import lab_network
 from labtool.etcd.drill.injectors.injector import wait_until_ready
@@ -325,9 +325,15 @@ class LabInjector:
         return self._on_machine(name, guest_faults.step_clock)
 
     def clock(self, name: str) -> float:
-        """Return the Unix time on a member's node, or 0 if the node does not respond."""
+        """Return the Unix time on a member's node.
+
+        Raises:
+            ProviderError: the node did not respond.
+        """
         output = self._output(name, "date +%s").strip()
-        return float(output) if output.isdecimal() else 0.0
+        if not output.isdecimal():
+            raise ProviderError(f"cannot read the clock of {name}: the node did not respond")
+        return float(output)
 
     def slow_disk(self, name: str) -> AbstractContextManager[None]:
         """Limit the write IOPS of a member's virtual disk."""
