@@ -539,7 +539,7 @@ def test_static_pod_digest_changes_only_with_the_meaning_of_its_files(
     node, tmp_path, monkeypatch, policy, replaced
 ):
     manifest = tmp_path / "manifests/pod.yaml"
-    monkeypatch.setattr(comments, "_MANIFESTS", str(manifest.parent))
+    monkeypatch.setattr(comments, "MANIFESTS", manifest.parent)
     for digest, content in ((b"1", b"# old\na: 1\n"), (b"2", policy), (b"2", policy)):
         pod = NodeFile(str(manifest), b"labtool/config: " + digest)
         run_deploy(node, [pod, NodeFile(str(tmp_path / "policy"), content)])

@@ -14,10 +14,11 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from ansible_collections.labtool.node.plugins.module_utils.deployment.paths import MANIFESTS
+
 if TYPE_CHECKING:
     from ansible.module_utils.basic import AnsibleModule
 
-MANIFESTS = Path("/etc/kubernetes/manifests")
 POD_LOGS = Path("/var/log/pods")
 REPORTED_LINES = 8
 # Read far enough back to find the error that precedes a stack trace.

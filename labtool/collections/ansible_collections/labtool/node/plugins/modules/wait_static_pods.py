@@ -15,6 +15,7 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.labtool.node.plugins.module_utils import crash_loops
+from ansible_collections.labtool.node.plugins.module_utils.deployment.paths import MANIFESTS
 
 DOCUMENTATION = """
 module: wait_static_pods
@@ -46,7 +47,6 @@ RETURN = """
 waited: {description: "pods that were not ready at first", type: list, returned: always}
 """
 
-MANIFESTS = Path("/etc/kubernetes/manifests")
 PROC = Path("/proc")
 # Within this time, the kubelet stops a container whose manifest changed, or marks it unready.
 KUBELET_REACTION_SECONDS = 10.0

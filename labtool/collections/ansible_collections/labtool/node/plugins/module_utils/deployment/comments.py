@@ -15,8 +15,8 @@ from pathlib import Path
 
 from ansible_collections.labtool.node.plugins.module_utils.deployment import records
 from ansible_collections.labtool.node.plugins.module_utils.deployment.files import Row
+from ansible_collections.labtool.node.plugins.module_utils.deployment.paths import MANIFESTS
 
-_MANIFESTS = "/etc/kubernetes/manifests/"
 # The annotation in a static pod manifest that holds a digest of the role's other files. The digest
 # changes even if only their comments do.
 _DIGEST = b"labtool/config:"
@@ -43,8 +43,8 @@ def keep_deployed(rows: list[Row], previous: list[Row]) -> list[Row]:
         )
         return row | {"content": base64.b64encode(deployed).decode()} if old == new else None
 
-    manifests = [row for row in rows if row["path"].startswith(_MANIFESTS)]
-    others = [row for row in rows if not row["path"].startswith(_MANIFESTS)]
+    manifests = [row for row in rows if MANIFESTS in Path(row["path"]).parents]
+    others = [row for row in rows if MANIFESTS not in Path(row["path"]).parents]
     resolved = {row["path"]: resolve(row, ignore_digest=False) for row in others}
     removed = entries.keys() - {row["path"] for row in rows}
     same_inputs = all(resolved.values()) and not removed

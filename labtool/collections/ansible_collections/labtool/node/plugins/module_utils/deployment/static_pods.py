@@ -11,8 +11,8 @@ import time
 from pathlib import Path
 
 from ansible_collections.labtool.node.plugins.module_utils.deployment import commands, kubelet
+from ansible_collections.labtool.node.plugins.module_utils.deployment.paths import MANIFESTS
 
-MANIFESTS = Path("/etc/kubernetes/manifests")
 CGROUPS = Path("/sys/fs/cgroup")
 PROC = Path("/proc")
 STOP_SECONDS = 20
