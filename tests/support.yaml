@@ -41,7 +41,7 @@ Installation:
     tests: [test_real_earlier_release, test_real_old_bundle, test_real_release_0_2, test_migration_e2e]
   A lab, a save, a class and course progress from labtool 0.3:
     tests: [test_real_release_0_3]
-    limits: "`1-node`, and a class of one student"
+    limits: "`1-node`, one etcd member on an emulated VM, and a class of one student"
 Binaries:
   Release downloads, mirrors and proxies:
     tests: [test_real_releases]

@@ -52,6 +52,24 @@ def test_running_lab_and_save_from_release_0_3_keep_working(labs, old_cli):
     lab.delete()
 
 
+def test_vm_disks_in_a_save_from_release_0_3_are_restored(labs, old_cli):
+    """The ConfigMap is on the VM's etcd disk, and the file is on its root disk."""
+    old_lab = labs.create("1-master-1-etcd", "v03-vm", "--vm", "etcd", cli=old_cli, timeout=3600)
+    old_lab.kubectl("create", "configmap", "mine")
+    old_lab.script("e1", "echo notes >/root/mine")
+    old_lab.run("save", "first", timeout=900)
+
+    lab = Lab(labs.cli, old_lab.name, old_lab.create_args, old_lab.created)
+    lab.create(timeout=1800)
+    lab.kubectl("delete", "configmap", "mine")
+    lab.script("e1", "rm /root/mine")
+    lab.run("load", "first", "--yes", timeout=1800)
+    lab.kubectl("get", "configmap", "mine")
+    assert lab.script("e1", "cat /root/mine") == "notes\n"
+    lab.verified("ETCD")
+    lab.delete()
+
+
 def write_scenario(directory, title):
     directory.mkdir(parents=True, exist_ok=True)
     steps = []

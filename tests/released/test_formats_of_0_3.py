@@ -3,7 +3,8 @@
 `0081ce4b/` has a state directory that the functions of that commit wrote, and the output of its
 `class links --json`. Never regenerate them. The tokens and the checksum are placeholders, and the
 course no longer exists at the recorded path. The lab `k8s-1` belongs to a class, and `fields` sets
-the new lab.yaml fields. There is no VM disk, because its base image is too large for a sample.
+the new lab.yaml fields. A VM disk needs a base image that is too large for a sample, so
+`e2e/test_real_release_0_3.py` creates one with that commit.
 """
 
 from __future__ import annotations
