@@ -35,7 +35,7 @@ Engine:
   Docker 29 with the containerd image store; Podman 5, `podman machine`: {}
 Installation:
   A wheel and a git URL:
-    tests: [test_real_installations, test_installed_wheel]
+    tests: [test_real_installations]
     limits: Includes `verify`, the web UI and the start of the tour
   Labs, saves and bundles from labtool 0.2 and earlier:
     tests: [test_real_earlier_release, test_real_old_bundle, test_real_release_0_2, test_migration_e2e]

@@ -30,6 +30,7 @@ def test_installed_labtool_creates_verifies_and_shows_a_lab(labs, source, tmp_pa
     cli = CommandLine(labs.cli.home, labs.cli.cache, command)
     lab = labs.create("1-node", source, cli=cli)
     assert str(ROOT) not in (lab.state / "ansible.cfg").read_text(encoding="utf-8")
+    assert "node image" not in lab.created.err, "it needs a different node image than the clone"
     assert lab.verified()
     browsers.assert_ui_works(cli, lab.name, tmp_path)
     assert_tour_starts(lab)

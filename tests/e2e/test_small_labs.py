@@ -1,4 +1,4 @@
-"""Tests on private one-node labs: interrupting `create`, and running labtool from its wheel.
+"""Tests on private one-node labs: interrupting `create`, and a lab without a CNI.
 
 They run in parallel with the tests of larger labs (tests/conftest.py).
 """
@@ -8,8 +8,6 @@ from __future__ import annotations
 import re
 import shutil
 import signal
-import sys
-import sysconfig
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -18,12 +16,10 @@ import pace
 import pytest
 from breaks import NO_CNI
 from harness import (
-    ROOT,
     CommandLine,
     Labs,
     assert_no_trace,
     docker_resources,
-    execute,
     press_ctrl_c,
     processes_of,
     until,
@@ -152,50 +148,20 @@ def test_partly_created_lab_is_listed_as_partial_and_can_be_deleted(
 
 
 @pytest.mark.cni
-def test_installed_wheel_creates_a_lab_outside_the_clone(labs: Labs, tmp_path: Path) -> None:
-    """The wheel is installed in its own environment without the clone. The lab has no CNI."""
-    executable = install_wheel(tmp_path)
-    cli = CommandLine(labs.cli.home, labs.cli.cache, (str(executable),))
-    lab = labs.create("1-node", "wheel", "--cni", "none", cli=cli, cwd=tmp_path)
-    config = (lab.state / "ansible.cfg").read_text(encoding="utf-8")
-    assert str(tmp_path) in config
-    assert str(ROOT) not in config
-    assert "node image" not in lab.created.err, (
-        "the wheel needs a different node image than the clone"
-    )
-    nodes = lab.kubectl("get", "nodes", "-o", "json", cwd=tmp_path).data["items"]
+def test_lab_without_a_cni_fails_only_the_checks_that_need_one(labs: Labs) -> None:
+    lab = labs.create("1-node", "no-cni", "--cni", "none")
+    nodes = lab.kubectl("get", "nodes", "-o", "json").data["items"]
     (ready,) = (c for c in nodes[0]["status"]["conditions"] if c["type"] == "Ready")
     assert ready["status"] == "False"
     assert "cni" in ready["message"].lower()
-    assert lab.kubectl("get", "ns", "kube-flannel", code=None, cwd=tmp_path).code == 1
-    rows = lab.run("verify", "--json", code=1, cwd=tmp_path).data["results"]
+    assert lab.kubectl("get", "ns", "kube-flannel", code=None).code == 1
+    rows = lab.run("verify", "--json", code=1).data["results"]
     failed = {row["id"]: row["failure"]["what"] for row in rows if row["failure"]}
     assert failed.keys() == NO_CNI.expects.keys(), failed
     assert all(re.search(pattern, failed[row]) for row in failed for pattern in NO_CNI.expects[row])
-    assert "0 changed" in lab.create(cwd=tmp_path).err
-    lab.run("delete", "--yes", cwd=tmp_path)
+    assert "0 changed" in lab.create().err
+    lab.run("delete", "--yes")
     assert_no_trace(labs.cli, lab.name)
-
-
-def install_wheel(directory: Path) -> Path:
-    """Build the wheel and install it in a new environment that shares only the dependencies."""
-    copy = directory / "project"
-    # Do not skip all hidden files: the templates include some, which go into the node image.
-    skip = shutil.ignore_patterns(".git", ".venv*", ".*_cache", "__pycache__", "reports", "tests")
-    shutil.copytree(ROOT, copy, ignore=skip)
-    shutil.copy(ROOT / ".gitignore", copy)
-    build = (sys.executable, "-m", "hatchling", "build", "--target", "wheel")
-    execute(*build, "--directory", str(directory), cwd=copy)
-    (wheel,) = directory.glob("*.whl")
-    venv = directory / "venv"
-    execute(sys.executable, "-m", "venv", "--without-pip", str(venv))
-    pip = (sys.executable, "-m", "pip", "--python", str(venv / "bin" / "python"), "--quiet")
-    execute(*pip, "--no-input", "install", "--no-deps", "--no-index", str(wheel))
-    (site,) = (venv / "lib").glob("python*/site-packages")
-    borrowed = sysconfig.get_path("purelib")
-    (site / "zz-borrowed.pth").write_text(f"{borrowed}\n", encoding="utf-8")
-    shutil.rmtree(copy)
-    return venv / "bin" / "labtool"
 
 
 @pytest.mark.nodes
