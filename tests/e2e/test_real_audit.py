@@ -134,6 +134,8 @@ def test_etcd_audit_reports_each_injected_misconfiguration(kubeadm_lab, tmp_path
             lab.script(node, f"cat /root/new >{file}; rm /root/new")
 
         undo.callback(lab.script, "m3", f"rm {PKI}/encryption.yaml")
+        # The kubelet of m3 uses the local API server, so the node can turn NotReady meanwhile.
+        undo.callback(until, lambda: "m3" in lab.ready_nodes(), 180, "m3 is Ready")
         undo.callback(until, is_ready, 180, "the API server is ready")
         undo.callback(until, lambda: restarted(encrypting=False), 180, "the API server restarts")
         lab.script("m3", f"echo '{encryption}' >{PKI}/encryption.yaml")
