@@ -47,8 +47,8 @@ class Budget:
         self._patience = 1
         self._max_seconds = math.inf
         self._lock = threading.Lock()
-        # No wait times out before this time.monotonic(), which advances while pods are starting.
-        self.busy_until: Callable[[], float] = lambda: 0.0
+        # No wait times out while this is true, because pods are still starting.
+        self.is_busy: Callable[[], bool] = bool
 
     def scale(self, patience: int) -> None:
         """Multiply the budget and all timeouts by a factor, for slow nodes."""
@@ -84,7 +84,7 @@ class Budget:
         deadline = started_at + self.timeout_for(seconds)
         while not accept(value := observe()):
             now = time.monotonic()
-            if now > max(deadline, self.busy_until()) or give_up():
+            if (now > deadline and not self.is_busy()) or give_up():
                 self.spend(now - started_at)
                 break
             # Dozens of checks poll at once, and compete for CPU with the pods they wait for.

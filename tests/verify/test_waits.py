@@ -48,7 +48,7 @@ def test_verify_waits_are_shortened_once_the_wait_budget_is_spent() -> None:
 def test_verify_wait_deadline_is_extended_while_cluster_is_busy() -> None:
     """A pod may still become ready while other pods are starting."""
     budget, end = Budget(9), time.monotonic() + 0.5
-    budget.busy_until = lambda: end
+    budget.is_busy = lambda: time.monotonic() <= end
     with pytest.raises(CheckFailed):
         budget.wait("a pod is ready", lambda: None, seconds=0.1)
     assert time.monotonic() > end

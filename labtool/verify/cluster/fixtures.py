@@ -29,6 +29,7 @@ from labtool.model.spec import networks
 from labtool.verify.cluster import pod_state, reachability_jobs
 from labtool.verify.cluster.api import ApiRejected, CheckApi
 from labtool.verify.cluster.object_manager import START_SECONDS, ObjectManager
+from labtool.verify.cluster.pod_progress import PodProgress
 from labtool.verify.cluster.pod_watch import PodWatch
 from labtool.verify.model import POD_NETWORK, RUNTIME, CheckFailed, expect
 from labtool.verify.node.node_view import ProbeRun
@@ -44,7 +45,7 @@ from labtool.verify.waits import (
 )
 
 READY_SECONDS = 40.0
-# Waits are extended until no pod has become ready for this long. A large lab takes minutes.
+# Waits are extended until no pod has made progress for this long. A large lab takes minutes.
 QUIET_SECONDS = 15.0
 # Boilerplate to strip from event messages: gRPC prefixes, container IDs and the "combined" note.
 _NOISE = re.compile(
@@ -72,8 +73,7 @@ class Cluster(ObjectManager):
         self.listen_seconds = LISTEN_SECONDS * topology.patience
         self._quiet_seconds = QUIET_SECONDS * topology.patience
         self._pods = PodWatch(api)
-        self._ready_pods: set[str] = set()
-        self._last_ready_at = 0.0
+        self._progress = PodProgress(api)
         # By node, the background run of the probe script, which sends that node's requests.
         self._reach: dict[str, ProbeRun] = {}
         self._reach_lock = threading.Lock()
@@ -82,8 +82,7 @@ class Cluster(ObjectManager):
 
     def start(self) -> None:
         """Start creating the test objects in the background."""
-        # No wait times out while pods are still becoming ready.
-        BUDGET.busy_until = lambda: self._last_ready_at + self._quiet_seconds
+        BUDGET.is_busy = self._pods_are_starting
         super().start()
 
     def settle(self) -> None:
@@ -101,11 +100,7 @@ class Cluster(ObjectManager):
         """Return the test pods by name."""
         self.wait_until_created()
         pods = self._pods.current()
-        if newly_ready := {
-            name for name in pods if name not in self._ready_pods and pod_state.is_ready(pods[name])
-        }:
-            self._ready_pods |= newly_ready
-            self._last_ready_at = time.monotonic()
+        self._progress.observe(pods)
         return pods
 
     def ready_pod(self, name: str, seconds: float = READY_SECONDS) -> Json:
@@ -197,13 +192,16 @@ class Cluster(ObjectManager):
         if node in self.off:
             raise CheckFailed(what, got=got, node=node, kind=Kind.ABSENT, subject=Part(NODE, node))
 
+    def _pods_are_starting(self) -> bool:
+        return bool(self._created_at) and self._progress.within(self._quiet_seconds)
+
     def _startup_stalled(self) -> bool:
-        """Return whether pod startup has stalled: some became ready, but none recently."""
-        return bool(self._ready_pods) and self._seconds_since_progress() > self._quiet_seconds
+        """Return whether some pods became ready, but none has made progress recently."""
+        return self._progress.any_ready and not self._pods_are_starting()
 
     def _seconds_since_progress(self) -> float:
-        """Return the time since a pod last became ready, or since the objects were created."""
-        return time.monotonic() - max(self._last_ready_at, self._created_at)
+        """Return the time since a pod last made progress, or since the objects were created."""
+        return time.monotonic() - max(self._progress.last_at, self._created_at)
 
     def describe_pod(self, name: str) -> str:
         """Describe a pod's state and last event in one line."""
