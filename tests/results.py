@@ -76,7 +76,9 @@ def editing(file: Path) -> Iterator[dict[str, Result]]:
 
 
 def stalest(results: dict[str, Result], inputs: dict[str, str], seconds: float | None) -> list[str]:
-    """Return the tests to run: failed ones, then those without a current pass, then the oldest.
+    """Return the tests to run: failed ones, then those without a current pass, then the others.
+
+    Within each of these, the oldest result comes first.
 
     Args:
         results: the record.
@@ -88,7 +90,7 @@ def stalest(results: dict[str, Result], inputs: dict[str, str], seconds: float |
         state = result.state(inputs[result.test])
         # A skipped test would probably be skipped again, so it must not displace the others.
         rank = {FAILED: 0, SKIPPED: 2, PASSED: 3}.get(state, 1)
-        return rank, result.finished if state == PASSED else ""
+        return rank, result.finished
 
     ordered = sorted((results.get(test, Result(test)) for test in inputs), key=urgency)
     if seconds is None:

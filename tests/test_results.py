@@ -165,10 +165,10 @@ def test_tests_of_a_group_that_was_not_requested_are_not_recorded(project):
 @pytest.mark.parametrize(
     ("seconds", "expected"),
     [
-        (None, "failed changed new skipped"),
+        (None, "failed new older changed skipped"),
         (1, "failed"),
-        (25, "failed changed new"),
-        (3600, "failed changed new skipped old recent"),
+        (75, "failed new older"),
+        (3600, "failed new older changed skipped old recent"),
     ],
 )
 def test_failed_tests_come_first_then_changed_ones_then_the_oldest(seconds, expected):
@@ -177,6 +177,7 @@ def test_failed_tests_come_first_then_changed_ones_then_the_oldest(seconds, expe
         Result("old", "passed", "", "2026-01-01", "10", "now"),
         Result("skipped", "skipped", "", "2026-01-01", "0", "now"),
         Result("changed", "passed", "", "2026-03-01", "10", "then"),
+        Result("older", "passed", "", "2026-02-15", "10", "then"),
         Result("failed", "failed", "", "2026-03-01", "10", "now"),
     ]
     record = {row.test: row for row in rows}
