@@ -67,30 +67,47 @@ def run(job: Job) -> Result:
 
 
 def _run_once(job: Job) -> Result:
+    seconds = job.get("timeout", 6) * PATIENCE
     try:
-        process = subprocess.run(
+        with subprocess.Popen(
             job["argv"],
             stdin=subprocess.DEVNULL,
-            capture_output=True,
-            timeout=job.get("timeout", 6) * PATIENCE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
             env={**os.environ, "LC_ALL": "C", **job.get("env", {})},
-            check=False,
-        )
+        ) as process:
+            out, err = _communicate(process, seconds)
     # The exit codes are those of a shell (127) and of timeout(1) (124).
     except FileNotFoundError:
         return {"code": 127, "out": "", "err": f"{job['argv'][0]}: not found"}
     except subprocess.TimeoutExpired:
-        return {
-            "code": 124,
-            "out": "",
-            "err": f"timed out after {job.get('timeout', 6) * PATIENCE} s",
-        }
-    limit = job.get("limit", 200_000)
+        return {"code": 124, "out": "", "err": f"timed out after {seconds} s"}
     return {
         "code": process.returncode,
-        "out": process.stdout.decode(errors="replace")[:limit],
-        "err": process.stderr.decode(errors="replace")[-2000:],
+        "out": out.decode(errors="replace")[: job.get("limit", 200_000)],
+        "err": err.decode(errors="replace")[-2000:],
     }
+
+
+def _communicate(process: subprocess.Popen[bytes], seconds: float) -> tuple[bytes, bytes]:
+    """Return the output of a process, or kill it and raise `TimeoutExpired`.
+
+    The probe has a low priority, so starting pods can starve a command. The time that it waits for
+    a CPU therefore extends the timeout, to three times its length at most.
+    """
+    deadline, extension = time.monotonic() + seconds, 0.0
+    while (remaining := deadline + extension - time.monotonic()) > 0:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            return process.communicate(timeout=remaining)
+        extension = min(_run_queue_seconds(process.pid), 2 * seconds)
+    process.kill()
+    raise subprocess.TimeoutExpired(process.args, seconds)
+
+
+def _run_queue_seconds(pid: int) -> float:
+    """Return the longest time that a thread of a process has waited for a CPU, or 0 if unknown."""
+    threads = read({"paths": [f"/proc/{pid}/task/*/schedstat"]})
+    return max((int(text.split()[1]) for text in threads.values()), default=0) / 1e9
 
 
 def read(job: Job) -> Result:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.server
 import json
+import os
 import socket
 import ssl
 import struct
@@ -21,6 +22,7 @@ from labtool.model.pki.cert_specs import identity_leaves
 from labtool.node_scripts import probe
 from labtool.node_scripts.loader import program
 from labtool.verify.resources.webhook import self_signed
+from labtool.wait import poll
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -75,6 +77,27 @@ def test_verify_probe_returns_timeouts_and_errors_as_results() -> None:
     assert probe.run_job({"kind": "run", "argv": ["sleep", "9"], "timeout": 0.1})["code"] == 124
     assert probe.run_job({"kind": "run", "argv": ["no-such-program"]})["code"] == 127
     assert "failed" in probe.run_job({"kind": "nonsense"})
+
+
+@pytest.mark.parametrize(("starved", "sleep", "code"), [(0, 3, 124), (60, 3, 0), (60, 30, 124)])
+def test_time_without_a_cpu_extends_a_commands_timeout_up_to_a_limit(
+    monkeypatch, starved, sleep, code
+):
+    monkeypatch.setattr(probe, "_run_queue_seconds", lambda _: starved)
+    assert probe.run({"argv": ["sleep", str(sleep)], "timeout": 2})["code"] == code
+
+
+@pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="needs scheduler statistics")
+def test_probe_measures_how_long_a_process_waits_for_a_cpu():
+    """The process shares one CPU with a process that has a higher priority."""
+    spin = ["taskset", "-c", str(min(os.sched_getaffinity(0))), "sh", "-c", "while :; do :; done"]
+    with subprocess.Popen(spin) as rival, subprocess.Popen(["nice", "-n10", *spin]) as starved:
+        try:
+            assert any(probe._run_queue_seconds(starved.pid) > 1 for _ in poll(8, every=0.1))
+        finally:
+            rival.kill()
+            starved.kill()
+    assert probe._run_queue_seconds(starved.pid) == 0
 
 
 def test_probe_run_job_retries_until_command_succeeds(tmp_path: Path) -> None:
