@@ -263,6 +263,18 @@ def test_restarted_container_is_broken_until_it_outlives_its_previous_run(data, 
     assert (link.state, link.commands) == (state, ("kubectl -n shop logs crash -c app --previous",))
 
 
+@pytest.mark.parametrize(
+    ("previous", "uptime", "shown"), [(None, 3, True), ([], 3, False), (None, 60, False)]
+)
+def test_current_log_replaces_only_the_removed_log_of_a_crash_loop(data, previous, uptime, shown):
+    for pod in copies(data, "pods", "crash"):
+        pod["status"]["containerStatuses"][0] |= {"state": RUNNING, "lastState": exited(3)}
+    data["now"] = seconds(RUNNING["running"]["startedAt"]) + uptime
+    data |= {"logs shop crash app previous": previous, "logs shop crash app current": ["again"]}
+    (link,) = (link for link in links(data, "po/crash") if link.id == "containers")
+    assert ("log: again" in link.evidence) is shown
+
+
 FRONT, OWN = {"matchLabels": {"app": "front"}}, {"kubernetes.io/metadata.name": LOCKED}
 
 

@@ -4,11 +4,21 @@ from __future__ import annotations
 
 import json
 import secrets
+from contextlib import closing
 from datetime import datetime
 from xml.etree import ElementTree as ET
 
+import pace
 import pytest
 from harness import AGNHOST, docker_cli, press_ctrl_c, until
+
+from labtool.cli.commands import _labs
+from labtool.clients.kube.json_client import Api
+from labtool.diagnosis.workloads import pods
+from labtool.diagnosis.workloads.facts import ObjectFacts
+from labtool.diagnosis.workloads.link import follow
+from labtool.diagnosis.workloads.reader import LabReader
+from labtool.wait import poll
 
 pytestmark = [pytest.mark.e2e, pytest.mark.observe]
 
@@ -157,6 +167,25 @@ def test_trace_stops_at_a_container_that_crashes(small_lab, case):
     assert reason in steps["runtime"]["reason"]
     log = [] if case in {"command", "memory"} else ["no database"]
     assert steps["runtime"]["crash"]["log"] == log
+
+
+def test_log_of_a_crash_is_available_throughout_a_restart(small_lab, monkeypatch):
+    """The kubelet removes the first instance's log shortly before it reports the second crash."""
+    monkeypatch.setenv("LABTOOL_HOME", str(small_lab.cli.home))
+    topology, provider = _labs.find(small_lab.name)
+    manifest, logs = workload("Pod", shell(CRASH)), set()
+    name = manifest["metadata"]["name"]
+    small_lab.kubectl("create", "-f", "-", stdin=json.dumps(manifest))
+    with closing(Api(topology)) as api:
+        for _ in poll(pace.scaled(60), every=0.02):
+            facts = ObjectFacts({}, LabReader(topology, provider, api))
+            current = facts.get("pods", "default", name)
+            if crash := follow(pods.links(facts, current))[-1].crash:
+                logs.add(crash.log)
+                if current["status"]["containerStatuses"][0]["restartCount"] > 1:
+                    break
+    small_lab.remove_pod(name)
+    assert logs == {("no database",)}
 
 
 @pytest.mark.parametrize(

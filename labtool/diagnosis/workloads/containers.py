@@ -178,10 +178,16 @@ class _Container:
 
     def _log(self, *, previous: bool) -> tuple[str, ...]:
         lines = self._facts.logs(self._pod, self._name, previous=previous)
-        # The kubelet may restart the container at any moment, and its log is then the previous one.
-        if not lines and "running" not in self._status["state"]:
+        if "running" in self._status["state"]:
+            # After another crash, the kubelet removes the previous log before it updates the pod.
+            last = self._status["lastState"].get("terminated", {})
+            outdated = lines is None and self._in_crash_loop(last)
+        else:
+            # After a restart, which can happen at any moment, the log is the previous one.
+            outdated = not lines
+        if outdated:
             lines = self._facts.logs(self._pod, self._name, previous=not previous)
-        return tuple(map(printable, lines))
+        return tuple(map(printable, lines or ()))
 
     def _show_log(self, *, previous: bool) -> tuple[str]:
         command = f"logs {name_of(self._pod)} -c {self._name}{' --previous' if previous else ''}"

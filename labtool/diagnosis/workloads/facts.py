@@ -71,10 +71,11 @@ class ObjectFacts:
                 return f"event {event['reason']}: {event['message']}"
         return ""
 
-    def logs(self, pod: Json, container: str, *, previous: bool = False) -> list[str]:
-        """Return the last lines that a container, or its previous instance, has logged."""
+    def logs(self, pod: Json, container: str, *, previous: bool = False) -> list[str] | None:
+        """Return the last log lines of a container or its previous instance, or None if removed."""
         instance = "previous" if previous else "current"
-        return list(self._query("logs", namespace_of(pod), name_of(pod), container, instance) or ())
+        lines = self._query("logs", namespace_of(pod), name_of(pod), container, instance)
+        return None if lines is None else list(lines)
 
     def listeners(self, pod: Json) -> list[Json] | None:
         """Return the `protocol`, `address` and `port` of a pod's sockets, or None if unknown."""

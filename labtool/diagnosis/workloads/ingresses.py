@@ -204,7 +204,7 @@ def _request(facts: ObjectFacts, ingress: Json, route: _Route, controller: Json)
         direct = facts.http(node_of(flow.server), f"http://{backend}{path}", host)
     if status and direct.get("status") == status:
         return _application_error(ingress, route, controller, status, evidence)
-    lines = facts.logs(controller, controller["spec"]["containers"][0]["name"])
+    lines = facts.logs(controller, controller["spec"]["containers"][0]["name"]) or ()
     return check.broken(
         f"the backend accepts connections, but {request} fails through the controller",
         evidence,

@@ -13,6 +13,7 @@ from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.node_scripts import loader, probe
 from labtool.provision.providers import Provider
+from labtool.wait import poll
 
 _GROUPS = {
     "apps/v1": ("deployments", "replicasets", "statefulsets", "daemonsets"),
@@ -23,6 +24,13 @@ _GROUPS = {
     "storage.k8s.io/v1": ("storageclasses",),
 }
 _LOG_LINES = 10
+# The kubelet returns these errors with status 200 if it has removed a container or its log.
+_LOG_REMOVED = (
+    "unable to retrieve container logs",
+    'failed to try resolving symlinks in path "/var/log/pods/',
+    'failed to open log file "/var/log/pods/',
+)
+_STATUS_SECONDS = 3
 # Runs a command in the network namespace of the pod whose UID is the first argument.
 _ENTER = """
 sandbox=$(crictl pods -q --latest --state ready --label "io.kubernetes.pod.uid=$1"); shift
@@ -80,16 +88,16 @@ class LabReader:
             for event in sorted(events, key=lambda event: int(event["metadata"]["resourceVersion"]))
         ]
 
-    def logs(self, namespace: str, pod: str, container: str, instance: str) -> list[str]:
+    def logs(self, namespace: str, pod: str, container: str, instance: str) -> list[str] | None:
         options = {"container": container, "tailLines": _LOG_LINES, "limitBytes": 1 << 16}
         path = f"{resource_path('v1', 'pods', namespace, pod)}/log"
-        response = self._api.send(
-            "GET", path, params=options | {"previous": instance == "previous"}
-        )
-        # The kubelet reports a container that was already removed with status 200.
-        if response.is_error or response.text.startswith("unable to retrieve container logs"):
-            return []
-        return response.text.splitlines()[-_LOG_LINES:]
+        previous = instance == "previous"
+        # If the current instance was removed, the kubelet is about to report its successor.
+        for _ in poll(0 if previous else _STATUS_SECONDS * self._topology.patience, every=0.3):
+            response = self._api.send("GET", path, params=options | {"previous": previous})
+            if not response.text.startswith(_LOG_REMOVED):
+                return [] if response.is_error else response.text.splitlines()[-_LOG_LINES:]
+        return None
 
     def listeners(self, node: str, uid: str) -> list[Json] | None:
         result = self._probe(node, uid, kind="run", argv=["ss", "-Hlntu"])
