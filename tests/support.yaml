@@ -145,7 +145,7 @@ Add-ons:
     tests: ['test_real_cloud.*cloud_controller', 'dashboard_faults\[cloud-controller']
   The `dashboard` add-on:
     tests: [test_headlamp, 'dashboard_faults\[dashboard']
-    limits: An image built from source, not the official one
+    limits: An image built from source, not the official one. The fault test used a substitute web server
 Configuration:
   kind and kubeadm configurations; `kubeconfig --internal`; the GitHub Action's commands:
     tests: [test_real_kind, test_real_own_cluster]
