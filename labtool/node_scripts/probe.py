@@ -105,9 +105,23 @@ def _communicate(process: subprocess.Popen[bytes], seconds: float) -> tuple[byte
 
 
 def _run_queue_seconds(pid: int) -> float:
-    """Return the longest time that a thread of a process has waited for a CPU, or 0 if unknown."""
-    threads = read({"paths": [f"/proc/{pid}/task/*/schedstat"]})
+    """Return the longest wait for a CPU of any thread in a process tree, or 0 if unknown."""
+    try:
+        threads = read({"paths": [f"/proc/{each}/task/*/schedstat" for each in _process_tree(pid)]})
+    except OSError:  # A process exited while its directory was being listed.
+        return 0
     return max((int(text.split()[1]) for text in threads.values()), default=0) / 1e9
+
+
+def _process_tree(pid: int) -> set[int]:
+    """Return the IDs of a process and its descendants."""
+    # The fields are the ID, the name in parentheses, the state and the parent's ID.
+    stats = read({"paths": ["/proc/[0-9]*/stat"]}).values()
+    parents = {int(stat.split()[0]): int(stat.rpartition(")")[2].split()[1]) for stat in stats}
+    tree = {pid}
+    while children := {child for child, parent in parents.items() if parent in tree} - tree:
+        tree |= children
+    return tree
 
 
 def read(job: Job) -> Result:

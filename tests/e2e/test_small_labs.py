@@ -1,4 +1,4 @@
-"""Tests on private one-node labs: interrupting `create`, and a lab without a CNI.
+"""Tests on private one-node labs: interrupting `create`, little CPU time, and no CNI.
 
 They run in parallel with the tests of larger labs (tests/conftest.py).
 """
@@ -19,6 +19,7 @@ from harness import (
     CommandLine,
     Labs,
     assert_no_trace,
+    docker_cli,
     docker_resources,
     press_ctrl_c,
     processes_of,
@@ -144,7 +145,15 @@ def test_partly_created_lab_is_listed_as_partial_and_can_be_deleted(
     assert_no_trace(labs.cli, name)
 
 
-# -- from the wheel -------------------------------------------------------------------
+# -- unusual labs ---------------------------------------------------------------------
+
+
+@pytest.mark.verify
+def test_verify_waits_for_pods_that_start_slowly_on_a_throttled_node(labs: Labs) -> None:
+    lab = labs.create("1-node", "throttled")
+    docker_cli("update", "--cpus", "0.4", lab.machine("m1"))
+    assert lab.run("verify", "--json", timeout=900).data["passed_on_retry"] == {}
+    lab.delete()
 
 
 @pytest.mark.cni

@@ -88,15 +88,17 @@ def test_time_without_a_cpu_extends_a_commands_timeout_up_to_a_limit(
 
 
 @pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="needs scheduler statistics")
-def test_probe_measures_how_long_a_process_waits_for_a_cpu():
+@pytest.mark.parametrize("depth", [0, 2], ids=["process", "grandchild"])
+def test_probe_measures_how_long_a_process_waits_for_a_cpu(depth):
     """The process shares one CPU with a process that has a higher priority."""
     spin = ["taskset", "-c", str(min(os.sched_getaffinity(0))), "sh", "-c", "while :; do :; done"]
-    with subprocess.Popen(spin) as rival, subprocess.Popen(["nice", "-n10", *spin]) as starved:
+    command = [*["timeout", "60"] * depth, "nice", "-n10", *spin]
+    with subprocess.Popen(spin) as rival, subprocess.Popen(command) as starved:
         try:
             assert any(probe._run_queue_seconds(starved.pid) > 1 for _ in poll(8, every=0.1))
         finally:
             rival.kill()
-            starved.kill()
+            starved.terminate()
     assert probe._run_queue_seconds(starved.pid) == 0
 
 

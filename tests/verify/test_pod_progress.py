@@ -51,7 +51,7 @@ def test_event_from_a_clock_that_is_ahead_extends_a_wait_only_once(mock_api):
     assert not progress.within(0.01)
 
 
-def test_events_are_not_read_while_pods_become_ready_or_after_the_api_failed(mock_api):
+def test_events_are_not_read_while_pods_become_ready_or_just_after_the_api_failed(mock_api):
     requests = []
     progress = PodProgress(mock_api(lambda r: requests.append(r) or httpx2.Response(403)))
     progress.observe({"probe": READY})
@@ -62,3 +62,11 @@ def test_events_are_not_read_while_pods_become_ready_or_after_the_api_failed(moc
     assert not progress.within(0.01)
     assert not progress.within(0.01)
     assert len(requests) == 1
+
+
+def test_events_are_read_again_after_the_backoff(mock_api, monkeypatch):
+    monkeypatch.setattr(pod_progress, "_BACKOFF_SECONDS", 0)
+    responses = [httpx2.Response(403), httpx2.Response(200, json={"items": [event("Created", 1)]})]
+    progress = PodProgress(mock_api(lambda _: responses.pop(0)))
+    assert not progress.within(60)
+    assert progress.within(60)

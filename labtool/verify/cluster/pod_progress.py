@@ -16,6 +16,8 @@ from labtool.verify.waits import SHORT, age_seconds
 
 # The kubelet's events between the creation of a pod's sandbox and its next status update.
 _STARTUP_EVENTS = {"Pulled", "Created", "Started"}
+# How long to wait after a failed request for events. If the API hangs, each one delays the checks.
+_BACKOFF_SECONDS = 20.0
 
 
 class PodProgress:
@@ -55,8 +57,8 @@ class PodProgress:
         try:
             events = self._api.items(f"{CORE}/events")
         except CheckFailed:
-            # Other checks report this. If the API hangs, each further attempt would delay them.
-            self._next_list_at = math.inf
+            # Other checks report this.
+            self._next_list_at = time.monotonic() + _BACKOFF_SECONDS
             return
         self._next_list_at = time.monotonic() + SHORT
         for event in sorted(events, key=lambda event: event["metadata"]["creationTimestamp"]):
