@@ -43,6 +43,8 @@ Result = dict[str, Any]
 WORKERS = 6
 # The factor by which timeouts are multiplied. `run_jobs` sets it.
 PATIENCE = 1
+# How often a command's state is sampled within its timeout. Each sample reads all of /proc.
+_SAMPLES = 3
 # A and AAAA: RFC 1035, 3.2.2, and RFC 3596, 2.1.
 _RECORDS = {socket.AF_INET: 1, socket.AF_INET6: 28}
 
@@ -92,25 +94,27 @@ def _run_once(job: Job) -> Result:
 def _communicate(process: subprocess.Popen[bytes], seconds: float) -> tuple[bytes, bytes]:
     """Return the output of a process, or kill it and raise `TimeoutExpired`.
 
-    The probe has a low priority, so starting pods can starve a command. The time that it waits for
-    a CPU therefore extends the timeout, to three times its length at most.
+    The probe has a low priority, so starting pods can starve a command. The time that it uses or
+    waits for a CPU therefore extends the timeout, to three times its length at most. That time is
+    sampled, because the kernel discards the scheduler statistics of a child process when it exits.
     """
-    deadline, extension = time.monotonic() + seconds, 0.0
-    while (remaining := deadline + extension - time.monotonic()) > 0:
+    deadline, blocked = time.monotonic() + 3 * seconds, 0
+    while blocked < _SAMPLES and (remaining := deadline - time.monotonic()) > 0:
         with contextlib.suppress(subprocess.TimeoutExpired):
-            return process.communicate(timeout=remaining)
-        extension = min(_run_queue_seconds(process.pid), 2 * seconds)
+            return process.communicate(timeout=min(seconds / _SAMPLES, remaining))
+        if not _is_runnable(process.pid):
+            blocked += 1
     process.kill()
     raise subprocess.TimeoutExpired(process.args, seconds)
 
 
-def _run_queue_seconds(pid: int) -> float:
-    """Return the longest wait for a CPU of any thread in a process tree, or 0 if unknown."""
+def _is_runnable(pid: int) -> bool:
+    """Return whether any thread in a process tree uses or waits for a CPU."""
     try:
-        threads = read({"paths": [f"/proc/{each}/task/*/schedstat" for each in _process_tree(pid)]})
+        threads = read({"paths": [f"/proc/{each}/task/*/stat" for each in _process_tree(pid)]})
     except OSError:  # A process exited while its directory was being listed.
-        return 0
-    return max((int(text.split()[1]) for text in threads.values()), default=0) / 1e9
+        return False
+    return any(stat.rpartition(")")[2].startswith(" R") for stat in threads.values())
 
 
 def _process_tree(pid: int) -> set[int]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import http.server
 import json
-import os
 import socket
 import ssl
 import struct
@@ -22,7 +21,6 @@ from labtool.model.pki.cert_specs import identity_leaves
 from labtool.node_scripts import probe
 from labtool.node_scripts.loader import program
 from labtool.verify.resources.webhook import self_signed
-from labtool.wait import poll
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -79,27 +77,19 @@ def test_verify_probe_returns_timeouts_and_errors_as_results() -> None:
     assert "failed" in probe.run_job({"kind": "nonsense"})
 
 
-@pytest.mark.parametrize(("starved", "sleep", "code"), [(0, 3, 124), (60, 3, 0), (60, 30, 124)])
-def test_time_without_a_cpu_extends_a_commands_timeout_up_to_a_limit(
-    monkeypatch, starved, sleep, code
-):
-    monkeypatch.setattr(probe, "_run_queue_seconds", lambda _: starved)
-    assert probe.run({"argv": ["sleep", str(sleep)], "timeout": 2})["code"] == code
-
-
-@pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="needs scheduler statistics")
-@pytest.mark.parametrize("depth", [0, 2], ids=["process", "grandchild"])
-def test_probe_measures_how_long_a_process_waits_for_a_cpu(depth):
-    """The process shares one CPU with a process that has a higher priority."""
-    spin = ["taskset", "-c", str(min(os.sched_getaffinity(0))), "sh", "-c", "while :; do :; done"]
-    command = [*["timeout", "60"] * depth, "nice", "-n10", *spin]
-    with subprocess.Popen(spin) as rival, subprocess.Popen(command) as starved:
-        try:
-            assert any(probe._run_queue_seconds(starved.pid) > 1 for _ in poll(8, every=0.1))
-        finally:
-            rival.kill()
-            starved.terminate()
-    assert probe._run_queue_seconds(starved.pid) == 0
+@pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
+@pytest.mark.parametrize(
+    ("script", "code"),
+    [
+        pytest.param("sleep 5", 124, id="blocked"),
+        pytest.param("spin 4", 0, id="one-busy-child"),
+        pytest.param("for _ in 1 2 3 4 5; do spin 0.8; done", 0, id="short-busy-children"),
+        pytest.param("spin 12", 124, id="busy-beyond-the-limit"),
+    ],
+)
+def test_runnable_time_extends_a_commands_timeout_up_to_a_limit(script, code):
+    spin = "spin() { timeout $1 nice sh -c 'while :; do :; done' || true; }"
+    assert probe.run({"argv": ["sh", "-c", f"{spin}; {script}"], "timeout": 3})["code"] == code
 
 
 def test_probe_run_job_retries_until_command_succeeds(tmp_path: Path) -> None:
