@@ -6,6 +6,7 @@ A lab needs this if it sets `ssh.api` in lab.yaml, for example because it is beh
 from __future__ import annotations
 
 import ssl
+import time
 
 import httpx2
 
@@ -13,6 +14,9 @@ from labtool.errors import ProviderError
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
 from labtool.provision.providers.remote.connection import SshConnection
+
+# etcd closes a connection whose TLS handshake takes longer than this.
+_HANDSHAKE_SECONDS = 10
 
 
 def transport(topology: Topology, url: str, context: ssl.SSLContext | None) -> Tunnel | None:
@@ -27,15 +31,11 @@ class Tunnel(httpx2.HTTPTransport):
         node = next((n for n in topology.nodes if n.address == url.host), topology.masters[0])
         self._ssh = SshConnection(node.machine, lab.state(topology) / "ssh_config")
         self._destination = url.netloc.decode()
-        # `patience` is the lab.yaml setting that lengthens timeouts on slow hosts.
-        self._timeout_multiplier = topology.patience
         socket = self._ssh.socket(self._destination)
         super().__init__(verify=context or False, uds=str(socket), trust_env=False)
 
     def handle_request(self, request: httpx2.Request) -> httpx2.Response:
         """Send a request, and set up the forwarding if the SSH connection does not have it."""
-        timeouts = request.extensions["timeout"].items()
-        request.extensions["timeout"] = {k: v and v * self._timeout_multiplier for k, v in timeouts}
         try:
             return super().handle_request(request)
         except httpx2.ConnectError:
@@ -43,11 +43,17 @@ class Tunnel(httpx2.HTTPTransport):
                 self._ssh.forward(self._destination)
             except ProviderError as error:
                 raise httpx2.ConnectError(error.what) from error
+        started = time.monotonic()
         try:
             return super().handle_request(request)
         except httpx2.ConnectError as error:
             if "CERTIFICATE" in str(error):
                 raise
+            if (seconds := time.monotonic() - started) >= _HANDSHAKE_SECONDS:
+                raise httpx2.ConnectError(
+                    f"the connection was closed after {seconds:.0f} s without a TLS handshake; "
+                    f"{self._ssh.machine} may be overloaded"
+                ) from error
             # The two causes look the same: ssh accepts the connection and then closes it.
             raise httpx2.ConnectError(
                 f"the port is closed, or sshd on {self._ssh.machine} does not allow TCP forwarding"

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from labtool.model.plan.components import Role
+from labtool.model.spec import lab_spec, lab_yaml
 from labtool.provision.providers.remote.facts import InspectedHost, SshHostFacts
 from labtool.provision.providers.remote.hosts import RemoteHost
 
@@ -44,3 +45,10 @@ def inspected_host(number: int, role: Role = Role.MASTER, **facts: Any) -> Inspe
     }
     host_facts = replace(SUITABLE, **{**defaults, **facts})
     return InspectedHost(RemoteHost(f"host{number}", role, address, "", ()), host_facts)
+
+
+def ssh_spec(**overrides: Any) -> lab_spec.LabSpec:
+    """Return the spec of a lab on SSH hosts."""
+    return lab_yaml.build(
+        {"provider": "ssh", "ssh": {"inventory": "/x", **overrides.pop("ssh", {})}, **overrides}
+    )

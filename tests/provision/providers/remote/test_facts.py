@@ -14,13 +14,12 @@ from typing import Any
 import pytest
 from cryptography import x509
 from cryptography.x509.oid import NameOID
-from inspected_hosts import SUITABLE, inspected_host
+from inspected_hosts import SUITABLE, inspected_host, ssh_spec
 
 from labtool.console import Console
 from labtool.errors import PreflightError, UsageError
 from labtool.model.pki.cert_specs import identity_leaves
 from labtool.model.plan.components import Role
-from labtool.model.spec import lab_spec, lab_yaml
 from labtool.model.state import lab
 from labtool.node_scripts import host_probe
 from labtool.node_scripts.loader import program
@@ -294,13 +293,6 @@ def test_ssh_preflight_only_warns_about_small_clock_skew_and_active_firewall() -
     warnings = host_checks.warnings([skewed])
     assert warnings[0] == "host1: its clock is 2 s ahead"
     assert "ufw.service is active" in warnings[1]
-
-
-def ssh_spec(**overrides: Any) -> lab_spec.LabSpec:
-    """Return the spec of a lab on SSH hosts."""
-    return lab_yaml.build(
-        {"provider": "ssh", "ssh": {"inventory": "/x", **overrides.pop("ssh", {})}, **overrides}
-    )
 
 
 def test_ssh_topology_takes_names_and_addresses_from_hosts() -> None:
