@@ -366,6 +366,17 @@ def test_status_exits_1_while_a_node_or_etcd_member_is_down(
     assert status_of("healthy", "--strict", "--watch") == 2
 
 
+@pytest.mark.parametrize("options", [(), ("--json",)])
+def test_status_explains_its_exit_code_without_a_cause(engine, monkeypatch, capsys, options):
+    topology, observation = recordings.load("healthy")
+    observation.nodes["m2"].etcd.pop("status")
+    engine.own_labs = [topology]
+    monkeypatch.setattr(collect, "node_states", lambda *_: observation)
+    monkeypatch.setattr(examine, "investigate", lambda *_: observation)
+    assert run(monkeypatch, "status", *options) == 1
+    assert "etcd on m2 did not report its status" in capsys.readouterr().err
+
+
 def test_status_of_a_stopped_lab_does_not_query_the_api(
     engine: DiskProvider,
     monkeypatch: pytest.MonkeyPatch,

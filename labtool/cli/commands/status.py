@@ -79,6 +79,10 @@ def command(
     unfinished = operations.unfinished(topology.name)
     for operation in unfinished:
         console.warn(str(operation))
+    failures = ", ".join(summary.control_plane_failures(topology, observation))
+    looks_healthy = api == "ready" and not (diagnosis.causes or observation.unobserved)
+    if failures and looks_healthy:
+        console.warn(f"{failures}; to find the cause, run: labtool verify {topology.name}")
     if as_json:
         status = {"lab": topology.name, "state": state, "api": api, "nodes": rows}
         status |= {"unfinished": [op.as_dict() for op in unfinished]}
@@ -91,12 +95,12 @@ def command(
         console.show(_table(rows))
         for line in display.note_lines(topology.name, diagnosis.notes):
             console.progress_line(line)
-        if api == "ready" and not (diagnosis.causes or observation.unobserved):
+        if looks_healthy and not failures:
             console.info(display.scope(topology.name))
     healthy = (
         api == "ready"
         and all(r["machine"] == "running" and r["kubernetes"] in {"Ready", "-"} for r in rows)
-        and summary.control_plane_is_up(topology, observation)
+        and not failures
         and not (strict and (diagnosis.causes or observation.unobserved))
     )
     click.get_current_context().exit(0 if healthy else 1)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import io
+from collections.abc import Iterator
 from http import HTTPStatus
 
 from labtool.clients.etcd.responses import Status
@@ -106,13 +107,20 @@ def all_api_servers_are_unready(topology: Topology, observation: Observation) ->
     return all(_state(observation, node, API) == "not ready" for node in topology.masters)
 
 
-def control_plane_is_up(topology: Topology, observation: Observation) -> bool:
-    """Return whether all API servers are ready, and etcd is one complete cluster with a leader."""
-    statuses = [
-        etcd_status(observation.nodes.get(n.name, NodeFacts())) for n in topology.etcd_members
-    ]
-    return (
-        all(_state(observation, node, API) == "ready" for node in topology.masters)
-        and all(status and role(status) != NO_LEADER for status in statuses)
-        and len({status.cluster for status in statuses if status}) == 1
-    )
+def control_plane_failures(topology: Topology, observation: Observation) -> Iterator[str]:
+    """Describe each unready API server, and why etcd is not one complete cluster with a leader."""
+    for node in topology.masters:
+        if (state := _state(observation, node, API)) != "ready":
+            failure = "did not respond" if state == NO_RESPONSE else f"is {state}"
+            yield f"{API} on {node.name} {failure}"
+    clusters = set()
+    for node in topology.etcd_members:
+        status = etcd_status(observation.nodes.get(node.name, NodeFacts()))
+        if status is None:
+            yield f"etcd on {node.name} did not report its status"
+            continue
+        clusters.add(status.cluster)
+        if role(status) == NO_LEADER:
+            yield f"etcd on {node.name} has no leader"
+    if len(clusters) > 1:
+        yield "the etcd members report different cluster IDs"
