@@ -38,11 +38,18 @@ MEMORY_MIB = 6144
 CORES = 2
 BOOT_SECONDS = 600
 PATIENCE = 10  # the lab's timeout multiplier, for the emulated CPU
-# Disable features that are slow to emulate: QEMU runs string instructions byte by byte, and walks
-# each page table level separately.
-PROCESSOR = "max,erms=off,fsrm=off,la57=off"
-# Without the TSC, every clock read goes to an emulated HPET, which dominates Go binaries' CPU time.
-KERNEL_ARGS = "root=/dev/nvme0n1 rw console=ttyS0 quiet mitigations=off tsc=reliable"
+# These are the settings of an emulated VM node, which templates/vm_image explains. Without them, an
+# idle control plane can saturate the guest.
+PROCESSOR = "Westmere,rdrand=on"
+KERNEL_ARGS = (
+    "root=/dev/nvme0n1 rw console=ttyS0 quiet tsc=reliable no_timer_check norandmaps "
+    "mitigations=off init_on_alloc=0 cryptomgr.notests highres=off"
+)
+_SCHEDULER = """\
+w /sys/kernel/debug/sched/features - - - - NO_WAKEUP_PREEMPTION
+w /sys/kernel/debug/sched/latency_ns - - - - 100000000
+w /sys/kernel/debug/sched/min_granularity_ns - - - - 24000000
+"""
 _NETWORK = f"[Match]\nName=en* eth*\n[Network]\nAddress={ADDRESS}/24\nGateway=10.0.2.2\n"
 _NAMESERVER = "nameserver 10.0.2.3\n"
 
@@ -68,6 +75,7 @@ def build_disk(directory: Path) -> None:
     write(root / "etc/systemd/network/20-any.network", _NETWORK)
     write(root / "etc/resolv.conf", _NAMESERVER)
     write(root / "etc/fstab", "/dev/nvme0n1 / ext4 defaults 0 1\n")
+    write(root / "etc/tmpfiles.d/scheduler.conf", _SCHEDULER)
     keys = root / f"home/{USER}/.ssh/authorized_keys"
     write(keys, key.with_suffix(".pub").read_text(encoding="ascii"))
     subprocess.run(["chroot", root, "chown", "-R", f"{USER}:", f"/home/{USER}"], check=True)
