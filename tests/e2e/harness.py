@@ -9,6 +9,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -60,6 +61,13 @@ class CommandResult:
         """The standard output, parsed as JSON."""
         return json.loads(self.out)
 
+    @property
+    def retried_checks(self) -> list[str]:
+        """The checks of `verify` that passed on retry. With --json, they include the error."""
+        if "--json" in self.argv:
+            return [f"{check}: {error}" for check, error in self.data["passed_on_retry"].items()]
+        return re.findall(r"passed on retry: (.*)", self.err)
+
     def __str__(self) -> str:
         """Return the command and its full output, for assertion messages."""
         return f"$ {' '.join(self.argv)}\n{self.out}{self.err}[{self.code}, {self.seconds:.1f} s]"
@@ -100,6 +108,8 @@ def execute(
     seconds = time.monotonic() - started
     result = CommandResult(argv, process.returncode, process.stdout, process.stderr, seconds)
     assert code is None or result.code == code, str(result)
+    if code == 0 and "verify" in argv:
+        RETRIED_CHECKS.extend(result.retried_checks)
     return result
 
 
@@ -289,12 +299,11 @@ class Lab:
         """Repeat the `labtool create` command that created the lab."""
         return self.cli.run("create", *self.create_args, "--name", self.name, **options)
 
-    def verified(self, *areas: str) -> list[dict[str, Any]]:
+    def verified(self, *areas: str, **options: Any) -> list[dict[str, Any]]:
         """Verify the given areas or all of them, assert success, and return the rows."""
-        result = self.run("verify", *areas, "--json", code=None)
+        result = self.run("verify", *areas, "--json", code=None, **options)
         rows: list[dict[str, Any]] = result.data["results"]
-        retried = result.data["passed_on_retry"]
-        RETRIED_CHECKS.extend(f"{check}: {error}" for check, error in retried.items())
+        RETRIED_CHECKS.extend(result.retried_checks)
         failures = {r["id"]: r["failure"] for r in rows if r["failure"]}
         assert not failures, {row: (f["what"], f["got"]) for row, f in failures.items()}
         assert result.code == 0, result

@@ -169,7 +169,7 @@ def test_kubespray_inventory_sets_addresses_and_taints(
 
 
 def test_kubespray_lab_passes_verify_and_diff(kubespray: SshHosts, cli: CommandLine) -> None:
-    cli.run("verify", kubespray.name, timeout=400)
+    cli.run("verify", kubespray.name, "--json", timeout=400)
     cli.run("diff", kubespray.name)
 
 

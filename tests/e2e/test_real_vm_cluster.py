@@ -18,9 +18,7 @@ def lab(labs):
 
 
 def test_cluster_on_a_vm_passes_verify(lab):
-    result = lab.run("verify", "--json", code=None, **SLOW)
-    assert not {r["id"]: r["failure"] for r in result.data["results"] if r["failure"]}
-    assert result.code == 0
+    lab.verified(**SLOW)
     (node,) = lab.kubectl("get", "nodes", "-o", "json").data["items"]
     assert "-cloud-" in node["status"]["nodeInfo"]["kernelVersion"]
 
