@@ -160,8 +160,9 @@ def apply_changes(
     Raises:
         UsageError: a field that cannot be changed differs.
     """
-    # SSH connection settings may differ between runs.
-    spec = spec.model_copy(update={"ssh": Ssh.model_validate(existing.spec.get("ssh", {}))})
+    # SSH connection settings may differ between runs, but `api` is in the certificates.
+    ssh = Ssh.model_validate(existing.spec.get("ssh", {}))
+    spec = spec.model_copy(update={"ssh": ssh.model_copy(update={"api": spec.ssh.api or ssh.api})})
     spec = keep_node_names(spec, existing)
     # Use the defaults for fields that the lab's labtool release did not have.
     stored = settings.with_defaults(existing.spec, LabSpec().model_dump(mode="json"))

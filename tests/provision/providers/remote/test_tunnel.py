@@ -1,4 +1,4 @@
-"""Tests the errors and timeouts of requests through a forwarded socket."""
+"""Tests `ssh.api`, and the errors and timeouts of requests through a forwarded socket."""
 
 from __future__ import annotations
 
@@ -12,6 +12,10 @@ import httpx2
 import pytest
 from inspected_hosts import inspected_host, ssh_spec
 
+from labtool.console import Console
+from labtool.errors import UsageError
+from labtool.model.state import lab
+from labtool.operations.lifecycle import target
 from labtool.provision.providers.remote import ssh_topology, tunnel
 from labtool.provision.providers.remote.connection import SshConnection
 
@@ -44,3 +48,13 @@ def test_error_depends_on_when_the_connection_is_closed(monkeypatch, delay, time
         client.get(url)
     servers[0].server_close()
     gc.collect()
+
+
+@pytest.mark.parametrize("created", ["", "127.0.0.1:16443"])
+def test_changed_api_address_is_rejected_and_an_omitted_one_is_kept(monkeypatch, created):
+    monkeypatch.setattr(lab, "has_keys", lambda _: True)
+    existing = ssh_topology.plan(ssh_spec(ssh={"api": created}), [inspected_host(1)])
+    for ssh in ({"api": created}, {"inventory": "/moved"}):
+        assert target.apply_changes(ssh_spec(ssh=ssh), existing, Console()) == existing
+    with pytest.raises(UsageError, match=r"ssh.api: \S+ -> 127.0.0.1:17443"):
+        target.apply_changes(ssh_spec(ssh={"api": "127.0.0.1:17443"}), existing, Console())
