@@ -227,6 +227,18 @@ def test_highly_available_stock_lab(labs):
     lab.delete()
 
 
+def test_default_drill_passes_on_a_stock_lab_and_keeps_kubeadms_files(labs):
+    lab = labs.create("3-master", "stock-drill", "--stock", timeout=1800)
+    digests = "cd /etc/kubernetes; sha256sum manifests/* pki/etcd/*"
+    before = [lab.script(node, digests) for node in lab.cluster_nodes]
+    result = lab.cli.run("etcd", "drill", lab.name, "--json", timeout=1800)
+    assert "Skipping replace-member, restore-snapshot, renew-certificates" in result.err
+    assert [f["fault"] for f in result.data["faults"]] == [f"X{n}" for n in (*range(1, 10), 11, 14)]
+    assert [lab.script(node, digests) for node in lab.cluster_nodes] == before
+    lab.verified()
+    lab.delete()
+
+
 def test_commands_work_after_kubeadm_upgrade(labs):
     new, options = RELEASE.kubernetes, ("--stock", "--kubernetes", "1.36")
     lab = labs.create("1-master-1-worker", "stock-up", *options, timeout=3600)

@@ -65,3 +65,22 @@ def test_first_drill_argument_is_a_fault_unless_a_lab_has_that_name(
     monkeypatch.setattr(_labs, "find", find)
     assert cli.run(["etcd", "drill", first]) == 2
     assert f"selected {selected}" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("kind", ["stock", "blank"])
+def test_drill_omits_the_faults_that_would_damage_a_kubeadm_lab(kind):
+    def names(topology, *named):
+        return {
+            f.name
+            for f in faults.select(named, faults.STANDARD, 3, None, local=False, lab=topology)
+        }
+
+    topology, omitted = (
+        plan(**{kind: True}),
+        {"replace-member", "restore-snapshot", "renew-certificates"},
+    )
+    assert names(topology) == names(plan()) - omitted
+    for name in omitted:
+        assert names(plan(), name) == {name}
+        with pytest.raises(UsageError, match=f"{name} requires .* without --stock or --blank"):
+            names(topology, name)

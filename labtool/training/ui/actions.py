@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from labtool.etcd.drill import faults
-from labtool.etcd.drill.faults import vm_faults
 from labtool.model import Json
 from labtool.training.scenarios import aliases, library
 from labtool.training.ui import courses, practice
@@ -29,12 +28,7 @@ def _faults(session: UiSession) -> dict[str, str]:
     members = len(session.topology.etcd_members)
     # No fault is requested by name (`()`), and the members are not grouped into sites (`None`).
     applicable = faults.select(
-        (),
-        list(faults.BY_ID),
-        members,
-        None,
-        local=False,
-        vms=vm_faults.supported(session.topology),
+        (), [*faults.BY_ID], members, None, local=False, lab=session.topology
     )
     return {fault.id: fault.name for fault in applicable}
 

@@ -15,6 +15,7 @@ from labtool.etcd.drill.injectors import lab_injector, lab_network
 from labtool.node_scripts.shaper import Shape
 
 FLAGS = ["--election-timeout=5000", "--feature-gates=A=true,B=false"]
+POD = "command:\n  - etcd\n  - --a=1\n  - --b=2\nimage: x\n"
 # The peer 127.0.0.2 sends and receives one byte after the handshakes have been timed.
 PEER = """
 import json, select, socket
@@ -42,7 +43,8 @@ def apply_and_revert(fault, file, text):
     return states[0]
 
 
-def test_drill_appends_etcd_flags_to_static_pod_manifest(tmp_path, monkeypatch):
+@pytest.fixture
+def manifest(tmp_path, monkeypatch):
     file, new = tmp_path / "etcd.yaml", tmp_path / "new"
     for name, value in {
         "_MANIFEST": file,
@@ -50,9 +52,28 @@ def test_drill_appends_etcd_flags_to_static_pod_manifest(tmp_path, monkeypatch):
         "_REPLACE_MANIFEST": f"mv {new} {file}\n",
     }.items():
         monkeypatch.setattr(lab_injector, name, value)
-    text = "command:\n  - etcd\n  - --a=1\n  - --b=2\nimage: x\n"
-    changed = apply_and_revert(lab_injector._pod_with_flags(FLAGS), file, text)
+    return file
+
+
+def test_drill_appends_etcd_flags_to_static_pod_manifest(manifest):
+    changed = apply_and_revert(lab_injector._pod_with_flags(FLAGS), manifest, POD)
     assert yaml.safe_load(changed)["command"] == ["etcd", "--a=1", "--b=2", *FLAGS]
+
+
+@pytest.mark.parametrize("own", [[], ["--quota-backend-bytes=9"]])
+def test_quota_fault_overrides_the_settings_of_a_static_pod_and_then_keeps_them(manifest, own):
+    settings = apply_and_revert(lab_injector._pod_with_flags([*FLAGS, *own]), manifest, POD)
+    changed = apply_and_revert(lab_injector._pod_with_quota(5), manifest, settings)
+    assert yaml.safe_load(changed)["command"][3:] == [*FLAGS, *own, "--quota-backend-bytes=5"]
+
+
+@pytest.mark.parametrize("last", ["--b=2", "--quota-backend-bytes=9"])
+def test_quota_fault_overrides_the_flags_of_a_systemd_unit(tmp_path, monkeypatch, last):
+    monkeypatch.setattr(lab_injector, "_UNIT", tmp_path / "unit")
+    monkeypatch.setattr(lab_injector, "_CONFIG_BACKUP", tmp_path / "backup")
+    text = f"ExecStart=etcd \\\n    {last}\n"
+    changed = apply_and_revert(lab_injector._unit_with_quota(5), tmp_path / "unit", text)
+    assert changed.split()[-2:] == [last, "--quota-backend-bytes=5"]
 
 
 def test_drill_appends_etcd_flags_to_systemd_unit(tmp_path, monkeypatch):

@@ -33,7 +33,8 @@ BAD_WAL = '{"level":"fatal","msg":"failed to read WAL, cannot be repaired","erro
 
 
 def selected(named=(), sites=None, *, vms):
-    chosen = faults.select(named, faults.STANDARD, 3, sites, local=False, vms=vms)
+    topology = LAB if vms else plan("1-master-3-etcd")
+    chosen = faults.select(named, faults.STANDARD, 3, sites, local=False, lab=topology)
     return [fault.id for fault in chosen]
 
 

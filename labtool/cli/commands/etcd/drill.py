@@ -32,6 +32,7 @@ from labtool.etcd.drill.injectors import disk_stall
 from labtool.etcd.drill.reports import report
 from labtool.etcd.drill.settings import deployment, seed, sites
 from labtool.etcd.drill.settings.deployment import Deployment
+from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.backup import scratch
@@ -217,10 +218,12 @@ def _plan_lab(
     deployments = [Deployment()]
     if options["settings"] or options["compare"]:
         deployments = _deployments(options, executables.find(topology).etcd)
-    vms = vm_faults.supported(topology)
-    selected, run_options = _faults_and_options(named, len(members), layout, options, vms=vms)
+    selected, run_options = _faults_and_options(named, len(members), layout, options, topology)
     if not named and not _is_rehearsal(options):
-        if vms:
+        if not topology.configures_cluster:
+            skipped = ", ".join(fault.name for fault in faults.FAULTS if fault.needs_managed)
+            console.info(f"Skipping {skipped}, which require {faults.MANAGED_REQUIREMENT}")
+        if vm_faults.supported(topology):
             console.info(f"Skipping throttle-disks, which requires {faults.THROTTLE_REQUIREMENT}")
         else:
             console.info(f"Skipping the hardware faults, which require {vm_faults.REQUIREMENT}")
@@ -248,8 +251,7 @@ def _faults_and_options(
     size: int,
     layout: sites.Sites | None,
     options: dict[str, Any],
-    *,
-    vms: bool = False,
+    topology: Topology | None = None,
 ) -> tuple[list[faults.Fault], runner.Options]:
     rehearsing = _is_rehearsal(options)
     # When testing settings or sites, default to the faults that depend on timeouts and the network.
@@ -267,7 +269,7 @@ def _faults_and_options(
     else:
         default = tuple(name for name in default if name != faults.UPGRADE)
     return (
-        faults.select(named, default, size, layout, local=options["local"], vms=vms),
+        faults.select(named, default, size, layout, local=options["local"], lab=topology),
         runner.Options(
             options["clients"], options["seconds"], options["max_outage"], baseline, layout
         ),

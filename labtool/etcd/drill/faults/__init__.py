@@ -43,6 +43,7 @@ from labtool.etcd.drill.injectors.injector import (
     wait_until_ready,
 )
 from labtool.etcd.drill.settings.sites import Sites
+from labtool.model.plan.topology import Topology
 from labtool.model.spec.quorum import quorum_size
 from labtool.operations.etcd import maintenance
 from labtool.wait import poll
@@ -69,6 +70,7 @@ class Fault:
         tests_durability: whether it discards the unsynced data of all members.
         needs_vms: whether the members must be virtual machines.
         reboots: whether it restarts a member's machine, which ends a simulated network.
+        needs_managed: whether it depends on the manifests or keys that labtool deploys in a lab.
     """
 
     id: str
@@ -84,6 +86,7 @@ class Fault:
     tests_durability: bool = False
     needs_vms: bool = False
     reboots: bool = False
+    needs_managed: bool = False
 
 
 _SETTLE_SECONDS = 60
@@ -170,6 +173,9 @@ def _defragmented(injector: FaultInjector, _seconds: float) -> Iterator[float]:
 _failover = partial(Fault, rounds=FAILOVER_ROUNDS)
 _local = partial(Fault, local_only=True)
 _on_vm = partial(_failover, needs_vms=True)
+# With kubeadm's manifest, a member without data starts a second cluster or fails to join. A restore
+# or a renewal would overwrite kubeadm's files.
+_managed = partial(Fault, needs_managed=True)
 
 FAULTS = (
     _failover("X1", "kill-follower", "kill a follower",
@@ -183,10 +189,11 @@ FAULTS = (
     Fault("X7", "kill-all", "kill all members", _held(lambda i: _killed(i, i.names))),
     Fault("X8", "exceed-quota", "exceed the space quota", out_of_space),
     Fault("X9", "defragment", "compact and defragment", _defragmented),
-    Fault("X10", "replace-member", "replace a member", replace_member),
+    _managed("X10", "replace-member", "replace a member", replace_member),
     Fault("X11", "corrupt-follower", "corrupt a follower's database", corrupt_follower),
-    Fault("X12", "restore-snapshot", "restore a snapshot", restore_snapshot, pauses_clients=True),
-    Fault("X13", "renew-certificates", "renew the certificates", renew_certificates),
+    _managed("X12", "restore-snapshot", "restore a snapshot", restore_snapshot,
+             pauses_clients=True),
+    _managed("X13", "renew-certificates", "renew the certificates", renew_certificates),
     _failover("X14", "throttle-disks", "throttle the disks", _throttle_disks, needs_nodes=True),
     Fault("X15", "lose-site", "lose site", _site_lost),
     _failover("X16", "break-link", "break one link", _break_link),
@@ -213,6 +220,7 @@ BY_ID = {fault.id: fault for fault in FAULTS}
 RESTORE, SITE_LOSS, SNAPSHOT = "X12", "X15", "X19"
 DISK_STALL, UPGRADE, CORRUPTING = "X20", "X21", "X22"
 THROTTLE_REQUIREMENT = "members that are not virtual machines; on a VM, use slow-disk"
+MANAGED_REQUIREMENT = "a lab that was created without --stock or --blank"
 # The default faults of a plain drill.
 STANDARD = tuple(f"X{number}" for number in (*range(1, 15), *range(18, 28)))
 # The default faults when testing settings or sites: their outcome depends on the timeouts and the
@@ -257,11 +265,11 @@ def select(  # noqa: PLR0913 - each describes the cluster
     sites: Sites | None,
     *,
     local: bool,
-    vms: bool = False,
+    lab: Topology | None = None,
 ) -> list[Fault]:
     """Return the named faults, or the default ones that apply, with a loss of each site.
 
-    `size` is the number of members, and `vms` is whether they are virtual machines.
+    `size` is the number of members, and `lab` is the lab that they run in.
 
     Raises:
         UsageError: a named fault is unknown or does not apply.
@@ -277,7 +285,9 @@ def select(  # noqa: PLR0913 - each describes the cluster
         requirements[SITE_LOSS] = "--sites"
     else:
         requirements |= {f.id: "a drill without --sites" for f in FAULTS if f.reboots}
-    if vms:
+    if lab and not lab.configures_cluster:
+        requirements |= {f.id: MANAGED_REQUIREMENT for f in FAULTS if f.needs_managed}
+    if lab and vm_faults.supported(lab):
         requirements["X14"] = THROTTLE_REQUIREMENT
     else:
         requirements |= {f.id: vm_faults.REQUIREMENT for f in FAULTS if f.needs_vms}

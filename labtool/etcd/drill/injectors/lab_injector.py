@@ -33,6 +33,7 @@ from labtool.operations.restart import pods_and_units
 from labtool.operations.timed_faults import (
     MARGIN_SECONDS,
     SETTINGS_UNIT,
+    UNIT,
     NodeFault,
     injected,
     on_machines,
@@ -70,6 +71,7 @@ mv -f {_STAGED_MANIFEST} {_MANIFEST}
 systemctl restart etcd-begin 2>/dev/null || true
 systemctl start --no-block kubelet
 """
+_QUOTA_FLAG = "--quota-backend-bytes"
 _CONFIG_BACKUP = "/run/labtool/drill-etcd"
 _UNIT = "/etc/systemd/system/etcd.service"
 _DATABASE = f"{ETCD_DATA}/member/snap/db"
@@ -85,26 +87,17 @@ _NEW_POD_LOG = (
 
 
 def _pod_with_quota(quota: int) -> NodeFault:
-    return NodeFault(
-        inject=f"umask 077; cp {_MANIFEST} {_CONFIG_BACKUP}; "
-        f"sed {_quota_sed_script(quota)} {_CONFIG_BACKUP} >{_STAGED_MANIFEST}\n{_REPLACE_MANIFEST}",
-        revert=f"[ ! -e {_CONFIG_BACKUP} ] || "
-        f"{{ umask 077; cp {_CONFIG_BACKUP} {_STAGED_MANIFEST}\n"
-        f"{_REPLACE_MANIFEST}\nrm {_CONFIG_BACKUP}; }}",
-    )
+    return _pod_with_flags([f"{_QUOTA_FLAG}={quota}"], UNIT)
 
 
 def _unit_with_quota(quota: int) -> NodeFault:
     restart = "systemctl daemon-reload; systemctl restart --no-block etcd"
+    append = _append_to_unit([f"{_QUOTA_FLAG}={quota}"])
     return NodeFault(
-        inject=f"cp {_UNIT} {_CONFIG_BACKUP}; sed -i {_quota_sed_script(quota)} {_UNIT}; {restart}",
+        inject=f"cp {_UNIT} {_CONFIG_BACKUP}; {append}; {restart}",
         revert=f"[ ! -e {_CONFIG_BACKUP} ] || {{ cp {_CONFIG_BACKUP} {_UNIT}; "
         f"{restart}; rm {_CONFIG_BACKUP}; }}",
     )
-
-
-def _quota_sed_script(bytes_: int) -> str:
-    return f"'s/--quota-backend-bytes=[0-9]*/--quota-backend-bytes={bytes_}/'"
 
 
 def _corrupt_database(killed: NodeFault) -> NodeFault:
@@ -131,13 +124,13 @@ def _corrupt_database(killed: NodeFault) -> NodeFault:
     return NodeFault(inject, revert, stops_member=True)
 
 
-def _pod_with_flags(flags: Sequence[str]) -> NodeFault:
+def _pod_with_flags(flags: Sequence[str], unit: str = SETTINGS_UNIT) -> NodeFault:
     """Return a fault that adds flags to etcd's static pod, overriding earlier values.
 
-    Each new line ends in a marker comment. Reverting deletes only the marked lines, so any other
-    change to the manifest is kept.
+    Each new line ends in a comment that names the fault's transient unit. Reverting deletes only
+    those lines, so any other change to the manifest is kept.
     """
-    mark = "# labtool-drill"
+    mark = f"# {unit}"
     # For each flag, sed prints the current line, then rewrites it as that flag. Applied to the
     # manifest's last flag line (`last` is its number), this appends lines with the same
     # indentation.
@@ -148,19 +141,21 @@ def _pod_with_flags(flags: Sequence[str]) -> NodeFault:
         f"{_REPLACE_MANIFEST}",
         revert=f"if grep -q '{mark}$' {_MANIFEST}; then\n"
         f"umask 077; sed '/{mark}$/d' {_MANIFEST} >{_STAGED_MANIFEST}\n{_REPLACE_MANIFEST}fi",
-        unit=SETTINGS_UNIT,
+        unit=unit,
     )
 
 
-def _unit_with_flags(flags: Sequence[str]) -> NodeFault:
-    """Return a fault that appends flags to the last line of the etcd unit's ExecStart.
-
-    A tab separates them from the original flags, so that reverting can find and remove them.
-    """
+def _append_to_unit(flags: Sequence[str]) -> str:
+    """Return a command that appends a tab and flags to the etcd unit's ExecStart."""
     # The last line of ExecStart is the only flag line that does not end in a backslash.
+    return f"sed -i '/^ *--.*[^\\\\]$/s|$|\t{' '.join(flags)}|' {_UNIT}"
+
+
+def _unit_with_flags(flags: Sequence[str]) -> NodeFault:
+    """Return a fault that adds flags to the etcd unit. Reverting removes what follows a tab."""
     restart = "systemctl daemon-reload; systemctl stop etcd; systemctl start --no-block etcd"
     return NodeFault(
-        inject=f"sed -i '/^ *--.*[^\\\\]$/s|$|\t{' '.join(flags)}|' {_UNIT}; {restart}",
+        inject=f"{_append_to_unit(flags)}; {restart}",
         revert=f"if grep -q '[^ \t]\t--' {_UNIT}; then "
         f"sed -i '/^ *--/s|\t--.*||' {_UNIT}; {restart}; fi",
         unit=SETTINGS_UNIT,
