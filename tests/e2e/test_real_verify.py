@@ -155,7 +155,7 @@ def test_udp_request_survives_a_pod_that_listens_late_and_a_lost_packet(worker_l
             with pytest.raises(NoResponse):
                 cluster.dial(*request, 9082, protocol="udp")
             resources = cluster.ready_pod("probe-w1")["spec"]["containers"][0]["resources"]
-            assert resources["requests"]["cpu"] == "50m"
+            assert resources["requests"]["cpu"] == "250m"
             lost = parallel.start(worker_lab.script, "m1", LOSE_QUEUED_PACKET)
             until(lambda: "T" in worker_lab.script("m1", "ps -o stat= -C netpol"), 20, "a pause")
             assert cluster.dial(*request, 8081, protocol="udp") == ["probe-w1"]

@@ -90,7 +90,7 @@ def test_requiring_verify_objects_reports_why_their_namespace_was_rejected(
         cluster.require(["secret"])
 
 
-@pytest.mark.parametrize(("used", "expected"), [("1", "50m"), ("1900m", "25m"), ("2", None)])
+@pytest.mark.parametrize(("used", "expected"), [("0", "250m"), ("1900m", "25m"), ("2", None)])
 def test_test_servers_request_only_the_cpu_that_their_node_has_free(
     three_masters, mock_api, used, expected
 ):

@@ -15,7 +15,8 @@ from lightkube.utils.quantity import parse_quantity
 from labtool.model import Json
 from labtool.verify.cluster.api import CheckApi
 
-_MILLICORES = 50
+# The same as an API server, which saturates a busy node while it serves the checks.
+_MILLICORES = 250
 _RUNNING_PODS = "/api/v1/pods?fieldSelector=status.phase!=Succeeded,status.phase!=Failed"
 
 
