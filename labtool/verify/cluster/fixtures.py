@@ -47,6 +47,8 @@ from labtool.verify.waits import (
 READY_SECONDS = 40.0
 # Waits are extended until no pod has made progress for this long. A large lab takes minutes.
 QUIET_SECONDS = 15.0
+# The default timeout of a probe job that competes with the starting test pods for the CPU.
+_JOB_SECONDS = 12
 # Boilerplate to strip from event messages: gRPC prefixes, container IDs and the "combined" note.
 _NOISE = re.compile(
     r'rpc error: code = \w+ desc = | "[0-9a-f]{64}"|\(combined from similar events\): '
@@ -334,7 +336,8 @@ class Cluster(ObjectManager):
 
     def probe_from(self, node: Node, key: str, job: dict[str, Any]) -> dict[str, Any]:
         """Run one more probe job on a node, for a target that did not exist earlier."""
-        return dict(ProbeRun(self.topology, node, {key: job}).results()[key])
+        jobs = {key: {"timeout": _JOB_SECONDS} | job}
+        return dict(ProbeRun(self.topology, node, jobs).results()[key])
 
 
 def _probe_targets(cluster: Cluster) -> dict[str, tuple[str, int]]:

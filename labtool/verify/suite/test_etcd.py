@@ -209,8 +209,7 @@ def test_hash(cluster: Cluster, lab: Lab) -> None:
     print_revision = "etcdctl endpoint status -w fields | sed -n 's/^\"Revision\" : //p'"
     line = f'etcdctl endpoint hashkv --cluster --rev "$({print_revision})" -w json'
     first = lab.etcd_members[0]
-    # A job's default timeout is enough for one etcdctl command, and this one runs two.
-    job = etcdctl(first.running, first.node, "sh", "-c", line, seconds=4) | {"timeout": 12}
+    job = etcdctl(first.running, first.node, "sh", "-c", line, seconds=4)
     result = cluster.probe_from(first.node, "hash", job)
     tried = "etcdctl endpoint hashkv --cluster --rev REVISION"
     expect_success(result, "failed to query all etcd members", tried)
