@@ -72,7 +72,10 @@ def test_quota_fault_restarts_each_kubelet_and_restores_the_manifests(ha_lab, tm
 
 def test_drill_passes_on_external_etcd(etcd_lab: Lab, tmp_path: Path) -> None:
     """External members run as systemd units instead of static pods."""
-    run_passing_drill(etcd_lab, tmp_path, "X2", "X7", "--for", "3")
+    unit = "cat /etc/systemd/system/etcd.service"
+    before = etcd_lab.script("e1", unit)
+    run_passing_drill(etcd_lab, tmp_path, "X2", "X7", "X8", "--for", "3")
+    assert etcd_lab.script("e1", unit) == before
     assert_nothing_left(etcd_lab, ("e1", "e2", "e3"))
 
 

@@ -22,6 +22,7 @@ from labtool.etcd.drill.settings.seed import Seed
 from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
 from labtool.operations import timed_faults
+from labtool.operations.etcd import start
 from labtool.operations.etcd.backup import scratch
 from labtool.provision.providers import Provider, guests
 
@@ -75,6 +76,8 @@ class LabClusters:
             lab = LabInjector(topology, self.provider, 0)
             with self.console.step(f"Prepare the etcd members of lab {topology.name}") as step:
                 wait_until_ready(lab.target, SETTLE_SECONDS * topology.patience)
+                if not topology.configures_cluster:
+                    start.install_temporary_unit(topology, self.provider)
                 stack.enter_context(timed_faults.record_drill(topology))
                 changes = lab.plan(deployment.flags, options.seconds)
                 # If labtool is killed, the nodes revert everything after this time.

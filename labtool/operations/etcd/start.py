@@ -8,14 +8,46 @@ that start without a reboot.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Sequence
 
-from labtool import parallel
+from labtool import parallel, paths
+from labtool.clients.nodes.remote_call import output_of
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.provision.providers import Provider
 
 _REJECT_PEERS = ("systemctl", "restart", "etcd-begin")
+_SCRIPT, _TEMPORARY_SCRIPT = "/usr/local/sbin/etcd-begin", "/run/labtool/etcd-begin"
+_UNIT = "systemd/system/etcd-begin.service"
+
+
+def install_temporary_unit(topology: Topology, provider: Provider) -> None:
+    """Install `etcd-begin` in /run on the members of a lab that kubeadm built, which lacks it.
+
+    Without it, a kubelet that starts while etcd is down takes two minutes to start the member.
+    """
+    import jinja2  # noqa: PLC0415 - slow to import
+
+    def rendered(path: str) -> str:
+        source = (paths.asset("templates") / f"etcd{path}.j2").read_text(encoding="utf-8")
+        return str(jinja2.Template(source, trim_blocks=True).render(lab=topology))
+
+    # /run may be mounted with noexec.
+    unit = rendered(f"/etc/{_UNIT}").replace(_SCRIPT, f"/bin/bash {_TEMPORARY_SCRIPT}")
+    script = f"""mkdir -p /run/labtool
+    printf '%s\\n' {shlex.quote(rendered(_SCRIPT))} >{_TEMPORARY_SCRIPT}
+    printf '%s\\n' {shlex.quote(unit)} >/run/{_UNIT}
+    systemctl daemon-reload"""
+
+    def install(node: Node) -> None:
+        output_of(
+            provider.execute(topology, node, ["sh", "-euc", script]),
+            f"failed to install etcd-begin.service on {node.name}",
+            f"labtool shell {topology.name} {node.name}",
+        )
+
+    parallel.each(install, topology.etcd_members)
 
 
 def stopped_members(topology: Topology, provider: Provider, nodes: Sequence[Node]) -> list[Node]:

@@ -64,7 +64,7 @@ _FROZEN = NodeFault(
 )
 # The kubelet ignores hidden files, and the rename is atomic.
 _STAGED_MANIFEST = "/etc/kubernetes/manifests/.labtool-drill"
-# The kubelet must start again even if a step fails. A lab that kubeadm built has no etcd-begin.
+# The kubelet must start again even if a step fails.
 _REPLACE_MANIFEST = f"""
 ({pods_and_units.remove_script("etcd")}) || true
 mv -f {_STAGED_MANIFEST} {_MANIFEST}
