@@ -214,7 +214,7 @@ kubeadm:
     tests: [test_real_kubeadm]
   Stock labs, also with that upgrade:
     tests: [test_real_stock]
-    limits: Flannel, IPv4
+    limits: Flannel, IPv4. Includes the default drill
   The tasks of kubernetes.io:
     tests: [test_kubernetes_io, test_real_tasks]
   Stock labs with Calico:
