@@ -28,6 +28,9 @@ from labtool.provision.host import container_exec, packages, resources
 
 _ERROR_LINES = 15
 _GO_LIST = ("go", "list", "-deps", "-f", "")
+# A command runs in its own session. With autogroup scheduling, nice only ranks it within that
+# session, so the session's priority is lowered too (sched(7)).
+_LOW_PRIORITY = ("sh", "-c", 'echo 19 >/proc/self/autogroup; exec nice -n 19 "$@"', "sh")
 _USE_CONTAINER = f"set {base_image.VARIABLE} to a Debian 12 image that Docker has or can pull"
 
 
@@ -65,7 +68,7 @@ def compiling(part: ArtifactPart) -> AbstractContextManager[None]:
     A build uses only one core while it links, or waits for a package that many others import.
     """
     jobs = max(1, (os.cpu_count() or 1) // 2)
-    argv = ["nice", "-n", "19", *_GO_LIST, "-export", f"-p={jobs}", *compile_arguments(part)]
+    argv = [*_LOW_PRIORITY, *_GO_LIST, "-export", f"-p={jobs}", *compile_arguments(part)]
     return _in_background([part], lambda _: argv)
 
 

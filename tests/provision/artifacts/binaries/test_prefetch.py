@@ -181,7 +181,9 @@ def test_compiling_ahead_has_low_priority_and_stops_with_the_block(versions, tmp
     part = parts(versions)[0]
     with prefetch.compiling(part):
         assert any(log.exists() for _ in poll(60, every=0.01))
-    pid, niceness, arguments = log.read_text().split(maxsplit=2)
+        pid, niceness, arguments = log.read_text().split(maxsplit=2)
+        if (autogroup := Path("/proc", pid, "autogroup")).exists():
+            assert autogroup.read_text().split()[1:] == ["nice", "19"]
     assert niceness == "19"
     # Other flags would fill the cache with entries that the build cannot use.
     assert arguments.strip().endswith(" ".join(builder.compile_arguments(part)))
