@@ -234,6 +234,12 @@ def render_tree(
     return files
 
 
+def render_file(name: str, path: str, context: Mapping[str, Any]) -> str:
+    """Render the built-in template of one file of a role, given the file's path on the node."""
+    root = asset("templates")
+    return _render(_environment(root / name, root), _sources(name, [root])[path], context)
+
+
 @dataclass(frozen=True, slots=True)
 class _Source:
     """A template's path on disk, and its name relative to the role's directory."""

@@ -11,7 +11,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Sequence
 
-from labtool import parallel, paths
+from labtool import parallel
 from labtool.clients.nodes.remote_call import output_of
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
@@ -27,11 +27,10 @@ def install_temporary_unit(topology: Topology, provider: Provider) -> None:
 
     Without it, a kubelet that starts while etcd is down takes two minutes to start the member.
     """
-    import jinja2  # noqa: PLC0415 - slow to import
+    from labtool.model import render  # noqa: PLC0415 - Jinja2 is slow to import
 
     def rendered(path: str) -> str:
-        source = (paths.asset("templates") / f"etcd{path}.j2").read_text(encoding="utf-8")
-        return str(jinja2.Template(source, trim_blocks=True).render(lab=topology))
+        return render.render_file("etcd", path, {"lab": topology})
 
     # /run may be mounted with noexec.
     unit = rendered(f"/etc/{_UNIT}").replace(_SCRIPT, f"/bin/bash {_TEMPORARY_SCRIPT}")
