@@ -232,6 +232,9 @@ def test_default_drill_passes_on_a_stock_lab_and_keeps_kubeadms_files(labs):
     digests = "cd /etc/kubernetes; sha256sum manifests/* pki/etcd/*"
     before = [lab.script(node, digests) for node in lab.cluster_nodes]
     result = lab.cli.run("etcd", "drill", lab.name, "--json", timeout=1800)
+    for node in ("m1", "m2", "m3"):  # without the retries of `verify`
+        kubectl = f"kubectl --kubeconfig /etc/kubernetes/admin.conf --server https://{node}:6443"
+        assert lab.script(node, f"{kubectl} get --raw /readyz").strip() == "ok"
     assert "Skipping replace-member, restore-snapshot, renew-certificates" in result.err
     assert [f["fault"] for f in result.data["faults"]] == [f"X{n}" for n in (*range(1, 10), 11, 14)]
     assert [lab.script(node, digests) for node in lab.cluster_nodes] == before
