@@ -47,3 +47,19 @@ def test_etcd_startup_firewall_script_is_valid_and_allows_loopback_connections()
     assert "ip daddr 127.0.0.0/8 accept" in before
     assert "ip6 daddr ::1 accept" in before
     assert after.startswith(" ct state new reject")
+
+
+def test_temporary_unit_runs_the_script_of_a_managed_lab(three_masters, tmp_path):
+    def run_below_tmp_path(node, argv):
+        root = tmp_path / node.name
+        (root / "run/systemd/system").mkdir(parents=True)
+        script = argv[-1].replace(" /run/labtool\n", " run/labtool\n").replace(">/run/", ">run/")
+        subprocess.run(["sh", "-euc", f"systemctl() {{ :; }}\n{script}"], cwd=root, check=True)
+        return ExecResult(0, "")
+
+    start.install_temporary_unit(three_masters, FakeProvider(respond=run_below_tmp_path))
+    for node in three_masters.etcd_members:
+        run = tmp_path / node.name / "run"
+        assert (run / "labtool/etcd-begin").read_text().strip() == GOLDEN.read_text().strip()
+        unit = (run / "systemd/system/etcd-begin.service").read_text()
+        assert "ExecStart=-/bin/bash /run/labtool/etcd-begin wait\n" in unit
