@@ -30,7 +30,9 @@ class Recording:
     failures: dict[str, dict[str, Any] | None] | None = None
 
     @classmethod
-    def of(cls, topology: Topology, observation: Observation, report: dict | None) -> Recording:
+    def of(
+        cls, topology: Topology, observation: Observation, report: dict[str, Any] | None
+    ) -> Recording:
         """Create a recording. `report` is the JSON report of `verify`."""
         if report is None:
             return cls(topology.as_dict(), observation.as_dict())
@@ -46,10 +48,11 @@ class Recording:
 
     def results(self) -> list[Result]:
         """Return the results of the checks that `verify` ran."""
+        failures = self.failures or {}
         return [
-            Result.from_row(row, 0, failure and Failure.from_dict(failure))
+            Result.from_row(row, 0, Failure.from_dict(data) if (data := failures[row.id]) else None)
             for row in check_registry.rows(Topology.from_dict(self.topology))
-            if (failure := (self.failures or {}).get(row.id, False)) is not False
+            if row.id in failures
         ]
 
     def diagnoses(self) -> dict[str, Diagnosis]:
