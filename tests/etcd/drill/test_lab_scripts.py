@@ -139,3 +139,17 @@ def test_incomplete_backup_does_not_replace_the_database(corruption):
     subprocess.run(["sh", "-euc", fault.revert], check=True)
     assert database.read_bytes() == original
     assert [*database.parent.iterdir()] == [database]
+
+
+@pytest.mark.usefixtures("corruption")
+def test_corruption_runs_etcd_begin_before_each_start_of_the_kubelet():
+    """Otherwise a kubelet that uses its own node's API server starts etcd two minutes late."""
+    fault = lab_injector._corrupt_database(lab_injector._POD_KILLED)
+    stubs = 'systemctl() { echo "$*"; }; pidof() { :; }'
+    for script in (fault.inject, fault.revert):
+        calls = subprocess.check_output(["sh", "-euc", f"{stubs}\n{script}"], text=True)
+        assert calls.splitlines() == [
+            "stop kubelet",
+            "restart etcd-begin",
+            "start --no-block kubelet",
+        ]

@@ -46,11 +46,15 @@ REPAIR_SECONDS = 600
 START_SECONDS = 120
 _POLL_SECONDS = 0.3
 _MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
+# Without etcd-begin, a kubelet whose API server has no etcd starts no container for two minutes.
+_START_KUBELET = (
+    "systemctl restart etcd-begin 2>/dev/null || true\nsystemctl start --no-block kubelet"
+)
 # Stop the kubelet too: on starting, it finds the container dead and restarts it at once. A running
 # kubelet would back off, and takes almost a minute if the manifest is removed and put back.
 _POD_KILLED = NodeFault(
     inject="systemctl stop kubelet; pidof etcd | xargs -r kill -9",
-    revert="systemctl start --no-block kubelet",
+    revert=_START_KUBELET,
     stops_member=True,
 )
 _UNIT_KILLED = NodeFault(
@@ -68,8 +72,7 @@ _STAGED_MANIFEST = "/etc/kubernetes/manifests/.labtool-drill"
 _REPLACE_MANIFEST = f"""
 ({pods_and_units.remove_script("etcd")}) || true
 mv -f {_STAGED_MANIFEST} {_MANIFEST}
-systemctl restart etcd-begin 2>/dev/null || true
-systemctl start --no-block kubelet
+{_START_KUBELET}
 """
 _QUOTA_FLAG = "--quota-backend-bytes"
 _CONFIG_BACKUP = "/run/labtool/drill-etcd"
