@@ -237,6 +237,7 @@ def test_default_drill_passes_on_a_stock_lab_and_keeps_kubeadms_files(labs):
         assert lab.script(node, f"{kubectl} get --raw /readyz").strip() == "ok"
     assert "Skipping replace-member, restore-snapshot, renew-certificates" in result.err
     assert [f["fault"] for f in result.data["faults"]] == [f"X{n}" for n in (*range(1, 10), 11, 14)]
+    assert {f["fault"]: f["no_effect"] for f in result.data["faults"] if f["no_effect"]} == {}
     assert [lab.script(node, digests) for node in lab.cluster_nodes] == before
     lab.verified()
     lab.delete()
