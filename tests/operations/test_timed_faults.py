@@ -8,8 +8,9 @@ import etcd_fakes
 import pytest
 from provider_fakes import FakeProvider
 
+from labtool.clients.kube import readiness
 from labtool.console import Console
-from labtool.errors import LabtoolError
+from labtool.errors import LabtoolError, WaitTimeoutError
 from labtool.etcd.drill.injectors import lab_injector
 from labtool.model.state import lab, operations
 from labtool.operations import timed_faults
@@ -109,6 +110,32 @@ def test_drill_reports_a_node_that_does_not_return_its_clock(fake_provider, monk
     injector = lab_injector.LabInjector(etcd_fakes.LAB, as_provider(fake_provider), 5)
     with pytest.raises(LabtoolError, match="cannot read the clock of m1"):
         injector.clock("m1")
+
+
+@pytest.mark.parametrize(
+    ("pending", "servers_ready", "warning"),
+    [([], True, "wait_ready"), (["w1"], True, "wait_for_api_servers"), (["m1"], False, None)],
+)
+def test_drill_waits_only_for_what_was_ready_and_warns_of_a_timeout(
+    fake_provider, monkeypatch, pending, servers_ready, warning
+):
+    def timing_out(name):
+        def wait(*_):
+            raise WaitTimeoutError(name)
+
+        return wait
+
+    monkeypatch.setattr(lab_injector.target, "of_lab", lambda *_: etcd_fakes.target())
+    monkeypatch.setattr(readiness, "pending", lambda _: pending)
+    monkeypatch.setattr(readiness, "api_servers_ready", lambda _: servers_ready)
+    for name in ("wait_ready", "wait_for_api_servers"):
+        monkeypatch.setattr(readiness, name, timing_out(name))
+    warnings = []
+    monkeypatch.setattr(Console, "warn", lambda _, text: warnings.append(text))
+    injector = lab_injector.LabInjector(etcd_fakes.LAB, as_provider(fake_provider), 5)
+    injector.record_readiness()
+    injector.wait_for_dependents(Console(quiet=True))
+    assert warnings == ([f"after the drill: {warning}"] if warning else [])
 
 
 def test_drill_kill_fault_stops_kubelet_if_stacked_and_unit_if_external(

@@ -6,18 +6,17 @@ object that injects faults, and undoes its changes on exit.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 from labtool.console import Console
-from labtool.errors import WaitTimeoutError
 from labtool.etcd.drill.injectors import local
 from labtool.etcd.drill.injectors.injector import SETTLE_SECONDS, FaultInjector, wait_until_ready
 from labtool.etcd.drill.injectors.lab_injector import REPAIR_SECONDS, LabInjector
 from labtool.etcd.drill.injectors.local_injector import LocalInjector, Upgrade
-from labtool.etcd.drill.runner import CATCH_UP_SECONDS, Options
+from labtool.etcd.drill.runner import Options
 from labtool.etcd.drill.settings.deployment import Deployment, upgraded, version
 from labtool.etcd.drill.settings.seed import Seed
 from labtool.model.plan.topology import Topology
@@ -26,8 +25,6 @@ from labtool.operations import timed_faults
 from labtool.operations.etcd import start
 from labtool.operations.etcd.backup import scratch
 from labtool.provision.providers import Provider, guests
-
-_ReadinessWait = Callable[[Topology, Callable[[str], None]], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,14 +69,14 @@ class LabClusters:
 
     @contextmanager
     def __call__(self, deployment: Deployment) -> Iterator[FaultInjector]:
-        """Lock and reconfigure the lab, and afterwards wait until it is as ready as before."""
+        """Lock and reconfigure the lab."""
         topology, options = self.topology, self.options
         with operations.lock(topology.name), ExitStack() as stack:
             # The fault duration, 0, is a placeholder. `lab.plan` sets it below.
             lab = LabInjector(topology, self.provider, 0)
             with self.console.step(f"Prepare the etcd members of lab {topology.name}") as step:
                 wait_until_ready(lab.target, SETTLE_SECONDS * topology.patience)
-                wait = _readiness_wait(topology)
+                lab.record_readiness()
                 if not topology.configures_cluster:
                     start.install_temporary_unit(topology, self.provider)
                 stack.enter_context(timed_faults.record_drill(topology))
@@ -99,31 +96,3 @@ class LabClusters:
             yield lab
             with self.console.step("Restore the lab's own settings", summary=bool(changes)):
                 stack.close()
-        if wait:
-            self._wait_for_kubernetes(lab, wait)
-
-    def _wait_for_kubernetes(self, lab: LabInjector, wait: _ReadinessWait) -> None:
-        """Wait for Kubernetes, which can recover much later than etcd.
-
-        An API server that kubeadm configured uses only its local member, and reconnects to it with
-        an exponential backoff. The node's kubelet uses only that API server.
-        """
-        try:
-            wait_until_ready(lab.target, CATCH_UP_SECONDS * self.topology.patience)
-        except WaitTimeoutError:
-            return  # the drill reports that etcd did not recover
-        try:
-            with self.console.step("Wait for Kubernetes to recover") as step:
-                wait(self.topology, step.update)
-                step.update("")
-        except WaitTimeoutError as error:  # raising would discard the drill's results
-            self.console.warn(f"after the drill: {error}")
-
-
-def _readiness_wait(topology: Topology) -> _ReadinessWait | None:
-    """Return a function that waits for what is ready now: the cluster, or only its API servers."""
-    from labtool.clients.kube import readiness  # noqa: PLC0415 - the Kubernetes client is slow to import
-
-    if not readiness.pending(topology):
-        return readiness.wait_ready
-    return readiness.wait_for_api_servers if readiness.api_servers_ready(topology) else None

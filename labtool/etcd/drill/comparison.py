@@ -90,6 +90,8 @@ class DrillPlan:
         with self.new_cluster(deployment) as injector:
             self.console.info(f"Drill with {deployment.name}: {injector.timing}")
             result = runner.run(injector, self.faults, self.console, self.options)
+        if all(window.recovered for window in result.windows):
+            injector.wait_for_dependents(self.console)
         return replace(result, deployment=deployment)
 
     def _run_after(

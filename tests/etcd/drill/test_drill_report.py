@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -13,16 +14,18 @@ import pytest
 from plans import plan
 
 from labtool.cli.commands.etcd.drill import duration
+from labtool.console import Console
 from labtool.etcd.drill import runner as drills
 from labtool.etcd.drill.checkers import history
 from labtool.etcd.drill.checkers.consistency import check_history
 from labtool.etcd.drill.checkers.history import Operation
 from labtool.etcd.drill.checkers.linearizability import Verdict
 from labtool.etcd.drill.checkers.violations import Guarantee, Violation, condense
-from labtool.etcd.drill.comparison import DrillSeries, assess, recommend
+from labtool.etcd.drill.comparison import DrillPlan, DrillSeries, assess, recommend
 from labtool.etcd.drill.faults import FAULTS, select
 from labtool.etcd.drill.reports import report
 from labtool.etcd.drill.reports.drill_result import ClientStats, DrillResult, FaultResult, summary
+from labtool.etcd.drill.settings.deployment import Deployment
 from labtool.etcd.drill.settings.sites import Network, Sites
 from labtool.etcd.drill.timing import Timing
 from labtool.etcd.drill.workloads.leadership import LeaderSample, LeaderTerm, elections
@@ -284,3 +287,13 @@ def test_drill_election_count_excludes_the_first_leader_and_leaderless_terms():
         LeaderSample(9, "b", 4, "a"),
     ]
     assert [elections(samples, *span) for span in ((0, 3), (0, 10), (4, 10))] == [0, 1, 0]
+
+
+@pytest.mark.parametrize("recovered", [True, False])
+def test_drill_waits_for_kubernetes_only_if_etcd_recovered(recovered, monkeypatch):
+    result, waits = replace(drill_result(), windows=(replace(WINDOW, recovered=recovered),)), []
+    monkeypatch.setattr(drills, "run", lambda *_: result)
+    injector = SimpleNamespace(timing=Timing(), wait_for_dependents=waits.append)
+    drill = DrillPlan(lambda _: nullcontext(injector), (), drills.Options(), Console(quiet=True))
+    drill.run_series([Deployment()])
+    assert bool(waits) is recovered

@@ -12,6 +12,7 @@ from typing import Protocol
 
 from labtool.clients.etcd.cluster_status import ClusterStatus, inspect_cluster
 from labtool.clients.etcd.target import Target
+from labtool.console import Console
 from labtool.errors import WaitTimeoutError
 from labtool.etcd.drill.settings.seed import Seed
 from labtool.etcd.drill.settings.sites import Link
@@ -93,6 +94,9 @@ class FaultInjector(Protocol):
 
     def renew(self) -> None:
         """Renew all server and peer certificates, one member at a time."""
+
+    def wait_for_dependents(self, console: Console) -> None:
+        """Wait until what depends on the members has recovered too. Warn if it does not."""
 
 
 def url_of(injector: FaultInjector, name: str) -> str:

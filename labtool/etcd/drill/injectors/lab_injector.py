@@ -213,6 +213,7 @@ class LabInjector:
         self.flags: list[Mapping[str, str]] = []
         self.target = target.of_lab(topology, provider)
         self._kill_fault = _UNIT_KILLED if topology.etcd_external else _POD_KILLED
+        self._readiness_wait: Callable[[Topology, Callable[[str], None]], None] | None = None
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -244,6 +245,31 @@ class LabInjector:
             for name, own in running.items()
         }
         return {name: arguments for name, arguments in missing.items() if arguments}
+
+    def record_readiness(self) -> None:
+        """Record what is ready before the drill: the cluster, only its API servers, or neither."""
+        # the Kubernetes client is slow to import
+        from labtool.clients.kube import readiness  # noqa: PLC0415
+
+        if not readiness.pending(self._topology):
+            self._readiness_wait = readiness.wait_ready
+        elif readiness.api_servers_ready(self._topology):
+            self._readiness_wait = readiness.wait_for_api_servers
+
+    def wait_for_dependents(self, console: Console) -> None:
+        """Wait until Kubernetes is as ready as it was, which can take longer than for etcd.
+
+        An API server that kubeadm configured uses only its local member, and reconnects to it with
+        an exponential backoff. The node's kubelet uses only that API server.
+        """
+        if self._readiness_wait is None:
+            return
+        try:
+            with console.step("Wait for Kubernetes to recover") as step:
+                self._readiness_wait(self._topology, step.update)
+                step.update("")
+        except WaitTimeoutError as error:  # raising would discard the drill's results
+            console.warn(f"after the drill: {error}")
 
     @contextmanager
     def reconfigure(self, name: str, flags: Sequence[str], lifetime: float) -> Iterator[None]:

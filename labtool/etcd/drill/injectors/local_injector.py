@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from labtool.clients.etcd.target import Target
+from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.etcd.drill.injectors.local import LocalCluster, LocalMember, issue_certificates
 from labtool.etcd.drill.settings.sites import Link
@@ -178,6 +179,9 @@ class LocalInjector:
         with self._on_members(self.names, LocalMember.stop, LocalMember.start):
             self.cluster.install(snapshot, token, f"--bump-revision={BUMP}", "--mark-compacted")
         self.cluster.wait()
+
+    def wait_for_dependents(self, console: Console) -> None:
+        """Return at once, because nothing depends on local members."""
 
     def renew(self) -> None:
         """Issue new server and peer certificates for every member."""
