@@ -7,6 +7,7 @@ import re
 import socket
 import subprocess
 import time
+import timeit
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -389,9 +390,12 @@ def test_missing_or_old_go_fails_preflight_only_without_a_module_proxy(version, 
 
 def test_preflight_inspection_is_fast(three_masters: Topology) -> None:
     """Every `create` runs it."""
-    started = time.process_time()
-    inspection.inspect(three_masters, HOST, ENGINE, image_present=True)
-    assert time.process_time() - started < 0.25
+    # timeit turns off garbage collection, which can take 0.3 s in a pytest process.
+    timer = timeit.Timer(
+        lambda: inspection.inspect(three_masters, HOST, ENGINE, image_present=True),
+        timer=time.process_time,
+    )
+    assert timer.timeit(number=1) < 0.25
 
 
 @pytest.fixture

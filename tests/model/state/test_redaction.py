@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import string
 import time
+import timeit
 
 import plans
 import pytest
@@ -139,9 +140,8 @@ def test_any_secret_is_redacted_between_any_lines_and_only_once(redact):
 
 def test_redaction_takes_linear_time_on_any_repeated_fragment(redact):
     def seconds(text):
-        started = time.process_time()
-        redact(text)
-        return time.process_time() - started
+        # timeit turns off garbage collection, which can take 0.3 s in a pytest process.
+        return timeit.timeit(lambda: redact(text), timer=time.process_time, number=1)
 
     @given(st.sampled_from(FORMS + ORDINARY), st.integers(0, 50), st.integers(1, 25))
     @settings(max_examples=100, derandomize=True)

@@ -6,6 +6,7 @@ import dataclasses
 import re
 import shutil
 import time
+import timeit
 from pathlib import Path
 
 import pytest
@@ -99,6 +100,5 @@ def test_binary_cache_key_ignores_build_time_estimate(versions: Versions) -> Non
 
 def test_node_image_tag_is_computed_quickly(versions: Versions) -> None:
     """Every `create` computes the tag."""
-    started = time.process_time()
-    node_image_tag(versions)
-    assert time.process_time() - started < 0.1
+    # timeit turns off garbage collection, which can take 0.3 s in a pytest process.
+    assert timeit.timeit(lambda: node_image_tag(versions), timer=time.process_time, number=1) < 0.1
