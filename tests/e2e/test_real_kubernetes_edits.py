@@ -180,16 +180,25 @@ def test_restart_gives_pods_the_hosts_current_name_servers(edited_lab: Lab, tmp_
     assert "0 changed" in edited_lab.create().err
 
 
+def kubelet_connections(lab: Lab) -> set[str]:
+    """Return the local address and port of each connection from m1 to a kubelet."""
+    sockets = lab.on("m1", "ss", "-Htn", "state", "established", "dport", "= :10250").out
+    return {line.split()[2] for line in sockets.splitlines()}
+
+
 @pytest.mark.certs
 def test_create_drops_admin_rights_from_an_old_kubelet_client_certificate(edited_lab: Lab) -> None:
-    """Commit 1b655f1 made it a cluster admin. `kubectl logs` must work throughout the change."""
+    """Commit 1b655f1 made it a cluster admin. `kubectl logs` stays authorized throughout."""
     store = Store(edited_lab.state / "pki")
     older = store.issue("m1", CertSpec(CLIENT, "ca", "kube-apiserver-kubelet-client", ADMINS))
     for suffix, content in ((".crt", older.certificate), (".key", older.key)):
         execute("docker", "exec", "-i", edited_lab.machine("m1"), "sh", "-c",
                 f"cat >{CLIENT}{suffix}", stdin=content.decode())  # fmt: skip
-    edited_lab.kubectl("-n", "kube-system", "logs", "etcd-m1", "--tail=1", code=None)
+    # `exec` always opens a connection, whose handshake loads the certificate.
+    edited_lab.kubectl("-n", "kube-system", "exec", "etcd-m1", "--", "etcd", "--version", code=None)
     edited_lab.kubectl("-n", "kube-system", "logs", "etcd-m1", "--tail=1")
+    as_admin = kubelet_connections(edited_lab)
+    assert as_admin
     failed, stop = [], threading.Event()
 
     def read_logs() -> None:
@@ -207,7 +216,11 @@ def test_create_drops_admin_rights_from_an_old_kubelet_client_certificate(edited
     finally:
         stop.set()
         reader.join()
-    assert failed == []
+    # The API server closes its connections once, which can interrupt the request in flight.
+    assert len(failed) <= 1, failed
+    assert all("use of closed network connection" in error for error in failed), failed
+    assert not as_admin & kubelet_connections(edited_lab)
+    edited_lab.kubectl("-n", "kube-system", "logs", "etcd-m1", "--tail=1")
     subject = edited_lab.on(
         "m1", "openssl", "x509", "-noout", "-subject", "-in", f"{CLIENT}.crt"
     ).out

@@ -10,12 +10,13 @@
 
 # The first handshake with a new certificate closes all of an API server's kubelet connections
 # (client-go, transport/cert_rotation.go). Trigger it now, so that no `kubectl logs` fails later.
+# `exec` always opens a connection. Other requests reuse an idle one, which needs no handshake.
 - name: Make the API server load its new kubelet client certificate
   ansible.builtin.command:
     cmd: >-
-      kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=3s
+      timeout 5 kubectl --kubeconfig=/etc/kubernetes/admin.conf
       --server=https://{{ lab.loopback | labtool.node.in_url }}:6443
-      get --raw /api/v1/nodes/{{ node.name }}/proxy/healthz
+      --namespace=kube-system exec kube-apiserver-{{ node.name }} -- kube-apiserver --version
     removes: /etc/kubernetes/manifests/kube-apiserver.yaml
   register: _pki_handshake
   until: _pki_handshake.rc == 0 or _pki_handshake.attempts >= 3
