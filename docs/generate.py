@@ -270,7 +270,7 @@ def _coverage(outline: curriculum.Curriculum, name: str, covering: list[Scenario
     text = ", ".join(s.id if s.kind == "build" else f"*{s.id}*" for s in ordered)
     sentences = [text] if text else ["no scenario", outline.no_task.get(name, "")]
     if program := outline.exam_uses.get(name):
-        sentences.append(f"The exam uses {program}")
+        sentences.append(f"The exam may use {program}")
     return ". ".join(sentence.rstrip(".") for sentence in sentences if sentence) + "."
 
 
