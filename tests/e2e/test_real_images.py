@@ -89,6 +89,9 @@ def test_a_preloaded_image_without_a_tag_runs_offline(lab, build):
     lab.verified("PORTS-KNOWN")
     configure(lab)
     lab.verified("PORTS-KNOWN")
+    configure(lab, *config)  # the resolver's socket must listen again
+    run(lab, image)
+    configure(lab)
 
 
 def test_plain_http_setting_lets_nodes_pull_from_an_http_registry(lab, busybox):
