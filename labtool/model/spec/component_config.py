@@ -56,8 +56,7 @@ def _matching(pattern: str, expected: str, value: Any) -> str:
     return text
 
 
-# Ansible would evaluate braces in the inventory.
-_string = partial(_matching, r"[^{}\x00-\x1f]*", "text without braces")
+_string = partial(_matching, r"[^\x00-\x1f]*", "text without control characters")
 
 
 def _integer(value: Any) -> int:

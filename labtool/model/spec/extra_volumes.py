@@ -12,8 +12,8 @@ from labtool.model.spec.fields import Strict
 
 
 def _path(value: str) -> str:
-    if not re.fullmatch(r"/[^\x00-\x1f{}:]+", value):
-        raise ValueError(f"invalid path {value!r}: use an absolute path without ':' or braces")
+    if not re.fullmatch(r"/[^\x00-\x1f:]+", value):
+        raise ValueError(f"invalid path {value!r}: use an absolute path without ':'")
     return posixpath.normpath(value)
 
 

@@ -63,6 +63,16 @@ def merged(base: dict[str, Any], changes: dict[str, Any]) -> dict[str, Any]:
     return result
 
 
+def _quotable(value: str) -> str:
+    if not value.isprintable() or set(value) & set("\"'\\"):
+        raise ValueError("the value cannot contain quotes, backslashes or control characters")
+    return value
+
+
+Quotable: TypeAlias = Annotated[str, AfterValidator(_quotable)]
+"""Text that needs no escaping between the quotes of a systemd unit or an environment file."""
+
+
 # Paths
 
 
@@ -139,5 +149,5 @@ def _proxy(value: str) -> str:
     return _url(value if "://" in value else f"http://{value}") if value else value
 
 
-Url: TypeAlias = Annotated[str, AfterValidator(_url)]
-ProxyUrl: TypeAlias = Annotated[str, AfterValidator(_proxy)]
+Url: TypeAlias = Annotated[Quotable, AfterValidator(_url)]
+ProxyUrl: TypeAlias = Annotated[Quotable, AfterValidator(_proxy)]

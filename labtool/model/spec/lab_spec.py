@@ -31,7 +31,7 @@ from labtool.model.spec import (
 from labtool.model.spec.component_config import KubeletConfig, KubeProxyConfig
 from labtool.model.spec.downloads import Downloads
 from labtool.model.spec.extra_volumes import ExtraVolumes
-from labtool.model.spec.fields import Strict
+from labtool.model.spec.fields import Quotable, Strict
 from labtool.model.spec.group_roles import GroupRoles
 from labtool.model.spec.image_names import ImageName
 from labtool.model.spec.node_settings import Nodes, with_actual_names
@@ -91,7 +91,9 @@ class Pki(Strict):
     """Certificate settings."""
 
     algorithm: Literal["ecdsa", "rsa"] = Field("ecdsa", description="ECDSA P-256 or RSA 2048")
-    extra_sans: tuple[str, ...] = Field((), description="extra SANs for the API server certificate")
+    extra_sans: tuple[Quotable, ...] = Field(
+        (), description="extra SANs for the API server certificate"
+    )
 
 
 class Ssh(Strict):

@@ -28,6 +28,7 @@ from labtool.model.spec import fixed_ports
 from labtool.model.spec.fields import (
     LoginFile,
     ProxyUrl,
+    Quotable,
     ReadableFile,
     Strict,
     Url,
@@ -124,9 +125,9 @@ def stringify(value: Any) -> Any:
 
 
 def _check_flag_value(value: str) -> str:
-    # The value is written unquoted into manifests and systemd environment files.
-    if re.search(r"[\s\"'\\]|^$", value):
-        raise ValueError("flag values cannot be empty or contain whitespace, quotes or backslashes")
+    # systemd splits the flags of the kubelet and of etcd at spaces.
+    if not value or " " in value:
+        raise ValueError("flag values cannot be empty or contain whitespace")
     return value
 
 
@@ -148,7 +149,7 @@ def _gate(name: str) -> str:
 
 Flags: TypeAlias = dict[
     Annotated[str, AfterValidator(_flag)],
-    Annotated[str, BeforeValidator(stringify), AfterValidator(_check_flag_value)],
+    Annotated[Quotable, BeforeValidator(stringify), AfterValidator(_check_flag_value)],
 ]
 FeatureGates: TypeAlias = Annotated[
     dict[Annotated[str, AfterValidator(_gate)], bool],
@@ -221,7 +222,7 @@ class Proxy(Strict):
     credentials: LoginFile = Field(
         "", description="a file with `username:` and `password:`, mode 0600"
     )
-    no_proxy: tuple[str, ...] = Field(
+    no_proxy: tuple[Quotable, ...] = Field(
         (), description="hosts that bypass the proxy, in addition to the lab's own addresses"
     )
 

@@ -20,6 +20,7 @@ from labtool.model.plan.topology import Topology
 from labtool.model.spec import networks, versions
 from labtool.model.state.lab import etcd_token, was_created
 from labtool.paths import asset, collections_path, control_dir, private_dir
+from labtool.provision.ansible import literals
 
 _CONFIG = """\
 # Written by labtool for the lab {name}: nothing of the user's own configuration applies.
@@ -193,7 +194,7 @@ def write(topology: Topology, state: Path) -> Path:
     """Write the inventory and Ansible's configuration; return the configuration's path."""
     directory = private_dir(state / "inventory")
     text = yaml.safe_dump(build(topology, state), sort_keys=False, width=1000)
-    (directory / "hosts.yml").write_text(text, encoding="utf-8")
+    (directory / "hosts.yml").write_text(literals.protect(text), encoding="utf-8")
     config = state / "ansible.cfg"
     config.write_text(
         _CONFIG.format(

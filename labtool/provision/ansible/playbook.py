@@ -22,6 +22,7 @@ from labtool.console import Console
 from labtool.errors import AnsibleError
 from labtool.paths import asset, private_dir
 from labtool.process import clean_environment
+from labtool.provision.ansible import literals
 
 # The name, as it appears in events, of the pki role's task that writes keys.
 KEYS_TASK = "Install keys, certificates and kubeconfigs"
@@ -91,16 +92,21 @@ class Playbook:
             keep_changed: leave files that were edited or deleted since the last run as they are,
                 without merging.
         """
+        literals.protect_stored(self._state / "inventory" / "hosts.yml")
         read, write = os.pipe()
         env = clean_environment(
             {
                 "ANSIBLE_CONFIG": str(self._state / "ansible.cfg"),
                 "ANSIBLE_HOME": str(self._state / "ansible"),
+                # A node could otherwise replace `lab`, and its host paths, by returning a fact.
+                "ANSIBLE_INJECT_FACT_VARS": "False",
                 "ANSIBLE_NOCOLOR": "1",
                 "LABTOOL_EVENTS_FD": str(write),
             }
         )
-        argv = [sys.executable, "-m", "ansible", "playbook", *self._filter_args, str(self._path)]
+        # -P keeps Python from importing files in the state directory, which may come from a save.
+        argv = [sys.executable, "-P", "-m", "ansible", "playbook"]
+        argv += [*self._filter_args, str(self._path)]
         argv += [f"--extra-vars=keep_edits={not overwrite} labtool_started={time.time():.0f}"]
         argv += ["--extra-vars=keep_changed=1"] if keep_changed else []
         with self._log.open("wb") as log:

@@ -21,7 +21,7 @@ def test_every_changeable_field_exists_in_the_lab_spec() -> None:
     [
         ({"extra_args": {"apiserver": {"--v": "4"}}}, "apiserver.--v: write flags without"),
         ({"extra_args": {"apiserver": {"a": "b c"}}}, "be empty or contain whitespace"),
-        ({"extra_args": {"kubelet": {"a": 'b"'}}}, "be empty or contain whitespace, quotes"),
+        ({"extra_args": {"kubelet": {"a": 'b"'}}}, "cannot contain quotes"),
         ({"extra_args": {"kubelet": {"a": ""}}}, "be empty or contain whitespace"),
         ({"extra_args": {"scheduler": {"feature-gates": "A=true"}}}, "use the feature_gates field"),
         ({"extra_args": {"kube_proxy": {"proxy-mode": "iptables"}}}, "kube-proxy ignores"),
