@@ -24,6 +24,7 @@ from labtool.model.plan.host import in_controller
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import downloads, host_access, lab_yaml, removed, versions
 from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.untrusted import access_notice
 from labtool.model.state import lab
 from labtool.operations import lifecycle, lookup
 from labtool.operations.lifecycle import dry_run
@@ -215,6 +216,8 @@ def spec_from_options(options: Mapping[str, Any], console: Console | None = None
     routes = () if values.get("provider") == "ssh" else host_facts.routes()
     confirm = partial(_confirm_external, options, console)
     spec = lab_yaml.load(file, values, console, confirm=confirm, routes=routes)
+    if console and (notice := access_notice(spec.model_dump(), "the configuration")):
+        console.warn(notice)
     return _without_removed_settings(spec, console)
 
 
@@ -224,7 +227,7 @@ def _confirm_external(
     """Ask whether to apply settings that point outside the lab. The default is not to."""
     if options.get("allow_external") or options["dry_run"] or not (console and console.interactive):
         return bool(options.get("allow_external"))
-    console.warn("\n  ".join(["with these settings, the lab may contact other hosts:", *settings]))
+    console.warn("\n  ".join(["these settings may point outside the lab:", *settings]))
     return click.confirm("Apply them?", err=True)
 
 

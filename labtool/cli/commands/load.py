@@ -15,6 +15,7 @@ from labtool.cli.commands.kubeconfig import report
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.kubeconfig import user_config
+from labtool.model.spec.untrusted import access_notice
 from labtool.model.state import lab
 from labtool.operations.saves import catalog
 from labtool.operations.saves.catalog import Save
@@ -59,6 +60,8 @@ def command(  # noqa: PLR0913 - one for each option
         save = archive.import_save(file, console)
     else:
         save = find_save(args)
+        if notice := access_notice(save.lab_data["spec"], "loading this save"):
+            console.warn(notice)
     _confirm_discard(console, save, yes=yes)
     score_history.store_unfinished(save.lab, console)
     loaded = restore.load(save, console, quick=quick)

@@ -134,6 +134,12 @@ class Cluster:
         self.skipped |= blocked
         usable = {name: setting for name, setting in self.external.items() if name not in blocked}
         asked = {n: f"{n}={value}" for n, (_, value) in usable.items() if "audit-policy" not in n}
+        for name, (_, value) in usable.items():
+            file = self._file(name, value)
+            if file and file.is_symlink():
+                link = f"{file.name} is a link to {str(file.resolve())!r}"
+                asked[name] = f"{name}={value} ({link})"
+                self.skipped[name] = f"not applied without --allow-external, because {link}"
         confirmed = asked and not self.result.errors and confirm(list(asked.values()))
         for name, (target, value) in usable.items():
             if confirmed or name not in asked:
@@ -172,7 +178,7 @@ class Cluster:
                 self.result.append((), target, item)
         if "mounts" in self.given:
             self.result.reject((), f"{name} needs a mount of {file}; omit --set mounts")
-        self.result.warnings.append(f" {name} reads {file}")
+        self.result.warnings.append(f" {name} reads {file.resolve()}")
         return f"{_FILES}/{file.name}"
 
     def _drop_dependents(self) -> None:

@@ -7,8 +7,10 @@ labtool.training.courses.files resolves them instead.
 
 from __future__ import annotations
 
+import os
 import re
 from enum import Enum
+from typing import Any
 
 from labtool.model.spec import names
 
@@ -37,3 +39,17 @@ class Rule(Enum):
         for value in values:
             if not (isinstance(value, str) and re.fullmatch(pattern, value, re.DOTALL)):
                 raise ValueError(f"invalid {label} {ascii(value)[:_SHOWN_MAX]}")
+
+
+def host_paths(spec: dict[str, Any]) -> list[str]:
+    """Return the real paths on this host that a stored spec mounts in nodes or copies to them."""
+    logins = (*spec["registries"].values(), spec["proxy"])
+    paths = [mount["host_path"] for mount in spec.get("mounts", ())]
+    paths += [spec["overrides"], *(entry.get(k) for entry in logins for k in ("ca", "credentials"))]
+    return sorted({os.path.realpath(path) for path in paths if path})
+
+
+def access_notice(spec: dict[str, Any], subject: str) -> str:
+    """Return a message that lists the host paths of a stored spec, or "" if it has none."""
+    paths = ", ".join(map(repr, host_paths(spec)))
+    return f"{subject} gives the nodes access to {paths}" if paths else ""

@@ -8,6 +8,7 @@ quick_reset.py      reverts the running lab to a checkpoint
 stored_objects.py   compares and restores API objects in etcd
 outdated_image.py   restores a save whose node image can no longer be built
 state_directory.py  packs and unpacks the lab's state directory
+imported_state.py   removes code from the state directory of an imported save
 archive.py          exports and imports a save as a single file
 offline_bundle.py   packages binaries, images and saves for an offline host
 """

@@ -20,6 +20,7 @@ from typing import IO
 from labtool import paths
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
+from labtool.model.spec.untrusted import access_notice
 from labtool.operations.saves import catalog
 from labtool.operations.saves.catalog import FileEntry, Save
 from labtool.provision.host.resources import require_disk_space
@@ -126,8 +127,9 @@ def import_save(file: Path, console: Console, *, replace: bool = False) -> Save:
             with catalog.new_save(save.lab, save.name) as directory:
                 extract(tar, save.kept, directory, step.update)
                 paths.write_private(directory / catalog.METADATA_FILE, save.as_json().encode())
-    if mounts := save.host_paths:
-        console.warn(f"loading this save gives its nodes access to {', '.join(map(repr, mounts))}")
+                paths.write_private(directory / catalog.IMPORTED_MARKER, b"")
+    if notice := access_notice(save.lab_data["spec"], "loading this save"):
+        console.warn(notice)
     return save
 
 

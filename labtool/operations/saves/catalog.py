@@ -22,11 +22,13 @@ from labtool import parallel, paths
 from labtool.errors import LabtoolError, PreflightError, UsageError
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
-from labtool.model.spec.untrusted import Rule
+from labtool.model.spec.untrusted import Rule, host_paths
 
 SCHEMA = 1
 METADATA_FILE = "save.json"
 STATE_ARCHIVE = "state.tar"
+# An empty file in the directory of a save that may come from someone else.
+IMPORTED_MARKER = "imported"
 NAME_RULE = (
     "at most 63 letters, digits, hyphens, dots and underscores, starting with a letter or digit"
 )
@@ -125,8 +127,8 @@ class Save:
 
     @property
     def host_paths(self) -> list[str]:
-        """The paths on the host that the lab mounts into its nodes."""
-        return [mount["host_path"] for mount in self.lab_data["spec"].get("mounts", ())]
+        """The real paths on this host that the lab's nodes get access to."""
+        return host_paths(self.lab_data["spec"])
 
     def as_json(self) -> str:
         """Return the text of `save.json`."""

@@ -21,7 +21,7 @@ from labtool.model.spec.untrusted import Rule
 from labtool.model.state import lab, operations
 from labtool.model.state.operations import OperationKind
 from labtool.operations.nodes import journal
-from labtool.operations.saves import catalog
+from labtool.operations.saves import catalog, imported_state
 from labtool.operations.saves.archive import BoundedHeader
 from labtool.operations.saves.catalog import Save
 
@@ -53,6 +53,8 @@ def unpack(save: Save) -> None:
         shutil.rmtree(leftover, ignore_errors=True)
     try:
         _extract(source, paths.private_dir(staging))
+        if source.with_name(catalog.IMPORTED_MARKER).exists():
+            imported_state.sanitize(staging, target)
         # The archive has its own copy of the topology, but only that of save.json was validated.
         paths.write_private(staging / "topology.json", json.dumps(save.lab_data).encode())
         if change := journal.read(replace(save.topology, name=staging.name)):

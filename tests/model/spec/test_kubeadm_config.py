@@ -315,3 +315,35 @@ def test_any_documents_give_a_spec_or_an_error_without_the_token(tmp_path_factor
     except SpecError as error:
         outcome = str(error)
     assert SECRET not in outcome
+
+
+def test_linked_audit_policy_requires_confirmation_of_its_real_path(load, tmp_path):
+    (target := tmp_path / "elsewhere/notes").parent.mkdir()
+    target.write_text("kind: Policy")
+    (tmp_path / "audit.yaml").symlink_to(target)
+    spec, warnings = load(api({"audit-policy-file": "/etc/kubernetes/audit.yaml"}))
+    assert not spec.mounts
+    assert f"--allow-external, because audit.yaml is a link to '{target}'" in warnings
+    spec = lab_yaml.load(tmp_path / "in.yaml", confirm=lambda asked: str(target) in asked[0])
+    assert [mount.host_path for mount in spec.mounts] == [str(target)]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "mounts: ['data:/mnt/data']",
+        (
+            "{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4, nodes: [{role: control-plane,"
+            " extraMounts: [{hostPath: data, containerPath: /mnt/data}]}]}"
+        ),
+    ],
+    ids=["lab.yaml", "kind"],
+)
+def test_create_shows_the_real_path_of_a_mount(text, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "private").mkdir()
+    (tmp_path / "data").symlink_to("private")
+    (tmp_path / "in.yaml").write_text(text)
+    options = create.command.make_context("create", ["-f", "in.yaml"]).params
+    create.spec_from_options(options, Console())
+    assert f"access to '{tmp_path}/private'" in " ".join(capsys.readouterr().err.split())

@@ -256,3 +256,50 @@ def test_deleting_a_copied_save_keeps_the_original(make_save):
     shutil.copytree(catalog.save_dir("small", "whole"), catalog.save_dir("small", "copy"))
     assert cli.run(["saves", "delete", "copy", "--yes"]) == 0
     assert catalog.names("small") == ["whole"]
+
+
+DISCARDED = (
+    "ansible/plugins/vars/a.py", "Ansible/plugins/vars/b.py", "inventory/vars_plugins/a.py",
+    "templates/node/etc/a.j2", "templates/kubelet/etc/default/kubelet", "mine/node/a.j2",
+    "./pki/admin.conf", "ssh_config",
+)  # fmt: skip
+DISABLED = {
+    "inventory/group_vars/all.yml": b"coredns_replicas: '{{ 7*7 }}'",
+    "inventory/group_vars/masters/a.json": rb'{"coredns_replicas": ["\u007b{ 7*7 }}"]}',
+    "inventory/group_vars/node/a.j2": b"# {{ 7*7 }}",
+    "inventory/host_vars/small-m1": b"ansible_connection: local",
+}
+KEPT = {
+    "inventory/group_vars/etcd.yml": b"etcd_snapshot_count: 5",
+    "templates/cni_calico/etc/kubernetes/addons/calico-crds.yaml": b"# {{ not rendered }}",
+    "pki/ca.key": b"key",
+}
+STATE = dict.fromkeys(DISCARDED, b"# {{ 7*7 }}") | DISABLED | KEPT
+
+
+def test_imported_save_brings_no_code_into_the_state_directory(metadata, tmp_path, capsys):
+    files, state = {"m1.tar": b"node", "state.tar": tar_bytes(STATE)}, paths.lab_dir("small")
+    (file := tmp_path / "file").write_bytes(
+        packed("save.json", metadata | {"kept": listed(files)}, files)
+    )
+    state_directory.unpack(archive.import_save(file, QUIET))
+    assert {name for name in STATE if (state / name).exists()} == KEPT.keys()
+    assert {name: (state / f"{name}.disabled").read_bytes() for name in DISABLED} == DISABLED
+    assert str(state / "inventory/group_vars/all.yml") in capsys.readouterr().err
+
+
+def test_own_save_keeps_its_templates_and_variables(make_save):
+    state_directory.unpack(with_state(make_save(), STATE))
+    assert {name: (paths.lab_dir("small") / name).read_bytes() for name in STATE} == STATE
+
+
+def test_import_and_load_show_the_real_host_paths_first(metadata, tmp_path, capsys):
+    (link := tmp_path / "link").symlink_to(tmp_path / "private")
+    spec = metadata["lab_data"]["spec"]
+    spec |= {"mounts": [{"host_path": str(link)}], "registries": {"a": {"ca": f"{link}/key"}}}
+    (file := tmp_path / "file").write_bytes(save_with_node(metadata, "m1"))
+    # Without a terminal, the load stops at its confirmation.
+    for argv, code in ((["saves", "import", str(file)], 0), (["load", "whole"], 2)):
+        assert cli.run(argv) == code
+        output = " ".join(capsys.readouterr().err.split())
+        assert f"access to '{tmp_path}/private', '{tmp_path}/private/key'" in output
