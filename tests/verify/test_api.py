@@ -107,3 +107,12 @@ def test_verify_does_not_close_a_pod_websocket_during_a_read():
         assert reading.wait(10)
         pod_streams.stop_reader(stream)
     assert set(closed_while_reading) == {False}
+
+
+def test_verify_sends_a_close_frame_after_it_stops_reading_a_pod_websocket():
+    client, server = socket.socketpair()
+    with server:
+        server.sendall(b"\x88\0")
+        with WebSocketSession(SyncStream(client)) as stream:
+            pod_streams.stop_reader(stream)
+        assert server.recv(1) == b"\x88"

@@ -19,6 +19,8 @@ from lightkube.core.exceptions import ApiError
 SECONDS = 30.0
 # The response extension that is true if the request was sent more than once.
 RETRIED = "labtool_retried"
+# The request extension that disables retries if it is true.
+ONCE = "labtool_once"
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.2, 3.0
 
 _T = TypeVar("_T")
@@ -42,6 +44,8 @@ class RetryTransport(httpx2.BaseTransport):
 
     def handle_request(self, request: httpx2.Request) -> httpx2.Response:
         """Send a request, retrying temporary failures with exponential backoff."""
+        if request.extensions.get(ONCE):
+            return self._inner.handle_request(request)
         deadline, pause = time.monotonic() + self._seconds, _FIRST_PAUSE
         while True:
             try:

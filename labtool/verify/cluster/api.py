@@ -1,8 +1,8 @@
 """The Kubernetes API client that the checks of `labtool verify` use, with objects as plain dicts.
 
-Requests go to the address in the kubeconfig, which is the load balancer's published port. After one
-request finds the API unreachable, all later ones fail immediately with the same message, so that an
-outage costs seconds instead of minutes.
+Requests go to the address in the kubeconfig, which is the load balancer's published port. If a
+request fails and a probe confirms that the API is unreachable, all later requests fail immediately
+with the same message, so that an outage costs seconds instead of minutes.
 """
 
 from __future__ import annotations
@@ -109,7 +109,7 @@ class CheckApi:
 
     @property
     def reachable(self) -> bool:
-        """Whether every request so far has reached the API."""
+        """Whether no outage of the API has been confirmed."""
         return not self._connection_error
 
     def reset_reachability(self) -> None:
@@ -136,9 +136,26 @@ class CheckApi:
                 peer=Part(API),
             ) from error
         except httpx2.HTTPError as error:
-            self._connection_error = f"{type(error).__name__}: {error}"
-            self._connection_kind = _connection_kind(error)
+            reason, kind = f"{type(error).__name__}: {error}", _connection_kind(error)
+            if self.reachable and self._responds():
+                raise CheckFailed(
+                    f"API request failed: {method} {path.split('?', maxsplit=1)[0]}",
+                    tried=f"{method} {self.server}{path}",
+                    got=reason,
+                    kind=kind,
+                    peer=Part(API),
+                ) from error
+            self._connection_error, self._connection_kind = reason, kind
             raise self._unreachable_error() from error
+
+    def _responds(self) -> bool:
+        """Return whether one attempt at a request that needs no etcd gets any response."""
+        seconds = self._http.timeout.connect
+        try:
+            self._http.get("/livez/ping", timeout=seconds, extensions={retries.ONCE: True})
+        except httpx2.HTTPError:
+            return False
+        return True
 
     def _unreachable_error(self) -> CheckFailed:
         return CheckFailed(

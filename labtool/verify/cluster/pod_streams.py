@@ -66,13 +66,14 @@ def read_exec(stream: Any, seconds: float) -> str:
 
 
 def stop_reader(stream: WebSocketSession) -> None:
-    """Shut a WebSocket down, and wait until its reader thread has noticed.
+    """Shut down the receiving side of a WebSocket, and wait until its reader thread has noticed.
 
     httpx2 2.16 closes the socket while that thread is still reading. The thread then consumes
-    TLS records of the next connection that gets the same file descriptor.
+    TLS records of the next connection that gets the same file descriptor. The sending side stays
+    open for the Close frame.
     """
     with suppress(OSError, HTTPXWSException):
         # SSLSocket.shutdown would discard the TLS state that the reader is using.
-        socket.socket.shutdown(stream.stream.get_extra_info("socket"), socket.SHUT_RDWR)
+        socket.socket.shutdown(stream.stream.get_extra_info("socket"), socket.SHUT_RD)
         while True:
             stream.receive(timeout=1)
