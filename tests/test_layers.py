@@ -13,7 +13,7 @@ import pytest
 PACKAGE = Path(__file__).resolve().parent.parent / "labtool"
 # Each entry may import only itself and those before it (docs/contributing/architecture.md).
 ORDER = (
-    *("_moved", "errors", "paths", "console", "process", "wait", "parallel", "junit"),
+    *("_moved", "errors", "paths", "console", "process", "wait", "parallel", "junit", "tls"),
     *("model", "node_scripts", "provision", "preflight", "clients"),
     *("diagnosis", "verify", "operations", "etcd", "training"),
     *("collections", "api", "cli", "__main__"),

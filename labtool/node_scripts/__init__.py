@@ -1,6 +1,7 @@
 """The Python code that runs on nodes to probe and observe them.
 
 labtool is not installed on nodes, so a script imports only the standard library and helpers.py.
+A script that keeps a TLS connection open while it uses another must also import labtool.tls.
 
 loader.py       sends a script to a node, and calls one of its functions
 helpers.py      the functions that several scripts share

@@ -13,7 +13,6 @@ import http.client
 import json
 import re
 import socket
-import ssl
 import subprocess
 import time
 from contextlib import suppress
@@ -27,6 +26,7 @@ from labtool.node_scripts.helpers import (
     kubeconfig_values,
     pem_certificates,
 )
+from labtool.tls import client_context
 
 _COMPONENTS = ("etcd", "kube-apiserver", "kubelet")
 _PEM = re.compile(r"-----BEGIN ([A-Z ]+)-----.*?-----END \1-----", re.DOTALL)
@@ -133,10 +133,9 @@ def request(url: str, body: str, tls: list[str], seconds: float) -> dict[str, An
     try:
         connection = http.client.HTTPConnection(parts.netloc, timeout=3)
         if parts.scheme == "https":
-            context = ssl.create_default_context(cafile=tls[0] or None)
+            context = client_context(tls[0] or None)
             # A missing SAN is reported by a check, and must not hide the member from other checks.
             context.check_hostname = False
-            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
             if tls[1]:
                 context.load_cert_chain(tls[1], tls[2])
             connection = http.client.HTTPSConnection(parts.netloc, timeout=3, context=context)

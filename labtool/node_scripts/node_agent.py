@@ -38,6 +38,7 @@ from labtool.node_scripts.helpers import (
     ticks_to_epoch,
     unverified_context,
 )
+from labtool.tls import client_context
 
 AUDIT_LOG = "/var/log/kubernetes/audit/audit.log"
 _ETCD_PKI = "/etc/kubernetes/pki/etcd"
@@ -313,7 +314,7 @@ class NodeAgent:
         return text
 
     def _connect_etcd(self) -> http.client.HTTPConnection:
-        context = ssl.create_default_context(cafile=f"{_ETCD_PKI}/ca.crt")
+        context = client_context(f"{_ETCD_PKI}/ca.crt")
         client = f"{_ETCD_PKI}/healthcheck-client"
         context.load_cert_chain(f"{client}.crt", f"{client}.key")
         return http.client.HTTPSConnection(self._loopback, 2379, context=context)

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from labtool import tls
 from labtool.node_scripts import (
     components,
     drift_probe,
@@ -50,7 +51,7 @@ def test_node_script_loads_without_labtool(script):
     assert len(shlex.quote(source).encode()) < 40 << 10
 
 
-@pytest.mark.parametrize("script", [etcd_probe, port_probe, helpers], ids=lambda s: s.__name__)
+@pytest.mark.parametrize("script", [etcd_probe, port_probe, helpers, tls], ids=lambda s: s.__name__)
 def test_etcd_audit_script_has_python_3_8_syntax(script):
     ast.parse(Path(script.__file__).read_text(), feature_version=(3, 8))
 

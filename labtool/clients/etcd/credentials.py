@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtool.errors import UsageError
+from labtool.tls import client_context
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,9 +30,7 @@ class ClientTLS:
             UsageError: a file cannot be read, or is not a certificate or key.
         """
         try:
-            context = ssl.create_default_context(cafile=self.ca)
-            # Python 3.13 requires extensions that etcd and etcdctl do not.
-            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+            context = client_context(self.ca)
             if self.cert:
                 context.load_cert_chain(self.cert, self.key)
         except (OSError, ssl.SSLError) as error:

@@ -21,6 +21,7 @@ from labtool.clients.kube import retries
 from labtool.errors import LabtoolError
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
+from labtool.tls import client_context, without_strict_x509
 
 # The user may have set another default in the kubeconfig.
 _NAMESPACE = "default"
@@ -40,8 +41,6 @@ def client(
     lab.require_keys(topology)
     config = _config(topology)
     timeout = httpx2.Timeout(seconds * topology.patience)
-    if not retry_seconds:
-        return Client(config, _NAMESPACE, trust_env=False, timeout=timeout)
     transport = retries.RetryTransport(_transport(config), retry_seconds * topology.patience)
     return Client(config, _NAMESPACE, trust_env=False, timeout=timeout, transport=transport)
 
@@ -86,9 +85,9 @@ def _transport(config: SingleConfig) -> httpx2.HTTPTransport:
     context = verify_cluster(config.cluster, config.user, config.abs_file, trust_env=False)
     # verify sends dozens of requests at a time, and each new connection costs a TLS handshake.
     limits = httpx2.Limits(max_connections=100, max_keepalive_connections=100)
-    return httpx2.HTTPTransport(verify=context, trust_env=False, limits=limits)
+    return httpx2.HTTPTransport(verify=without_strict_x509(context), trust_env=False, limits=limits)
 
 
 def ssl_context(topology: Topology) -> ssl.SSLContext:
     """Return an SSL context that trusts the lab's Kubernetes CA."""
-    return ssl.create_default_context(cafile=lab.state(topology) / "pki" / "ca.crt")
+    return client_context(lab.state(topology) / "pki" / "ca.crt")

@@ -27,10 +27,11 @@ def choose(topology: Topology, current: str, ca: Path) -> str:
 
 def _is_ready(url: str, ca: Path, seconds: float) -> bool:
     import http.client
-    import ssl
+
+    from labtool.tls import client_context
 
     try:
-        context, address = ssl.create_default_context(cafile=ca), url.removeprefix("https://")
+        context, address = client_context(ca), url.removeprefix("https://")
         with closing(http.client.HTTPSConnection(address, timeout=seconds, context=context)) as api:
             api.request("GET", "/readyz")
             return api.getresponse().status == http.HTTPStatus.OK

@@ -19,6 +19,7 @@ from tornado.netutil import bind_sockets
 
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.spec import names
+from labtool.tls import server_context
 from labtool.training.ui.connections import Connections
 
 LOOPBACK = "127.0.0.1"
@@ -119,7 +120,7 @@ def _tls_context(certificate: Path, key: Path, host: str) -> ssl.SSLContext:
         )
 
     _require_valid(certificate, host)
-    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context = server_context()
     try:
         context.load_cert_chain(certificate, key, reject_passphrase)
     except OSError as error:

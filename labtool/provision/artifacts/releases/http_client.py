@@ -16,6 +16,7 @@ import httpx2
 
 from labtool import __version__
 from labtool.errors import UsageError
+from labtool.tls import client_context
 
 _PORTS = {"http": 80, "https": 443}
 CONNECT_SECONDS = 5.0
@@ -60,9 +61,7 @@ def ssl_context(ca: str) -> ssl.SSLContext:
     Raises:
         UsageError: the file contains no certificate.
     """
-    context = ssl.create_default_context()
-    # Python 3.13 rejects common corporate CAs that curl and containerd accept (cpython#133564).
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context = client_context()
     if ca:
         try:
             context.load_verify_locations(ca)

@@ -11,6 +11,7 @@ import http.client
 import io
 import os
 import shutil
+import ssl
 import subprocess
 import tarfile
 import urllib.request
@@ -46,11 +47,12 @@ def download(directory: Path) -> None:
     Raises:
         OSError: a download failed, or has the wrong digest.
     """
-    registry = _registry()
+    registry, context = _registry(), ssl.create_default_context()
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # see labtool.tls
     for name, (version, digest, files) in PACKAGES.items():
         url = f"{registry}/@xterm/{name}/-/{name}-{version}.tgz"
         try:
-            with urllib.request.urlopen(url, timeout=15) as response:  # noqa: S310 - verified below
+            with urllib.request.urlopen(url, timeout=15, context=context) as response:  # noqa: S310 - verified below
                 data = response.read(_MAX_BYTES)
         except (ValueError, http.client.HTTPException) as error:
             # Omit the error's text, which can contain a password from the URL.
