@@ -243,6 +243,13 @@ def original_user_certificates(kubeconfig: Path) -> list[bytes]:
     return pems
 
 
+def memory_file(name: str) -> int:
+    """Open a private file in memory. A Python built for an old glibc has no `memfd_create`."""
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create(name)
+    return os.open("/dev/shm", os.O_TMPFILE | os.O_RDWR, 0o600)  # noqa: S108 - it has no name
+
+
 def load_client_certificate(context: ssl.SSLContext, kubeconfig: str) -> None:
     """Authenticate as a kubeconfig's original user, whatever its current context is."""
     path = Path(kubeconfig)
@@ -251,7 +258,7 @@ def load_client_certificate(context: ssl.SSLContext, kubeconfig: str) -> None:
         keys = kubeconfig_credentials(file, "client-key")
         for pair in itertools.product(original_user_certificates(file), keys):
             # Python loads certificates only from files, so use a private in-memory file.
-            with os.fdopen(os.memfd_create("identity"), "wb", buffering=0) as memory:
+            with os.fdopen(memory_file("identity"), "wb", buffering=0) as memory:
                 memory.write(b"\n".join(pair))
                 with contextlib.suppress(OSError):  # another user's key raises ssl.SSLError
                     context.load_cert_chain(f"/proc/self/fd/{memory.fileno()}", password=b"")

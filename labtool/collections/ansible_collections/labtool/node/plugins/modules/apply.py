@@ -210,13 +210,21 @@ def request(
         return 0, {"message": str(error)}
 
 
+def memory_file(name: str) -> int:
+    """Open a private file in memory. A Python built for an old glibc has no `memfd_create`."""
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create(name)
+    return os.open("/dev/shm", os.O_TMPFILE | os.O_RDWR, 0o600)  # noqa: S108 - it has no name
+
+
 def admin_tls_context() -> ssl.SSLContext:
     """Return a TLS context that trusts the cluster CA and authenticates as its admin."""
     context = ssl.create_default_context(cafile=CA)
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # accept the certificates that kubectl accepts
     text = Path(KUBECONFIG).read_text(encoding="utf-8")
     parts = re.findall(r"client-(?:certificate|key)-data:\s*(\S+)", text)
     # Python loads certificates only from files. Use a private file in memory.
-    memory = os.memfd_create("identity")
+    memory = memory_file("identity")
     try:
         os.write(memory, b"\n".join(base64.b64decode(part) for part in parts))
         context.load_cert_chain(f"/proc/self/fd/{memory}")

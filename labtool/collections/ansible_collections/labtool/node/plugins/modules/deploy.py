@@ -126,9 +126,16 @@ overwritten:
 PACKAGE = "ansible_collections.labtool.node.plugins.module_utils.deployment"
 
 
+def memory_file(name: str) -> int:
+    """Open a private file in memory. A Python built for an old glibc has no `memfd_create`."""
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create(name)
+    return os.open("/dev/shm", os.O_TMPFILE | os.O_RDWR, 0o600)  # noqa: S108 - it has no name
+
+
 def import_steps(encoded_zip: str) -> ModuleType:
     """Import the package's `steps` from a base64-encoded zip file, without writing it to disk."""
-    archive = Path(f"/proc/self/fd/{os.memfd_create('deployment')}")
+    archive = Path(f"/proc/self/fd/{memory_file('deployment')}")
     archive.write_bytes(base64.b64decode(encoded_zip))
     sys.path.insert(0, str(archive))
     return importlib.import_module(f"{PACKAGE}.steps")

@@ -25,6 +25,13 @@ import zlib  # noqa: F401
 from pathlib import Path
 
 
+def memory_file(name: str) -> int:
+    """Open a private file in memory. A Python built for an old glibc has no `memfd_create`."""
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create(name)
+    return os.open("/dev/shm", os.O_TMPFILE | os.O_RDWR, 0o600)  # noqa: S108 - it has no name
+
+
 def cache_bytecode() -> None:
     """Compile Ansible's module_utils once per session instead of twice per task.
 
@@ -33,7 +40,7 @@ def cache_bytecode() -> None:
     compile_source = getattr(zipimport, "_compile_source", None)
     if compile_source is None:
         return
-    shared = Path(f"/proc/self/fd/{os.memfd_create('bytecode')}")
+    shared = Path(f"/proc/self/fd/{memory_file('bytecode')}")
     cache: dict[bytes, bytes] = {}
 
     def cached(path: str, source: bytes, *more: object) -> typing.Any:
@@ -60,7 +67,7 @@ def serve() -> bytes:
     requests, responses = sys.stdin.buffer, sys.stdout.buffer
     while size := int.from_bytes(requests.read(8), "big"):
         source = requests.read(size)
-        files = [os.open(os.devnull, os.O_RDONLY), os.memfd_create("out"), os.memfd_create("err")]
+        files = [os.open(os.devnull, os.O_RDONLY), memory_file("out"), memory_file("err")]
         child = os.fork()
         if not child:
             for number, file in enumerate(files):
