@@ -82,7 +82,7 @@ def test_image_id_selects_the_number_of_nodes(tmp_path, image_id, nodes):
 @pytest.mark.parametrize(
     ("index", "message"),
     [
-        ('{"title": "a",\n}', "invalid JSON at line 2, column 1"),
+        ('{"title": "a"\n]', "invalid JSON at line 2, column 1"),
         ("[]", "expected a JSON object"),
         ("[" * 100_000, "too deeply nested"),
         (" " * (2 << 20), "larger than 1 MiB"),
