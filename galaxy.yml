@@ -30,6 +30,7 @@ build_ignore:
   - pyproject.toml
   - reports
   - requirements.lock
+  - requirements-dev.lock
   - scenarios
   - site
   - tests

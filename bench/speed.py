@@ -11,17 +11,21 @@ import argparse
 import secrets
 import statistics
 import subprocess
+import tempfile
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from pathlib import Path
 
 import floor
 from measurement import Measurement, command, labtool, measure, temporary_lab
 
+from labtool import process
 from labtool.model.spec.versions import RELEASES, images
 from labtool.model.state import lab
 from labtool.provision import artifacts
+from labtool.provision.artifacts.container_images import engine_images
 from labtool.provision.providers.docker import DockerProvider
 
 NAME = "bench"
@@ -83,6 +87,16 @@ def kubeadm() -> Measurement:
         return measure(create)
 
 
+def first_run() -> Measurement:
+    """Measure `./lab create` in a fresh clone, with cached binaries but without the node image."""
+    if not engine_images.remove_image(artifacts.node_image_tag(RELEASES[RELEASE])):
+        raise SystemExit("failed to remove the node image; delete the labs that use it")
+    with tempfile.TemporaryDirectory() as clone, temporary_lab(NAME):
+        process.run(["git", "clone", Path(__file__).resolve().parents[1], clone])
+        env = process.clean_environment({"LABTOOL_VENV": "", "PIP_NO_CACHE_DIR": "1"})
+        return measure(lambda: process.run([f"{clone}/lab", *CREATE], env=env, timeout=None).stderr)
+
+
 def without_ansible() -> Measurement:
     """Measure the floor: the same nodes and files, until the API servers are ready."""
 
@@ -142,7 +156,7 @@ def recover() -> Measurement:
     return command("etcd", "recover", NAME, "--yes")
 
 
-ON_OWN_LAB = {"kubeadm": kubeadm, "floor": without_ansible, "upgrade": upgrade}
+ON_OWN_LAB = {"kubeadm": kubeadm, "first": first_run, "floor": without_ansible, "upgrade": upgrade}
 ON_SHARED_LAB: dict[str, Callable[[], Measurement]] = {
     "kubectl": kubectl,
     "reset": reset,

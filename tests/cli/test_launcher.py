@@ -120,6 +120,34 @@ def test_first_launcher_run_creates_the_environment_and_explains_the_path(
     assert str(checkout.root / ".venv" / "bin") in last
 
 
+@pytest.mark.parametrize("command", ["create test", "test --stack current", "test --stack=podman"])
+def test_only_the_tests_install_the_development_tools(checkout: Checkout, command: str) -> None:
+    def installed(*arguments: str) -> list[str]:
+        assert checkout.run(*arguments).returncode == 7
+        return [call.rpartition("/")[2] for call in checkout.calls() if "--requirement" in call]
+
+    tools = checkout.root / "requirements-dev.lock"
+    tools.write_text("one==1\ntool==1\n")
+    assert installed(*command.split()) == ["requirements.lock"]
+    assert installed("--no-install", "test") == [tools.name]
+    assert installed("test") == installed("list") == []
+    tools.write_text("one==1\ntool==2\n")
+    assert installed("list") == []
+    assert installed("test") == [tools.name]
+
+
+def test_users_get_the_tested_versions_without_the_development_tools() -> None:
+    users, developers = (
+        set(re.findall(r"(?m)^\w\S+", (ROOT / name).read_text()))
+        for name in ("requirements.lock", "requirements-dev.lock")
+    )
+    assert users < developers
+    names = {Requirement(pin).name for pin in users}
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    assert {Requirement(line).name.replace(".", "-") for line in project["dependencies"]} < names
+    assert not names & {"mypy", "playwright", "ruff"}
+
+
 def test_completion_request_does_not_create_the_environment(checkout: Checkout) -> None:
     result = checkout.run(_LABTOOL_COMPLETE="bash_complete")
     assert (result.returncode, result.stdout, result.stderr, checkout.calls()) == (0, "", "", [])
