@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from labtool.errors import LabtoolError
+from labtool.provision.artifacts.container_images.engine_images import run_container
 from labtool.provision.host import engine
 from labtool.provision.in_container import image
 
@@ -19,14 +20,16 @@ def run_as_root(argv: Sequence[str]) -> None:
     # The runtime mounts /proc/sys read-only; unmount it for sysctl.
     script = 'umount /proc/sys; exec "$@"'
     try:
-        engine.client().containers.run(
+        result = run_container(
+            engine.client().api,
             image.tag(),
-            entrypoint=["sh", "-c", script, "sh", *argv],
+            ["sh", "-c", script, "sh", *argv],
             network_mode="host",
             cap_add=["SYS_ADMIN", "SYS_MODULE", "NET_ADMIN"],
             security_opt=["apparmor=unconfined", "label=disable"],
-            volumes=["/lib/modules:/lib/modules:ro"],
-            remove=True,
+            binds=["/lib/modules:/lib/modules:ro"],
         )
     except DockerException as error:
         raise LabtoolError("failed to configure the Docker VM", cause=str(error)) from error
+    if result.code:
+        raise LabtoolError("failed to configure the Docker VM", cause=result.error.strip())

@@ -10,14 +10,17 @@ import fcntl
 import hashlib
 import os
 import platform
+import threading
+import zlib
 from collections.abc import Callable, Iterator
 from concurrent import futures
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import IO, TYPE_CHECKING
+from typing import IO, TYPE_CHECKING, Any
 
 from labtool import parallel, paths
 from labtool.errors import ArtifactError
+from labtool.process import ExecResult
 from labtool.provision.host import endpoint
 from labtool.provision.host import engine as host_engine
 
@@ -78,6 +81,31 @@ def readable_log() -> LogConfig:
     return LogConfig(type=LogConfig.types.JSON)
 
 
+def run_container(
+    api: docker.APIClient,
+    image: str,
+    argv: list[str],
+    container_labels: dict[str, str] | None = None,
+    **host_config: Any,
+) -> ExecResult:
+    """Run a command in a temporary container, by default without a network.
+
+    The log is read after the exit. The SDK's `run` follows it, which loses it on Podman 5.
+    """
+    defaults: dict[str, Any] = {"network_mode": "none", "init": False, "log_config": readable_log()}
+    config = api.create_host_config(**defaults | host_config)
+    container = api.create_container(
+        image, entrypoint=argv, labels=container_labels, host_config=config
+    )["Id"]
+    try:
+        api.start(container)
+        code = api.wait(container)["StatusCode"]
+        streams = api.logs(container, stderr=False), api.logs(container, stdout=False)
+        return ExecResult(code, *(stream.decode(errors="replace") for stream in streams))
+    finally:
+        api.remove_container(container, force=True)
+
+
 @contextmanager
 def wrap_errors(action: str) -> Iterator[None]:
     """Convert Docker errors into an ArtifactError that names the action in progress.
@@ -127,11 +155,21 @@ def import_image(
     Raises:
         ArtifactError: the daemon rejected the archive.
     """
-    with piped(write) as stream:
+    uses_containerd = "io.containerd.snapshotter" in str(engine.info().get("DriverStatus"))
+    with piped(write) as chunks:
+        # The containerd image store compresses a plain archive, but keeps a gzip file as it is.
+        stream = _stored_gzip(chunks) if uses_containerd else chunks
         # Podman ignores a tag that is passed separately.
         response = engine.api.import_image_from_stream(stream, tag, changes=changes)
     if '"error"' in response:
         raise ArtifactError(f"failed to import image {tag} into Docker", cause=response)
+
+
+def _stored_gzip(chunks: Iterator[bytes]) -> Iterator[bytes]:
+    """Yield the data in the gzip format, without compression."""
+    encoder = zlib.compressobj(zlib.Z_NO_COMPRESSION, wbits=16 + zlib.MAX_WBITS)
+    yield from filter(None, map(encoder.compress, chunks))
+    yield encoder.flush()
 
 
 def export_image(tag: str, target: Path) -> None:
@@ -164,7 +202,10 @@ def piped(write: Callable[[IO[bytes]], None]) -> Iterator[Iterator[bytes]]:
     with suppress(OSError, AttributeError):  # Linux only, and limited by the user's quota
         fcntl.fcntl(write_fd, fcntl.F_SETPIPE_SZ, _CHUNK)
 
+    thread: futures.Future[threading.Thread] = futures.Future()
+
     def produce() -> None:
+        thread.set_result(threading.current_thread())
         # If the pipe breaks, the reader stopped early and reports its own error.
         with suppress(BrokenPipeError), os.fdopen(write_fd, "wb", buffering=_CHUNK) as file:
             write(file)
@@ -182,7 +223,7 @@ def piped(write: Callable[[IO[bytes]], None]) -> Iterator[Iterator[bytes]]:
         yield chunks()
     finally:
         source.close()
-        futures.wait([producer])
+        thread.result().join()  # `producer` is done before its thread has exited
 
 
 def image_size(tag: str) -> int | None:

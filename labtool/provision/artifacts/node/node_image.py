@@ -116,21 +116,22 @@ def trial(engine: docker.DockerClient, tag: str) -> str:
     labels = engines.labels("trial")
     volume = engine.volumes.create(name, labels=labels)
     try:
-        output = engine.containers.run(
+        result = engines.run_container(
+            engine.api,
             tag,
-            name=name,
-            labels=labels,
-            entrypoint=["/usr/local/sbin/labtool-images"],
+            ["/usr/local/sbin/labtool-images"],
+            labels,
             cap_add=["SYS_ADMIN"],
             security_opt=engines.MAY_MOUNT,
-            network_mode="none",
-            log_config=engines.readable_log(),
-            volumes={name: {"bind": "/var/lib/containerd", "mode": "rw"}},
-            remove=True,
+            binds=[f"{name}:/var/lib/containerd"],
         )
     finally:
         volume.remove(force=True)
-    mode = output.decode(errors="replace").strip()
-    if mode not in ("linked", "copied"):
-        raise ArtifactError("the new node image failed to set up its container images", cause=mode)
-    return str(mode)
+    mode = result.output.strip()
+    if result.code or mode not in ("linked", "copied"):
+        raise ArtifactError(
+            "the new node image failed to set up its container images",
+            cause=f"labtool-images exited with code {result.code}\n{result.output}{result.error}",
+            next_step="labtool doctor, then run the command again (completed builds are cached)",
+        )
+    return mode

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from second_engine import isolated_dockerd, needs_dockerd, running, socket_dir  # noqa: F401 - fixtures
 
+from labtool.process import ExecResult
 from labtool.provision.artifacts.container_images import engine_images
 
 
@@ -33,15 +34,15 @@ def test_container_output_is_readable_with_local_log_driver(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Docker recommends `local`, and the test run of a new node image must read its output."""
-    with running(socket_dir, "--log-driver=local", "--storage-driver=vfs") as url:
+    with running(socket_dir, "--log-driver=local") as url:
         monkeypatch.setenv("DOCKER_HOST", url)
-        client = engine_images.client()
-        client.api.import_image_from_data(script("#!/bin/sh\necho linked\n"), "labtool/say", "1")
-        shared = {
-            "network_mode": "none",
-            "volumes": {"/usr": {"bind": "/usr", "mode": "ro"}},
-        }
-        run = client.containers.run
-        assert run("labtool/say:1", "/say", **shared) is None
-        log = engine_images.readable_log()
-        assert run("labtool/say:1", "/say", log_config=log, **shared) == b"linked\n"
+        client, binds = engine_images.client(), ["/usr:/usr:ro"]
+        archive = script("#!/bin/sh\necho linked; echo warning >&2; exit $1\n")
+        engine_images.import_image(client, "labtool/say:1", lambda file: file.write(archive), [])
+        result = engine_images.run_container(
+            client.api, "labtool/say:1", ["/say", "3"], binds=binds
+        )
+        assert result == ExecResult(3, "linked\n", "warning\n")
+        assert not client.containers.list(all=True)
+        options = {"network_mode": "none", "volumes": binds}
+        assert client.containers.run("labtool/say:1", "/say 0", **options) is None
