@@ -24,6 +24,7 @@ class Result:
         inputs: the digest of the code that the test covered (`groups.inputs_digest`), with a `+`
             if the test passed and `./lab test stale` last saw other code.
         note: why the test was skipped, or which checks passed only on retry.
+        stack: the versions of Python and of the daemon (`stacks.describe`).
     """
 
     test: str
@@ -33,6 +34,7 @@ class Result:
     seconds: str = ""
     inputs: str = ""
     note: str = ""
+    stack: str = ""
 
     def state(self, inputs: str) -> str:
         """Return the outcome, or `changed` if the test passed with other inputs."""

@@ -13,6 +13,7 @@ from pathlib import Path
 import groups
 import pytest
 import results
+import stacks
 from results import Result
 
 # The names of user properties. A test is recorded only if it has the first.
@@ -39,6 +40,10 @@ class Results:
         self._enabled = bool(config.invocation_params.args)
         self._records = self._enabled and not hasattr(config, "workerinput")
         self._changed = False
+
+    def pytest_report_header(self) -> str:
+        """Name the stack."""
+        return f"stack: {stacks.describe()}"
 
     @pytest.hookimpl(wrapper=True)
     def pytest_collection_modifyitems(
@@ -130,6 +135,7 @@ def _result(phases: list[pytest.TestReport], commit: str) -> Result:
         f"{sum(phase.duration for phase in phases):.0f}",
         str(dict(teardown.user_properties)[INPUTS]),
         " ".join(note.split()),
+        stacks.describe(),
     )
 
 

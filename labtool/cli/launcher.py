@@ -41,6 +41,10 @@ def run(argv: list[str] | None) -> int:
     args = [arg for arg in args if arg != "--no-install"]
     positionals = [arg for arg in args if not arg.startswith("-")]
     only_prints = not {"-h", "--help", "--dry-run"}.isdisjoint(args)
+    if positionals[:1] == ["test"] and any(arg.partition("=")[0] == "--stack" for arg in args):
+        # A stack has its own daemon, so the host's must not be installed or started.
+        options = [*args[args.index("test") + 1 :], *([] if install else ["--no-install"])]
+        return _exec_python("tests/stacks.py", *options, *separator, *rest)
     try:
         if positionals and not only_prints and not dispatch.uses_controller(args):
             _prepare_host(positionals, args, install=install)
@@ -51,7 +55,7 @@ def run(argv: list[str] | None) -> int:
         Console().error(str(error))
         return error.exit_code
     if positionals[:1] == ["test"]:
-        return _exec_pytest([*args[args.index("test") + 1 :], *separator, *rest])
+        return _exec_python("-m", "pytest", *args[args.index("test") + 1 :], *separator, *rest)
     return cli.run([*args, *separator, *rest])
 
 
@@ -122,11 +126,11 @@ def _options(command: click.Command, name: str, args: list[str]) -> dict[str, An
     return command.make_context(name, args[args.index(name) + 1 :]).params
 
 
-def _exec_pytest(arguments: list[str]) -> int:
-    """Replace this process with pytest, so that its summary and exit code are final."""
+def _exec_python(*arguments: str) -> int:
+    """Replace this process with the tests, so that their summary and exit code are final."""
     os.chdir(_ROOT)
     sys.stderr.flush()
-    os.execv(sys.executable, [sys.executable, "-m", "pytest", *arguments])  # noqa: S606
+    os.execv(sys.executable, [sys.executable, *arguments])  # noqa: S606
 
 
 if __name__ == "__main__":

@@ -50,7 +50,8 @@ class User:
     def __init__(self, home, daemon, *, local):
         self.home, self.daemon, self.local = home, daemon, local
         self.url = daemon.url if daemon else endpoint.url()
-        self.env = {k: v for k, v in os.environ.items() if k.startswith(("PIP_", "SSL_"))} | {
+        inherited = ("PIP_", "SSL_", "LABTOOL_PYTHON")
+        self.env = {k: v for k, v in os.environ.items() if k.startswith(inherited)} | {
             "HOME": str(home), "USER": "student", "PATH": "/usr/bin:/bin", "NO_COLOR": "1",
             "DOCKER_HOST": self.url, "LABTOOL_SOURCE": "build",
         }  # fmt: skip
@@ -100,9 +101,11 @@ def controller_image():
 
 @pytest.fixture(scope="module")
 def home(built):
-    if not (shutil.which("podman") and shutil.which("socat")):
-        packages = ["podman", "netavark", "aardvark-dns", "socat", "python3-venv"]
-        host_setup.install_packages(Console(), packages, "the tests need Podman", install=True)
+    if (
+        "LABTOOL_PYTHON" not in os.environ
+        and execute("/usr/bin/python3", "-c", "import ensurepip", code=None).code
+    ):
+        host_setup.install_packages(Console(), ["python3-venv"], "./lab needs venv", install=True)
     with tempfile.TemporaryDirectory(prefix="labtool-", dir="/var/tmp") as name:
         Path(name).chmod(0o755)
         isolated_daemon.create_home(Path(name, "home"))
@@ -111,6 +114,9 @@ def home(built):
 
 @pytest.fixture(scope="module", params=["dockerd", "podman"])
 def user(request, home):
+    tools = {"podman": ["podman", "netavark", "aardvark-dns"], "socat": ["socat"]}
+    if missing := [name for tool in tools if not shutil.which(tool) for name in tools[tool]]:
+        host_setup.install_packages(Console(), missing, "the tests need packages", install=True)
     directory = home.with_name(request.param)
     directory.mkdir()
     with isolated_daemon.running(request.param, directory) as daemon:
@@ -138,6 +144,16 @@ def test_non_root_user_creates_and_verifies_a_lab_on_the_local_daemon(home):
         assert "checks passed" in user.run("verify", name).err
     finally:
         user.run("delete", name, "--yes", code=None)
+
+
+def test_non_root_user_verifies_ten_new_labs_without_a_retry(home):
+    user, name = User(home, None, local=False), f"e2e-student-{os.getpid()}"
+    for number in range(1, 11):
+        try:
+            user.run("create", "3-master", "--name", name)
+            assert not user.run("verify", name, "--json").retried_checks, f"lab {number}"
+        finally:
+            user.run("delete", name, "--yes", code=None)
 
 
 def test_node_root_file_system_builds_in_a_container_without_host_mmdebstrap(
