@@ -22,7 +22,7 @@ from typing import Protocol, TypeVar
 
 # The directory of the cache's entries (labtool.provision.artifacts.cache.store).
 PARTS = "parts"
-_CONTROL_DIR_MAX = 48
+_CONTROL_DIR_MAX = 45
 _PACKAGE = Path(__file__).resolve().parent
 _ASSETS = _PACKAGE / "_assets" if (_PACKAGE / "_assets").is_dir() else _PACKAGE.parent
 _COLLECTION_ASSETS: dict[str, Path] = {}
@@ -110,16 +110,19 @@ def control_dir(state: Path) -> Path:
     """Return the directory for a lab's SSH control sockets.
 
     Each lab has its own, because host names can repeat across labs. A Unix socket path is limited
-    to 108 bytes (unix(7)), and ssh appends a 40-character name, plus 17 characters while creating
-    the socket. A long state path therefore falls back to the temporary directory.
+    to 104 bytes on macOS, and ssh appends a 40-character name, plus 17 characters while creating
+    the socket. A long state path therefore falls back to the temporary directory or, if that is
+    too long as well, as on macOS, to /tmp.
     """
     import hashlib
     import tempfile
 
     directory = state / "cp"
-    if len(str(directory)) > _CONTROL_DIR_MAX:
-        digest = hashlib.sha256(str(state).encode()).hexdigest()[:8]
-        directory = Path(tempfile.gettempdir()) / f"labtool-{os.getuid()}" / digest
+    digest = hashlib.sha256(str(state).encode()).hexdigest()[:8]
+    for parent in (tempfile.gettempdir(), "/tmp"):  # noqa: S108
+        if len(bytes(directory)) > _CONTROL_DIR_MAX:
+            # Whoever can write to the parent could replace the sockets.
+            directory = private_dir(Path(parent, f"labtool-{os.getuid()}")) / digest
     return private_dir(directory)
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import subprocess
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from labtool.provision.providers.remote.ansible_inventory import Host
@@ -16,13 +17,7 @@ from labtool.provision.providers.remote.ansible_inventory import Host
 _DEFAULT_CONFIGS = (Path("~/.ssh/config"), Path("/etc/ssh/ssh_config"))
 _ALWAYS_COPIED = {"hostname", "user", "port"}
 # Options that take the rest of the line as their value, and so must not be quoted.
-_UNQUOTED = {
-    "proxycommand",
-    "knownhostscommand",
-    "proxyjump",
-    "userknownhostsfile",
-    "identityagent",
-}
+_UNQUOTED = {"proxycommand", "knownhostscommand", "proxyjump", "userknownhostsfile"}
 # Options that are not copied: labtool sets them itself, or they are only for interactive use.
 _NEVER_COPIED = re.compile(
     r"host|control\w+|batchmode|connect(timeout|ionattempts)|serveralive\w+|compression|loglevel|"
@@ -68,7 +63,9 @@ def user_config_files(host: Host) -> tuple[Path, ...]:
 
 def _effective_options(arguments: Sequence[str]) -> list[tuple[str, str]]:
     argv = ["ssh", "-G", *arguments]
-    result = subprocess.run(argv, capture_output=True, text=True, errors="replace", check=False)
+    result = subprocess.run(
+        argv, input="", capture_output=True, text=True, errors="replace", check=False
+    )
     if result.returncode:
         raise ValueError(" ".join(result.stderr.split()))
     rows = (line.partition(" ") for line in result.stdout.splitlines())
@@ -115,10 +112,16 @@ def render(
         f"  UserKnownHostsFile {_quoted(str(known_hosts))} ~/.ssh/known_hosts ~/.ssh/known_hosts2",
         f"  StrictHostKeyChecking {'accept-new' if accept_new else 'yes'}",
         "  BatchMode yes",
+        "  RemoteCommand none",
         "  ConnectTimeout 15",
         "  ServerAliveInterval 10",
     ]
-    lines += [f"  Include {_quoted(str(path))}" for path in user_configs if path.is_file()]
+    # The target of a link, such as one into the Nix store, may be hidden from the controller.
+    lines += [f"  Include {_quoted(str(p))}" for p in user_configs if p.is_file() or p.is_symlink()]
+    # The user may enable Apple's option only for a pattern that inventory names do not match.
+    with suppress(OSError, ValueError):
+        _effective_options(["-F", "none", "-oUseKeychain=yes", "localhost"])
+        lines += ["  IgnoreUnknown UseKeychain", "  UseKeychain yes"]
     return "\n".join(lines) + "\n"
 
 

@@ -155,6 +155,11 @@ def resolved_options(tmp_path: Path, variables: str, name: str = "m1") -> dict[s
             "ssh -W %h:%p ops@gate",
         ),
         ("ansible_ssh_common_args='-J a@b:2222,c'", "proxyjump", "a@b:2222,c"),
+        (
+            r"""ansible_ssh_extra_args="-o 'IdentityAgent=\"{{ inventory_dir }}/a b\"'" """,
+            "identityagent",
+            "/a b",
+        ),
         ("ansible_ssh_extra_args='-p 2200'", "port", "2200"),
         ("ansible_ssh_common_args='-o StrictHostKeyChecking=no'", "stricthostkeychecking", "false"),
         ("ansible_ssh_private_key_file='{{ inventory_dir }}/a key'", "identityfile", "/a key"),
