@@ -20,7 +20,7 @@ import sys
 import termios
 import threading
 import tty
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager, nullcontext, suppress
 from http.client import HTTPException
 from typing import Any
@@ -217,14 +217,15 @@ def main(args: list[str]) -> int:
 
 def connect_streams(execution: Exec, *, stdin: bool) -> None:
     """Connect a command to this process's streams until its output ends."""
-    with _raw_terminal(execution) if execution.terminal else nullcontext():
+    with raw_terminal(execution.resize) if execution.terminal else nullcontext():
         if stdin:
             threading.Thread(target=_forward_stdin, args=(execution,), daemon=True).start()
         for stream, chunk in execution.frames():
-            _write(stream, chunk)
+            write_all(stream, chunk)
 
 
-def _write(stream: int, chunk: bytes) -> None:
+def write_all(stream: int, chunk: bytes) -> None:
+    """Write to a file descriptor, continuing after a partial write."""
     while chunk:
         chunk = chunk[os.write(stream, chunk) :]
 
@@ -237,15 +238,15 @@ def _forward_stdin(execution: Exec) -> None:
 
 
 @contextmanager
-def _raw_terminal(execution: Exec) -> Iterator[None]:
-    """Forward all keys, including Ctrl-C, and terminal size changes to the container."""
+def raw_terminal(set_size: Callable[[int, int], None]) -> Iterator[None]:
+    """Forward all keys, including Ctrl-C, and report each size of the terminal."""
 
     def resize(*_: Any) -> None:
         # A signal can interrupt this function, whose outdated size would then arrive last.
         sent = None
         with suppress(OSError):
             while (size := shutil.get_terminal_size()) != sent:
-                execution.resize(*size)
+                set_size(*size)
                 sent = size
 
     saved_attributes = termios.tcgetattr(0)

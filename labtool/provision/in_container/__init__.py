@@ -8,6 +8,7 @@ image.py    builds the controller image
 shares.py   selects the directories and variables that the container gets
 session.py  runs one command: streams, signals and exit code
 tunnels.py  forwards the ports that the command listens on
+host_ssh.py runs the container's ssh commands on the host
 agent.py    the part that runs inside the container
 vm.py       applies kernel settings in the VM
 """

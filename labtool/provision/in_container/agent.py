@@ -4,7 +4,8 @@ It starts as root and has two subcommands:
 
     run SETTINGS   switches to the user's UID and executes the labtool command
     watch [ports]  interrupts that command when stdin closes, which means that the labtool
-                   process on the host is gone; with `ports`, also prints its loopback ports
+                   process on the host is gone; prints the command's requests to that process
+                   and, with `ports`, its loopback ports
 """
 
 from __future__ import annotations
@@ -13,15 +14,22 @@ import json
 import os
 import select
 import signal
+import socket
 import sys
+import tempfile
 from contextlib import suppress
 from pathlib import Path
 
 from labtool.errors import PreflightError
+from labtool.wait import poll
 
 SOCKET = "/var/run/docker.sock"
 # `run` writes the command's PID, UID and GID here for `watch`.
 _PROCESS = Path("/labtool/process.json")
+# `watch` receives requests for the host on this socket.
+_REQUESTS = Path("/labtool/tmp/requests")
+_HOST_SECONDS = 60
+_SSH = f'#!/bin/sh\nexec {sys.executable} -P -m {__package__}.host_ssh "$@"\n'
 # In /proc/net/tcp: 127.0.0.1 on a little-endian CPU, and TCP_LISTEN.
 _LOOPBACK, _LISTEN = "0100007F", "0A"
 
@@ -37,8 +45,28 @@ def not_shared(cause: str) -> PreflightError:
     )
 
 
+def notify_host(request: str) -> None:
+    """Send the labtool process on the host a URL to open, or the path of a socket to connect to."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:
+        for _ in poll(_HOST_SECONDS, every=0.05):
+            with suppress(FileNotFoundError):  # `watch` has not started yet
+                sender.sendto(f"{request}\n".encode(), str(_REQUESTS))
+                return
+
+
+def connect_to_host() -> socket.socket:
+    """Return a connection to `host_ssh.serve` on the host."""
+    with (
+        tempfile.TemporaryDirectory(dir=_REQUESTS.parent) as directory,
+        socket.create_server(f"{directory}/ssh", family=socket.AF_UNIX) as server,
+    ):
+        server.settimeout(_HOST_SECONDS)
+        notify_host(server.getsockname())
+        return server.accept()[0]
+
+
 def _run(user: str, markers: list[str], argv: list[str]) -> None:
-    """Execute labtool as the user. `markers` are files that the host put in shared directories."""
+    """Execute Python as the user. `markers` are files that the host put in shared directories."""
     for marker in map(Path, markers):
         if not os.access(marker, os.W_OK):
             sys.exit(f"error: {not_shared(str(marker.parent))}")
@@ -50,12 +78,13 @@ def _run(user: str, markers: list[str], argv: list[str]) -> None:
     passwd = Path("/etc/passwd")
     entry = f"{user}:x:{uid}:{gid}::{Path.home()}:/bin/sh\n"
     passwd.write_text(entry + passwd.read_text(encoding="utf-8"), encoding="utf-8")
+    Path("/usr/bin/ssh").write_text(_SSH, encoding="utf-8")  # sftp and scp ignore PATH
     _PROCESS.write_text(json.dumps([os.getpid(), uid, gid]), encoding="ascii")
     for stream in range(3):  # so that /dev/stdin and /dev/stdout can be opened
         with suppress(OSError):
             os.fchown(stream, uid, gid)
     _become(uid, gid)
-    os.execv(sys.executable, [sys.executable, "-P", "-m", "labtool", *argv])  # noqa: S606
+    os.execv(sys.executable, [sys.executable, "-P", *argv])  # noqa: S606
 
 
 def _become(uid: int, gid: int) -> None:
@@ -80,15 +109,19 @@ def listening_ports(pid: int) -> list[int]:
 
 
 def _watch(*, ports: bool) -> None:
-    pid = 0
+    pid, requests = 0, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     # Poll every half second until stdin (descriptor 0) closes.
-    while not select.select([0], [], [], 0.5)[0]:
+    inputs = [0, requests.fileno()]
+    while 0 not in (ready := select.select(inputs, [], [], 0.5 if pid else 0.05)[0]):
         with suppress(OSError, ValueError):  # the command has not started yet
             if not pid:
                 pid, uid, gid = json.loads(_PROCESS.read_bytes())
                 _become(uid, gid)
+                requests.bind(str(_REQUESTS))
             if ports:
                 os.write(1, "".join(f"{port}\n" for port in listening_ports(pid)).encode())
+        if ready:  # after the ports, so that a URL is forwarded before it is opened
+            os.write(1, requests.recv(4096))
     if pid:
         os.kill(pid, signal.SIGINT)
 

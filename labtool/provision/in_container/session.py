@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import json
 import os
+import resource
 import signal
 import threading
 from collections.abc import Iterable, Sequence
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -25,7 +26,14 @@ LABEL = "labtool.controller"
 _PATH = "/labtool/venv/bin:/usr/local/go/bin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
-def run(argv: Sequence[str], files: Iterable[str], console: Console, *, forward: bool) -> int:
+def run(
+    argv: Sequence[str],
+    files: Iterable[str],
+    console: Console,
+    *,
+    forward: bool = False,
+    module: str = "",
+) -> int:
     """Run labtool in the container and return its exit code.
 
     Args:
@@ -33,12 +41,20 @@ def run(argv: Sequence[str], files: Iterable[str], console: Console, *, forward:
         files: paths that the command may use outside the home and working directories.
         console: where progress goes.
         forward: whether to forward the ports that the command listens on.
+        module: a module whose `main` runs instead of the command line, without stdin.
     """
+    # Each ssh command takes several descriptors, and the default limit of macOS is 256.
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    with suppress(ValueError):
+        resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 1024), hard))
+    program = ["-c", f"from {module} import main; main()"] if module else ["-m", "labtool"]
     tag = image.ensure(console)
     directories = shares.directories(files)
     try:
         with shares.markers(directories) as markers:
-            config = _config(argv, directories, markers) | {"Image": tag}
+            config = _config([*program, *argv], directories, markers) | {"Image": tag}
+            if module:
+                config |= {"Tty": False, "OpenStdin": False, "StdinOnce": False}
             response_body = endpoint.request("/containers/create", config, timeout=None)[1]
             container = json.loads(response_body)["Id"]
             try:
@@ -65,10 +81,12 @@ def _attach_and_wait(
             endpoint.request(f"/containers/{container}/kill?signal=SIGINT", {})
 
     stdin = config["OpenStdin"]
-    with closing(container_exec.Attached(container, terminal=config["Tty"])) as attached:
+    attached = container_exec.Attached(container, terminal=config["Tty"])
+    with closing(attached), ExitStack() as stack:
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             if signal.getsignal(number) is not signal.SIG_IGN:
-                signal.signal(number, interrupt)
+                with suppress(ValueError):  # only the main thread can handle signals
+                    stack.callback(signal.signal, number, signal.signal(number, interrupt))
         # Short commands finish before they need a watcher.
         watcher = threading.Timer(
             0.5, tunnels.watch_command, (container, console), {"forward": forward}

@@ -2,54 +2,69 @@
 
 If Docker runs in a VM, `labtool ui` and `labtool kubectl port-forward` run in a container there and
 listen on the VM's loopback address. Each connection is relayed through `socat` in a Docker exec.
+The command reaches this host's ssh in the same way.
 """
 
 from __future__ import annotations
 
 import socket
 import threading
+from collections.abc import Callable
 from contextlib import closing, suppress
 
 from labtool.console import Console
+from labtool.provision.host import browser
 from labtool.provision.host.container_exec import STDOUT, Exec
-from labtool.provision.in_container import agent, image
+from labtool.provision.in_container import agent, host_ssh, image
 
 
 def watch_command(container: str, console: Console, *, forward: bool) -> None:
     """Run the container's watcher until the command exits, forwarding ports if `forward` is set.
 
-    The watcher is a second process in the container. It prints the command's listening ports, and
-    interrupts the command if this process is killed.
+    The watcher is a second process in the container. It prints the command's listening ports and
+    requests, and interrupts the command if this process is killed.
     """
     seen: set[int] = set()
+    unfinished = b""
     argv = [image.PYTHON, "-P", "-m", agent.__name__, "watch", *(["ports"] if forward else [])]
     with suppress(OSError), closing(Exec(container, argv, stdin=True)) as watch:
         for stream, chunk in watch.frames():
             if stream != STDOUT:
                 continue
+            *lines, unfinished = (unfinished + chunk).split(b"\n")
             # The daemon also reports a failed exec on stdout.
-            for port in {int(line) for line in chunk.splitlines() if line.isdigit()} - seen:
-                seen.add(port)
-                threading.Thread(
-                    target=_serve, args=(container, port, console), daemon=True
-                ).start()
+            for line in map(bytes.decode, lines):
+                if line.isdigit() and int(line) not in seen:
+                    seen.add(int(line))
+                    _listen(container, int(line), console)
+                elif line.startswith("http://"):
+                    _start(browser.open_url, line)
+                elif line.startswith("/"):
+                    ours, theirs = socket.socketpair()
+                    _start(host_ssh.serve, ours)
+                    _start(_relay, container, f"UNIX-CONNECT:{line}", theirs)
 
 
-def _serve(container: str, port: int, console: Console) -> None:
+def _start(function: Callable[..., None], *args: object) -> None:
+    threading.Thread(target=function, args=args, daemon=True).start()
+
+
+def _listen(container: str, port: int, console: Console) -> None:
     try:
-        server = socket.create_server(("127.0.0.1", port))
+        _start(_serve, container, port, socket.create_server(("127.0.0.1", port)))
     except OSError as error:
         console.warn(f"cannot forward port {port}, unless the VM already does: {error.strerror}")
-        return
+
+
+def _serve(container: str, port: int, server: socket.socket) -> None:
     while True:
-        client, _ = server.accept()
-        threading.Thread(target=_relay, args=(container, port, client), daemon=True).start()
+        _start(_relay, container, f"TCP:127.0.0.1:{port}", server.accept()[0])
 
 
-def _relay(container: str, port: int, client: socket.socket) -> None:
-    argv = ["socat", "STDIO", f"TCP:127.0.0.1:{port}"]
+def _relay(container: str, address: str, client: socket.socket) -> None:
+    argv = ["socat", "STDIO", address]
     with client, suppress(OSError), closing(Exec(container, argv, stdin=True)) as remote:
-        threading.Thread(target=_upload, args=(client, remote), daemon=True).start()
+        _start(_upload, client, remote)
         for stream, chunk in remote.frames():
             if stream == STDOUT:
                 client.sendall(chunk)

@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import os
 import signal
 import sys
-import tempfile
 import threading
-import webbrowser
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -29,6 +26,9 @@ from labtool.console import Console
 from labtool.diagnosis.translations import RUSSIAN
 from labtool.errors import LabtoolError, UsageError
 from labtool.model import Json
+from labtool.model.plan.host import in_controller
+from labtool.provision.host.browser import open_url
+from labtool.provision.in_container.agent import notify_host
 from labtool.training.ui import actions, cluster, courses, dashboard, practice
 from labtool.training.ui.connections import HttpConnection
 from labtool.training.ui.open_port import OpenPort
@@ -228,21 +228,13 @@ def serve(session: UiSession, port: int, console: Console, *, browser: bool) -> 
     sockets = site.bind(port)
     url = link(site.origin(sockets[0].getsockname()[1]), token)
     console.info(f"Serving lab {session.topology.name}. Press Ctrl-C to stop.")
+    console.info("If no browser opens, open this address:" if browser else "Open this address:")
     console.raw(f"{url}\n")
     sys.stdout.flush()
-    # A private file keeps the token out of the browser's arguments, which other users can read.
-    with tempfile.NamedTemporaryFile("w", prefix="labtool-ui-", suffix=".html") as redirect:
-        if browser and _has_desktop():
-            redirect.write(f'<!doctype html><meta http-equiv="refresh" content="0;url={url}">')
-            redirect.flush()
-            page = Path(redirect.name).as_uri()
-            threading.Thread(target=webbrowser.open, args=(page,), daemon=True).start()
-        asyncio.run(run(application(session, token, site), site, sockets, session))
-
-
-def _has_desktop() -> bool:
-    """Return whether a graphical browser is likely. Otherwise Python would start a text browser."""
-    return sys.platform != "linux" or any(map(os.getenv, ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")))
+    if browser:
+        opener = notify_host if in_controller() else open_url
+        threading.Thread(target=opener, args=(url,), daemon=True).start()
+    asyncio.run(run(application(session, token, site), site, sockets, session))
 
 
 class Served(Protocol):

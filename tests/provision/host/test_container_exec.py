@@ -112,5 +112,5 @@ def test_terminal_gets_the_latest_size_if_a_resize_interrupts_another(monkeypatc
     monkeypatch.setattr("signal.signal", lambda _, handler: handlers.append(handler))
     for name in ("termios", "tty"):
         monkeypatch.setattr(container_exec, name, MagicMock())
-    with container_exec._raw_terminal(MagicMock(resize=resize)):
+    with container_exec.raw_terminal(resize):
         assert sent[-1] == (120, 42)

@@ -8,15 +8,21 @@ more connections.
 from __future__ import annotations
 
 import hashlib
+import os
 import re
 import shlex
+import socket
 import subprocess
+import tempfile
+import threading
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import IO, NoReturn
 
 from labtool import paths
 from labtool.errors import ProviderError
+from labtool.model.plan.host import in_controller
 from labtool.process import ExecResult, clean_environment, run
 
 _CHUNK = 1 << 18
@@ -128,6 +134,8 @@ class SshConnection:
 
     def socket(self, destination: str) -> Path:
         """Return the private Unix socket that `forward` connects to an `address:port`."""
+        if in_controller():
+            return Path(tempfile.gettempdir(), f"{os.getpid()}-{hash(self._config)}-{destination}")
         return paths.control_dir(self._config.parent) / destination.replace(":", "_")
 
     def forward(self, destination: str) -> None:
@@ -137,6 +145,12 @@ class SshConnection:
             ProviderError: the host is unreachable, or the socket cannot be created.
         """
         self.run_as_user("true")  # opens the shared connection
+        if in_controller():  # ssh would listen on the user's host
+            argv = [*ssh_command(self._config, "-W", destination, persistent=True), self.machine]
+            with suppress(OSError):  # this process already listens
+                server = socket.create_server(str(self.socket(destination)), family=socket.AF_UNIX)
+                threading.Thread(target=_run_per_client, args=(server, argv), daemon=True).start()
+            return
         request = ("-O", "forward", "-L", f"{self.socket(destination)}:{destination}")
         result = run(
             [*ssh_command(self._config, *request, persistent=True), self.machine], check=False
@@ -263,6 +277,13 @@ class SshConnection:
         return subprocess.run(
             argv, capture_output=True, text=True, errors="replace", check=False
         ).stderr
+
+
+def _run_per_client(server: socket.socket, argv: Sequence[str]) -> None:
+    while True:
+        with server.accept()[0] as client:
+            stream = client.fileno()
+            subprocess.Popen(argv, stdin=stream, stdout=stream, stderr=subprocess.DEVNULL)
 
 
 def _sha256(file: Path, size: int) -> str:

@@ -1,0 +1,117 @@
+"""Replaces ssh in the controller container with the ssh of the user's host.
+
+Only the host has the user's agents, keychain, hardware keys and proxy commands, and only its ssh
+accepts options such as Apple's UseKeychain. `main` runs in the container, and `serve` on the host.
+The first message is the request. In all others, the first byte identifies the content.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import select
+import signal
+import socket
+import subprocess
+import sys
+import termios
+import threading
+from contextlib import ExitStack, suppress
+from multiprocessing.connection import Connection
+from pathlib import Path
+
+from labtool import paths, process
+from labtool.provision.host import container_exec
+from labtool.provision.in_container import agent
+
+_STDIN, _STDOUT, _STDERR, _SIZE, _EXIT = (bytes([number]) for number in range(5))
+_CHUNK = 1 << 16
+_SSH_FAILED = 255
+
+
+def main(arguments: list[str]) -> int:
+    """Connect this process's streams to ssh on the host, and return its exit code."""
+    terminal = "-t" in arguments and os.isatty(0)
+    with ExitStack() as stack:
+        host = Connection(agent.connect_to_host().detach())
+        host.send_bytes(json.dumps([arguments, terminal, os.environ.get("TERM", "")]).encode())
+        lock = threading.RLock()
+
+        def send(message: bytes) -> None:
+            with lock:
+                host.send_bytes(message)
+
+        def upload() -> None:
+            with suppress(OSError):
+                while chunk := os.read(0, _CHUNK):
+                    send(_STDIN + chunk)
+                send(_STDIN)
+
+        if terminal:
+            stack.enter_context(container_exec.raw_terminal(lambda *s: send(_SIZE + b"%d %d" % s)))
+        threading.Thread(target=upload, daemon=True).start()
+        while not (message := host.recv_bytes()).startswith(_EXIT):
+            container_exec.write_all(message[0], message[1:])
+        return message[1]
+
+
+def serve(stream: socket.socket) -> None:
+    """Run ssh for one `main`, until either of them exits."""
+    with suppress(OSError, EOFError), Connection(stream.detach()) as client:
+        arguments, terminal, term = json.loads(client.recv_bytes())
+        writer, reader = os.openpty() if terminal else reversed(os.pipe())
+        try:
+            ssh = subprocess.Popen(
+                _command(arguments), stdin=reader, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                env=process.clean_environment({"TERM": term}),
+            )  # fmt: skip
+        except OSError as error:
+            os.close(writer)
+            client.send_bytes(_STDERR + f"failed to start the host's ssh: {error}\n".encode())
+            return
+        finally:
+            os.close(reader)
+        inputs = (Connection(os.dup(client.fileno())), ssh, writer)
+        threading.Thread(target=_receive_input, args=inputs, daemon=True).start()
+        with ssh:
+            pipes = {p.fileno(): k for p, k in ((ssh.stdout, _STDOUT), (ssh.stderr, _STDERR)) if p}
+            while pipes:
+                for pipe in select.select([*pipes], [], [])[0]:
+                    if chunk := os.read(pipe, _CHUNK):
+                        client.send_bytes(pipes[pipe] + chunk)
+                    else:
+                        del pipes[pipe]
+        client.send_bytes(_EXIT + bytes([_SSH_FAILED if ssh.returncode < 0 else ssh.returncode]))
+
+
+def _command(arguments: list[str]) -> list[str]:
+    """Return the ssh command, with its control socket in a directory that exists on the host."""
+    if "-F" in arguments and any(a.endswith("ControlMaster=auto") for a in arguments):
+        sockets = paths.control_dir(Path(arguments[arguments.index("-F") + 1]).parent)
+        return ["ssh", f"-oControlPath={sockets}/%C", *arguments]  # ssh uses the first value
+    return ["ssh", *arguments]
+
+
+def _receive_input(client: Connection, ssh: subprocess.Popen[bytes], writer: int) -> None:
+    with client, suppress(OSError, EOFError), os.fdopen(writer, "wb", 0) as stdin:
+        while message := client.recv_bytes():
+            with suppress(OSError):  # ssh may stop reading before it exits
+                if message.startswith(_SIZE):
+                    columns, lines = map(int, message[1:].split())
+                    termios.tcsetwinsize(writer, (lines, columns))
+                    ssh.send_signal(signal.SIGWINCH)
+                elif message == _STDIN:
+                    stdin.close()
+                else:
+                    container_exec.write_all(writer, message[1:])
+    ssh.terminate()
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main(sys.argv[1:]))
+    except (BrokenPipeError, KeyboardInterrupt):
+        sys.exit(_SSH_FAILED)
+    except (OSError, EOFError) as failure:
+        os.write(2, f"ssh: no connection to labtool on the host: {failure!r}\n".encode())
+        sys.exit(_SSH_FAILED)
