@@ -3,6 +3,7 @@
 # ruff: noqa: PLC0415 - `labtool kubectl` needs only `clean_environment`, and subprocess is slow
 from __future__ import annotations
 
+import errno
 import os
 import signal
 import threading
@@ -80,6 +81,13 @@ def run(  # noqa: PLR0913 - the options of subprocess.run that matter
         )
     except FileNotFoundError as error:
         raise LabtoolError(f"{args[0]} is not installed", next_step="labtool doctor") from error
+    except OSError as error:
+        if error.errno != errno.ENOEXEC:
+            raise
+        system = f"{os.uname().sysname} on {os.uname().machine}"
+        raise LabtoolError(
+            f"cannot run {args[0]}: {error.strerror}", next_step=f"use a binary for {system}"
+        ) from error
     except subprocess.TimeoutExpired as error:
         raise LabtoolError(f"{' '.join(args[:6])} timed out after {timeout:.0f} s") from error
     if check and result.returncode != 0:

@@ -134,7 +134,8 @@ observe:
      training/classroom, training/ui]
 engines:
   tests: Podman, a Docker daemon in a simulated VM, published ports and host mounts
-  labtool: [cli/dispatch, model/spec/host_access, provision/host/location, provision/in_container]
+  labtool: [cli/dispatch, model/spec/host_access, operations/etcd/on_linux, provision/host/browser,
+            provision/host/location, provision/in_container]
 stock-host:
   tests: host isolation and non-root use, in a QEMU guest
   labtool: [preflight, provision/providers/docker_isolation]

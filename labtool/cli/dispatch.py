@@ -9,6 +9,7 @@ labtool.provision.in_container).
 from __future__ import annotations
 
 import json
+import os
 import platform
 import signal
 from collections.abc import Sequence
@@ -30,6 +31,9 @@ if TYPE_CHECKING:
 _NATIVE_OPTIONS = frozenset({"-h", "--help", "--version", "--completion", "--endpoints"})
 # These options need no daemon only with these commands.
 _NATIVE_WITH = {"create": "--dry-run", "etcd": "--list"}
+# The etcd commands that read ETCDCTL_ENDPOINTS, and the options that make them prefer it to a lab.
+_ETCD_CLIENTS = frozenset({"alarm", "check", "defrag", "snapshot", "status"})
+_ETCD_CONNECTION = frozenset({"--cacert", "--cert", "--key", "--user", "--metrics-urls"})
 # Commands that listen on 127.0.0.1 for the user.
 _SERVERS = frozenset({"class serve", "kubectl", "ui"})
 # Commands that are not about one particular lab.
@@ -40,6 +44,8 @@ def uses_controller(argv: Sequence[str]) -> bool:
     """Return whether the command must run in the controller container."""
     positionals, options = _parse(argv)
     if not positionals or options & _NATIVE_OPTIONS or _NATIVE_WITH.get(positionals[0]) in options:
+        return False
+    if positionals[0] == "etcd" and _targets_external_etcd(positionals[1:], options):
         return False
     from labtool.provision.host import location
 
@@ -141,6 +147,16 @@ def _parse(argv: Sequence[str]) -> tuple[list[str], set[str]]:
     args = list(takewhile("--".__ne__, argv))
     options = {arg.partition("=")[0] for arg in args if arg.startswith("-")}
     return [arg for arg in args if not arg.startswith("-")], options
+
+
+def _targets_external_etcd(args: Sequence[str], options: set[str]) -> bool:
+    """Return whether an inventory or ETCDCTL_ENDPOINTS selects the cluster of an etcd command."""
+    if any(option.startswith(("-i", "--inventory")) for option in options):
+        return True
+    if not (os.environ.get("ETCDCTL_ENDPOINTS") and args and args[0] in _ETCD_CLIENTS):
+        return False
+    labs = _labs()
+    return not labs or (labs.keys().isdisjoint(args) and bool(options & _ETCD_CONNECTION))
 
 
 def _targets_ssh(argv: Sequence[str]) -> bool:

@@ -1,7 +1,7 @@
 """Implements `labtool etcd check --drill`, which adds a local drill to the health checks.
 
 The drill copies the cluster's member count and settings and, on request, its data. Only the health
-checks and the download connect to the cluster.
+checks and the download connect to the cluster, so on macOS only they run on the host.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import HealthCheck, Level
 from labtool.junit import Case
 from labtool.model.flags import parse_flags
-from labtool.operations.etcd import executables
+from labtool.operations.etcd import executables, on_linux
 from labtool.operations.etcd.backup import scratch, snapshot_check
 
 
@@ -180,20 +180,28 @@ def run(
         error = "The drill did not run: no member returned the member list"
         return Validation(evidence, Report.of(evidence, checks), None, error)
     try:
-        etcd = request.etcd or _closest_binary(_versions(evidence)[0])
+        etcd = request.etcd or on_linux.call(_closest_binary, _versions(evidence)[0])
         settings = _settings(evidence, request.settings, etcd)
-        with scratch.directory() as directory:
-            data = seed.copy(request.file, directory, etcd, size, console) if request.file else None
+        with scratch.directory(shared=True) as directory:
+            data = None
+            if request.file:
+                data = on_linux.call(seed.copy, request.file, directory, etcd, size, console)
             if request.download:
                 evidence, data = _download(evidence, directory / "seed.db", etcd, size, console)
-            members = [f"n{number + 1}" for number in range(size)]
-            clusters = LocalClusters(etcd, members, Options(), console, seed=data)
-            selected = [faults.BY_ID[fault] for fault in faults.runbook(size)]
-            plan = DrillPlan(clusters, selected, Options(), console)
-            series = plan.run_series([data.fit(settings) if data else settings])
+            series = on_linux.call(_drill, etcd, size, settings, data, console)
     except LabtoolError as failure:
         error = f"The drill did not run: {'; '.join(map(str.strip, str(failure).splitlines()))}"
     return Validation(evidence, Report.of(evidence, checks), series, error)
+
+
+def _drill(
+    etcd: Path, size: int, settings: deployment.Deployment, data: seed.Seed | None, console: Console
+) -> DrillSeries:
+    members = [f"n{number + 1}" for number in range(size)]
+    clusters = LocalClusters(etcd, members, Options(), console, seed=data)
+    selected = [faults.BY_ID[fault] for fault in faults.runbook(size)]
+    plan = DrillPlan(clusters, selected, Options(), console)
+    return plan.run_series([data.fit(settings) if data else settings])
 
 
 def _versions(evidence: Evidence) -> list[str]:
@@ -216,7 +224,7 @@ def _closest_binary(version: str) -> Path:
 def _settings(evidence: Evidence, file: Path | None, etcd: Path) -> deployment.Deployment:
     """Return the settings of the file, or of one member. S16 reports if the others differ."""
     if file:
-        return deployment.load(file, etcd)
+        return on_linux.call(deployment.load, file, etcd)
     on_nodes = {m.name: settings_file.config_flags(m.etcd) for m in evidence.machines if m.etcd}
     reported = {name: parse_flags(arguments) for name, arguments in evidence.command_lines.items()}
     name, flags = next(iter((on_nodes or reported).items()), ("your cluster", {}))
@@ -229,7 +237,7 @@ def _settings(evidence: Evidence, file: Path | None, etcd: Path) -> deployment.D
     omitted = {"they cannot be read with --endpoints; pass --settings FILE": unread}
     try:
         source = settings_file.Source(flags, omitted=omitted)
-        return deployment.reproduce(f"the settings of {name}", source, etcd)
+        return on_linux.call(deployment.reproduce, f"the settings of {name}", source, etcd)
     except ValueError as error:
         raise LabtoolError(f"{name}: {error}", next_step="pass --settings FILE") from error
 
@@ -243,10 +251,10 @@ def _download(
         raise LabtoolError(
             "no member with a quorum can provide a snapshot", next_step="--from FILE"
         )
-    binaries = executables.beside(etcd)
-    seed.require_resources(member.status.size, size, file.parent)
+    binaries = on_linux.call(executables.beside, etcd)
+    on_linux.call(seed.require_resources, member.status.size, size, file.parent)
     with console.step(f"Download and verify a snapshot of {member.name}"):
         snapshot_check.save(target, member, file)
         trial = snapshot_check.restore_download(binaries, target, member, file)
-        data = seed.examine(file, f"a snapshot of {member.name}", etcd)
+        data = on_linux.call(seed.examine, file, f"a snapshot of {member.name}", etcd)
     return replace(evidence, trial=trial), data

@@ -405,7 +405,7 @@ def test_etcd_snapshot_that_differs_from_its_source_is_rejected(
     patch_hash_responses(monkeypatch, lambda a: {**a, "hash": 1})
     with pytest.raises(LabtoolError, match="differs from its source"):
         snapshot.save(shared_cluster.target, tmp_path / "s.db", Console(quiet=True))
-    assert not [*tmp_path.iterdir()]
+    assert [path.suffix for path in tmp_path.iterdir()] == [".unverified"]
 
 
 def test_damaged_etcd_snapshot_is_rejected(

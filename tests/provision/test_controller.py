@@ -4,6 +4,7 @@ import json
 import os
 import platform
 import socket
+import tempfile
 
 import pytest
 
@@ -23,6 +24,9 @@ from labtool.provision.in_container import agent, image, shares, vm
         ("kubectl containers -- --help", True, True),
         ("create --help", False, False),
         ("etcd status --endpoints=127.0.0.1:2379", False, False),
+        ("etcd check --inventory hosts.ini --drill", False, False),
+        ("etcd check -ihosts.ini", False, False),
+        ("etcd check containers --drill", True, True),
         ("etcd drill --local", False, True),
         ("etcd drill --list", False, False),
         ("verify containers --list", True, True),
@@ -42,6 +46,24 @@ def test_platform_and_lab_provider_decide_if_a_command_runs_in_the_controller(
     assert dispatch.uses_controller(line.split()) == linux
     monkeypatch.setattr(platform, "system", lambda: "Darwin")
     assert dispatch.uses_controller(line.split()) == macos
+
+
+def test_etcdctl_endpoints_runs_natively_unless_a_lab_takes_precedence(monkeypatch):
+    monkeypatch.setattr(platform, "system", lambda: "Darwin")
+    monkeypatch.setenv("ETCDCTL_ENDPOINTS", "127.0.0.1:2379")
+    assert not dispatch.uses_controller(["etcd", "snapshot"])
+    assert dispatch.uses_controller(["etcd", "drill", "--local"])
+    (paths.private_dir(paths.lab_dir("mine")) / "topology.json").write_text('{"spec": {}}')
+    assert dispatch.uses_controller(["etcd", "snapshot"])
+    assert not dispatch.uses_controller(["etcd", "snapshot", "--cacert=ca.crt"])
+
+
+def test_ssh_control_socket_fits_the_limit_of_macos_despite_a_long_tmpdir(tmp_path, monkeypatch):
+    temporary = paths.private_dir(tmp_path / ("T" * 20))
+    monkeypatch.setattr(tempfile, "tempdir", str(temporary))
+    directory = paths.control_dir(temporary / "audit")
+    directory.rmdir()
+    assert len(f"{directory}/{'c' * 40}.{'r' * 16}") < 104
 
 
 def test_macos_without_a_daemon_suggests_starting_docker_desktop(tmp_path, monkeypatch, capsys):

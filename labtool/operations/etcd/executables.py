@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import platform
 import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
 from labtool import process
 from labtool.errors import LabtoolError
+from labtool.model.plan.host import in_controller
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import versions
+from labtool.operations.etcd import on_linux
 from labtool.provision import artifacts
 
 
@@ -19,10 +22,18 @@ class Binaries:
 
     etcd: Path
     etcdutl: Path
+    on_path: bool = False
+
+    @property
+    def native(self) -> bool:
+        """Whether this host can run them. All but those in PATH are built for Linux."""
+        return self.on_path or platform.system() == "Linux"
 
 
 def minor_version(binaries: Binaries) -> str:
     """Return the binaries' minor version, such as `3.7`."""
+    if not binaries.native:
+        return on_linux.call(minor_version, binaries)
     output = process.run([binaries.etcdutl, "version"]).stdout
     return next((line.split()[-1] for line in output.splitlines() if "API version" in line), "")
 
@@ -40,10 +51,11 @@ def find(topology: Topology | None = None) -> Binaries:
     for pair in (built, on_path) if topology else (on_path, built):
         # etcd and etcdutl
         if len(pair) == 2 and all(path.exists() for path in pair):  # noqa: PLR2004
-            return Binaries(*pair)
+            return Binaries(pair[0], pair[1], on_path=pair is on_path)
+    alternative = "" if in_controller() else ", or add them to PATH"
     raise LabtoolError(
         "etcd and etcdutl were not found in PATH or in the artifact cache",
-        next_step="run labtool artifacts build, or add them to PATH",
+        next_step=f"run labtool artifacts build{alternative}",
     )
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
@@ -124,8 +123,6 @@ def _check_drill_options(options: dict[str, Any]) -> None:
     """Reject what would prevent the drill, before connecting to the cluster."""
     if not options["drill"] and (options["file"] or options["etcd"] or options["settings"]):
         raise UsageError("--from, --etcd and --settings require --drill")
-    if options["drill"] and sys.platform != "linux":
-        raise UsageError("--drill requires Linux", next_step="labtool etcd drill --local --help")
     if options["snapshot"] and options["file"]:
         raise UsageError("specify either --snapshot or --from, not both")
     if options["file"]:

@@ -4,28 +4,35 @@ from __future__ import annotations
 
 import fcntl
 import os
+import platform
 import shutil
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
+from labtool import paths
+
 _PREFIX = "labtool-scratch-"
 
 
 @contextmanager
-def directory() -> Iterator[Path]:
+def directory(*, shared: bool = False) -> Iterator[Path]:
     """Yield a directory with mode 0700, and remove it afterwards.
 
     Its owner locks it before writing to it. A directory that has contents but no lock was therefore
     left by a process that was killed, and is removed too.
+
+    With `shared`, `on_linux.call` can use it. Colima does not share a Mac's temporary directory.
     """
-    for other in Path(tempfile.gettempdir()).glob(f"{_PREFIX}????????"):
+    in_home = shared and platform.system() != "Linux"
+    parent = paths.private_dir(paths.state_dir()) if in_home else Path(tempfile.gettempdir())
+    for other in parent.glob(f"{_PREFIX}????????"):
         with suppress(OSError):
             if other.lstat().st_uid == os.getuid() and any(other.iterdir()):
                 with _locked(other, fcntl.LOCK_NB):
                     shutil.rmtree(other)
-    path = Path(tempfile.mkdtemp(prefix=_PREFIX))
+    path = Path(tempfile.mkdtemp(prefix=_PREFIX, dir=parent))
     with _locked(path), ExitStack() as stack:
         for _ in range(2):  # Ctrl-C can interrupt the first attempt
             stack.callback(shutil.rmtree, path, ignore_errors=True)

@@ -74,6 +74,7 @@ def save(target: Target, file: Path, console: Console) -> SavedSnapshot:
     cluster = inspect_cluster(target)
     member = _choose_source(cluster, console)
     partial = file.with_name(f".{file.name}.partial")
+    sha256 = ""
     try:
         with console.step(f"Take a snapshot of {member.name}") as step:
             sha256 = snapshot_check.save(target, member, partial)
@@ -87,8 +88,13 @@ def save(target: Target, file: Path, console: Console) -> SavedSnapshot:
                 saved, keys_file=str(snapshot_keys.write(target.topology, file, encryption_configs))
             )
         partial.rename(file)
-    finally:
+    except BaseException:
+        # A complete download may be the only backup, and the fault may be in a tool.
+        if sha256 and partial.exists():
+            kept = partial.rename(file.with_name(f"{file.name}.{sha256[:8]}.unverified"))
+            console.warn(f"the download is kept as {kept}; test it before you rely on it")
         partial.unlink(missing_ok=True)
+        raise
     return saved
 
 
@@ -161,6 +167,9 @@ def _verify(
         if reason := snapshot_check.inconclusive_reason(error, member, binaries):
             return _mark_unverified(saved, f"{reason}: ", error, console)
         raise
+    except OSError as error:
+        reason = "the test restore could not run: "
+        return _mark_unverified(saved, reason, LabtoolError(str(error)), console)
     status = comparison.status
     saved = replace(saved, hash=status.hash, revision=status.revision, keys=status.keys)
     if not comparison.comparable:

@@ -23,7 +23,7 @@ from labtool.clients.etcd.etcd_errors import EtcdError
 from labtool.clients.etcd.responses import Hash
 from labtool.clients.etcd.target import Target
 from labtool.errors import CommandError, LabtoolError
-from labtool.operations.etcd import executables
+from labtool.operations.etcd import executables, on_linux
 from labtool.operations.etcd.backup import scratch
 from labtool.operations.etcd.executables import Binaries
 from labtool.operations.etcd.quantities import format_size
@@ -134,7 +134,7 @@ def trial_restore(cluster: ClusterStatus) -> TrialRestore:
         binaries = executables.find(cluster.target.topology)
     except LabtoolError as error:
         return TrialRestore(f"{error.what} ({error.next_step})")
-    with scratch.directory() as directory:
+    with scratch.directory(shared=not binaries.native) as directory:
         try:
             save(cluster.target, member, directory / "snapshot.db")
         except LabtoolError as error:
@@ -202,6 +202,12 @@ def compare(binaries: Binaries, target: Target, member: MemberStatus, file: Path
         LabtoolError: the test cannot run on this host, or either side does not respond.
     """
     start_time = time.monotonic()
+    if not binaries.native:  # only this host may be able to reach the source
+        status, revision, copy_hash = on_linux.call(_hash_copy, binaries, file, target.session)
+        with target.client(member.url) as source:
+            if (source_hash := source.hash_kv(revision)).compacted != copy_hash.compacted:
+                source_hash = source.hash_kv()
+        return Comparison(status, revision, source_hash, copy_hash, time.monotonic() - start_time)
     status = file_status(binaries, file)
     with (
         serve_snapshot(binaries, file, login=target.session) as copy,
@@ -217,12 +223,24 @@ def compare(binaries: Binaries, target: Target, member: MemberStatus, file: Path
         return Comparison(status, revision, source_hash, copy_hash, time.monotonic() - start_time)
 
 
+def _hash_copy(
+    binaries: Binaries, file: Path, login: LoginState | None
+) -> tuple[FileStatus, int, Hash]:
+    status = file_status(binaries, file)
+    with serve_snapshot(binaries, file, login=login) as copy:
+        revision = copy.status().revision
+        return status, revision, copy.hash_kv(revision)
+
+
 def inconclusive_reason(error: LabtoolError, member: MemberStatus, binaries: Binaries) -> str:
     """Return why a failed test restore is inconclusive, or "" if the snapshot is at fault."""
     release = member.status.version if member.status else ""
-    minor = executables.minor_version(binaries)
     if isinstance(error, EtcdError):
         return "the hashes could not be compared"
+    try:
+        minor = executables.minor_version(binaries)
+    except LabtoolError:
+        return "the test restore could not run"
     if not release.startswith(f"{minor}."):
         return f"a snapshot from etcd {release} was tested with etcd {minor} binaries"
     return "" if isinstance(error, WrongSnapshotError) else "the test restore could not run"
@@ -249,6 +267,10 @@ def file_status(binaries: Binaries, file: Path) -> FileStatus:
         status = json.loads(process.run(argv, timeout=600).stdout)
     except CommandError as error:
         raise _classify_failure(f"{file} is not a valid etcd snapshot", error) from error
+    except ValueError as error:
+        raise LabtoolError(
+            f"{argv[0]} did not print the snapshot's status as JSON", next_step="reinstall etcdutl"
+        ) from error
     return FileStatus(
         f"{status['hash']:08x}",
         int(status["revision"]),

@@ -1,0 +1,83 @@
+"""Calls a function that needs Linux: directly, or on macOS in the controller container.
+
+The rest of the command stays on the host, where the user's credentials and tunnels are. Both sides
+run the same source, and exchange pickles in a private directory.
+"""
+
+from __future__ import annotations
+
+import pickle
+import platform
+import signal
+import sys
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import Any, ParamSpec, TypeVar, cast
+
+from labtool.console import Console
+from labtool.errors import LabtoolError, ProviderError
+from labtool.operations.etcd.backup import scratch
+from labtool.provision.host import engine, location
+from labtool.provision.in_container import session
+
+_P = ParamSpec("_P")
+_T = TypeVar("_T")
+
+
+def call(function: Callable[_P, _T], *args: _P.args, **kwargs: _P.kwargs) -> _T:
+    """Return the function's result or raise its error. It can access the paths in its arguments."""
+    if platform.system() == "Linux":
+        return function(*args, **kwargs)
+    if not location.needs_controller():
+        raise ProviderError("this step requires Linux", next_step="unset LABTOOL_CONTROLLER")
+    engine.require_rootful()
+    with scratch.directory(shared=True) as directory:
+        files = _dump(partial(function, *args, **kwargs), directory / "call")
+        if code := session.run([str(directory)], files, Console(), module=__name__):
+            if code == 128 + signal.SIGINT:
+                raise KeyboardInterrupt
+            raise ProviderError(
+                f"the controller container exited with code {code}", next_step="labtool doctor"
+            )
+        result = pickle.loads((directory / "result").read_bytes())  # noqa: S301
+    if isinstance(result, Exception):
+        raise result
+    return cast("_T", result)
+
+
+def _dump(value: object, file: Path) -> list[str]:
+    """Pickle a value for another version of Python, and return the paths that it contains."""
+    paths = []
+
+    class Pickler(pickle.Pickler):
+        def reducer_override(self, item: Any) -> Any:
+            if isinstance(item, Path):  # Python 3.13 would name a module that others lack
+                paths.append(str(item))
+                return _path, (str(item),)
+            if isinstance(item, Console):
+                return partial(Console, quiet=item.quiet), ()
+            if isinstance(item, LabtoolError):  # subclasses have other parameters
+                return Exception.__new__, (type(item),), vars(item)
+            return NotImplemented
+
+    file.touch(0o600)
+    with file.open("wb") as stream:
+        Pickler(stream, protocol=5).dump(value)
+    return paths
+
+
+def _path(name: str) -> Path:
+    return Path(name)
+
+
+def main() -> None:
+    """Run the call in the controller container."""
+    directory = Path(sys.argv[1])
+    try:
+        result = pickle.loads((directory / "call").read_bytes())()  # noqa: S301
+    except (LabtoolError, OSError, ValueError) as error:
+        result = error
+    except KeyboardInterrupt:
+        sys.exit(128 + signal.SIGINT)
+    _dump(result, directory / "result")
