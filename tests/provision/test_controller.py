@@ -1,9 +1,11 @@
 """Which commands use the controller container, and what the container gets."""
 
+import io
 import json
 import os
 import platform
 import socket
+import tarfile
 import tempfile
 
 import pytest
@@ -105,7 +107,9 @@ def test_unrelated_environment_variables_are_not_passed_to_the_controller(monkey
 
 
 def test_controller_image_has_only_runtime_dependencies():
-    names = {line.partition("==")[0] for line in image.requirements().splitlines()}
+    with tarfile.open(fileobj=io.BytesIO(image._inputs())) as tar:
+        lines = tar.extractfile("labtool/requirements.txt").read().decode().splitlines()
+    names = {line.partition("==")[0] for line in lines}
     assert {"ansible-core", "pydantic-core", "cffi"} <= names
     assert not {"mypy", "molecule"} & names
 

@@ -7,8 +7,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-import re
-from contextlib import suppress
 from pathlib import Path
 
 from labtool import paths
@@ -21,7 +19,6 @@ PYTHON = "/labtool/venv/bin/python"
 SOURCE = "/labtool/src"
 # Includes Go and gcc, for the components that have no release binaries.
 _BASE = "docker.io/library/golang:1.26-bookworm"
-_PLATFORM = {"python_version": "3.11", "python_full_version": "3.11.2", "sys_platform": "linux"}
 _BUILD_SECONDS = 3600
 _SCRIPT = f"""\
 export DEBIAN_FRONTEND=noninteractive
@@ -95,34 +92,9 @@ def _install(container: str, step: Step) -> None:
         script.close()
 
 
-def requirements() -> str:
-    """Return the entries of the lock file that labtool needs at run time."""
-    from importlib import metadata  # noqa: PLC0415 - slow to import
-
-    from packaging.requirements import Requirement  # noqa: PLC0415
-    from packaging.utils import canonicalize_name  # noqa: PLC0415
-
-    # Walk labtool's dependency graph as (package, extra) pairs, for the image's platform.
-    pending, seen = {("labtool", "")}, set[tuple[str, str]]()
-    while pending := pending - seen:
-        name, extra = pending.pop()
-        seen.add((name, extra))
-        with suppress(metadata.PackageNotFoundError):  # not needed by this host's Python
-            for requirement in map(Requirement, metadata.requires(name) or ()):
-                if not requirement.marker or requirement.marker.evaluate(
-                    {**_PLATFORM, "extra": extra}
-                ):
-                    pending |= {
-                        (canonicalize_name(requirement.name), e) for e in ("", *requirement.extras)
-                    }
-    # Each entry starts at an unindented line; its hashes follow on indented lines.
-    entries = re.split(r"(?m)^(?=\w)", paths.lock_file().read_text(encoding="utf-8"))
-    return "".join(entry for entry in entries if (entry.partition("==")[0], "") in seen)
-
-
 def _inputs() -> bytes:
     """Return a tar archive of the requirements and the user's additional CAs."""
-    files = {"labtool/requirements.txt": requirements().encode()}
+    files = {"labtool/requirements.txt": paths.lock_file().read_bytes()}
     for name in ("LABTOOL_CA", "PIP_CERT", "SSL_CERT_FILE"):
         if (path := Path(os.environ.get(name, ""))).is_file():
             files[f"usr/local/share/ca-certificates/{name}.crt"] = path.read_bytes()
