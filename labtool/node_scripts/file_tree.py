@@ -27,6 +27,9 @@ _MAX_FILE_BYTES = 32 << 20
 _MAX_TOTAL_BYTES = 256 << 20
 # What describes the content of a file that was not copied, and of a log.
 _UNKNOWN, _LOG = "ctime ", "log"
+# The host's security modules assign these. A node may not change them, and a save must not carry
+# them to another container.
+HOST_XATTRS = ("security.selinux", "security.SMACK64", "security.ima", "security.evm")
 # ioctl_iflags(2), for 64-bit systems.
 _GET_FLAGS, _SET_FLAGS, _IMMUTABLE_OR_APPEND = 0x80086601, 0x40086602, 0x30
 
@@ -179,7 +182,7 @@ def _describe(path: str, status: os.stat_result, data: bytes | None) -> tuple[An
 
 def _xattrs(path: str) -> dict[str, bytes]:
     try:
-        names = os.listxattr(path, follow_symlinks=False)
+        names = sorted({*os.listxattr(path, follow_symlinks=False)} - {*HOST_XATTRS})
         return {name: os.getxattr(path, name, follow_symlinks=False) for name in names}
     except OSError:  # the file system has none
         return {}

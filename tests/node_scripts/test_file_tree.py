@@ -132,3 +132,18 @@ def test_equal_files_that_were_linked_become_separate_again(root):
     (root / "b").hardlink_to(root / "a")
     restore()
     assert not (root / "a").samefile(root / "b")
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can set security attributes")
+def test_restore_keeps_the_users_attributes_but_leaves_labels_to_the_host(tmp_path):
+    file, copies = tmp_path / "file", io.BytesIO()
+    file.touch()
+    os.setxattr(file, "user.colour", b"green")
+    os.setxattr(file, "security.SMACK64", b"saved")
+    manifest = file_tree.record(file_tree.scan((), NOTHING, str(tmp_path)), copies)
+    file.unlink()
+    files = file_tree.scan((), NOTHING, str(tmp_path))
+    file_tree.restore(manifest, files, file_tree.compare(manifest, files), copies)
+    assert os.getxattr(file, "user.colour") == b"green"
+    assert "security.SMACK64" not in os.listxattr(file)
+    assert file_tree.is_unchanged(manifest, str(file), file.stat())

@@ -24,13 +24,17 @@ from docker.types import Mount
 from labtool.errors import ProviderError
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
+from labtool.node_scripts.file_tree import HOST_XATTRS
 from labtool.provision.host import container_exec, engine, uploads
 from labtool.provision.providers import docker_changes, docker_isolation, guests
 from labtool.provision.providers.docker import DockerProvider, in_parallel
 from labtool.provision.providers.docker_changes import HOLD_FILE, Changes
 from labtool.provision.providers.docker_labels import LABEL_LAB
 
-_PRESERVE_METADATA = ("--numeric-owner", "--xattrs", "--xattrs-include=*")
+_PRESERVE_METADATA = (
+    *("--numeric-owner", "--xattrs", "--xattrs-include=*"),
+    *(f"--xattrs-exclude={name}" for name in HOST_XATTRS),
+)
 # Longer than any copy takes. A leaked helper container exits after this time.
 _HELPER_SECONDS = 3600
 _STAGE = "/stage"
