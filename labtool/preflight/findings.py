@@ -24,7 +24,7 @@ class Finding:
     Attributes:
         what: a one-sentence description, with the measured values.
         advice: shown to the user: an exact command, or a change to make.
-        fix: a command that labtool itself may run as root. Its effect lasts until the next reboot.
+        fix: a command that labtool itself may run as root. Most last until the next reboot.
     """
 
     level: Level

@@ -102,6 +102,7 @@ def checks(
         findings.append(software_checks.check_storage(engine))
     if topology.name not in engine.labs:
         findings += [
+            *software_checks.check_apparmor(kernel_facts, engine),
             *resource_checks.check_cpus(host),
             resource_checks.check_memory(topology, host, engine),
             resource_checks.check_port(topology, facts),
@@ -167,7 +168,7 @@ def require(findings: Sequence[Finding]) -> None:
 
 
 def apply_fixes(findings: Sequence[Finding], console: Console) -> list[Finding]:
-    """As root, apply and report the fixes that last until reboot. Return the updated findings."""
+    """As root, apply and report the fixes. Return the updated findings."""
     in_vm = location.in_dedicated_vm()
     if in_vm:  # the permanent fix would change the user's host, not the VM
         findings = [f for f in findings if f.name != root_step.NAME]
@@ -183,5 +184,8 @@ def _apply_fix(finding: Finding, console: Console) -> Finding:
     except LabtoolError as error:  # the command may not be installed
         reason = error.cause.splitlines()[-1] if error.cause else str(error).splitlines()[0]
         return replace(finding, what=f"{finding.what} ({command}: {reason})")
-    console.info(f"{finding.what}. Fixed until the next reboot: {command}")
+    duration = (
+        "permanently" if finding.name == software_checks.APPARMOR else "until the next reboot"
+    )
+    console.info(f"{finding.what}. Fixed {duration}: {command}")
     return Finding(Level.OK, finding.name, f"{finding.what}; fixed: {command}")

@@ -3,9 +3,10 @@
 #
 #     sudo sh setup-host.sh [DEBIAN_PACKAGE...]
 #
-# To revert the kernel settings, delete these two files and reboot.
+# To revert the kernel settings, delete these files and reboot.
 modules=/etc/modules-load.d/labtool.conf
 settings=/etc/sysctl.d/90-labtool.conf
+profile=/etc/apparmor.d/labtool-node
 
 set -eu
 PATH=$PATH:/usr/sbin:/sbin:/snap/bin
@@ -56,6 +57,16 @@ echo br_netfilter >$modules
 } >$settings
 sysctl -p $settings
 echo "Wrote $modules and $settings"
+
+if has apparmor_parser && grep -qs Y /sys/module/apparmor/parameters/enabled; then
+  original=$(dirname -- "$0")/labtool-node.apparmor
+  if apparmor_parser --replace --skip-cache <"$original"; then
+    cat "$original" >$profile
+    echo "Wrote $profile"
+  else
+    echo "warning: failed to load $original; the host's AppArmor profiles will apply in nodes" >&2
+  fi
+fi
 
 if has dockerd; then
   if systemctl cat docker.service >/dev/null 2>&1 && [ -d /run/systemd/system ]; then

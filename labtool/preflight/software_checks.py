@@ -15,13 +15,14 @@ from labtool.preflight import proxy_mode, root_step
 from labtool.preflight.findings import Finding, Level
 from labtool.provision.artifacts.binaries import toolchain
 from labtool.provision.artifacts.releases import failures
-from labtool.provision.host import packages, suitability
+from labtool.provision.host import apparmor, location, packages, suitability
 from labtool.provision.host.engine import EngineFacts, PingResult
 from labtool.provision.host.kernel import FEATURES, KernelFacts, major_minor
 from labtool.provision.host.resources import ResourceFacts
 
 _ENGINE_MINIMUM = (20, 10)
 _PODMAN_MINIMUM = (4, 3)
+APPARMOR = "apparmor"
 
 
 def check_engine(engine: EngineFacts) -> Finding:
@@ -131,6 +132,21 @@ def check_kernel(topology: Topology, kernel: KernelFacts) -> list[Finding]:
         detected = ", ".join(sorted(needed & kernel.present))
         findings = [Finding(Level.OK, "kernel", f"Linux {kernel.release}: {detected}{tail}")]
     return findings
+
+
+def check_apparmor(kernel: KernelFacts, engine: EngineFacts) -> list[Finding]:
+    """Warn if the host's AppArmor profiles would apply to programs in new nodes."""
+    if not kernel.lacks_apparmor_profile or not apparmor.suits_daemon(engine.root_dir):
+        return []
+    profile = location.package() / f"preflight/{apparmor.PROFILE}.apparmor"
+    # This fix is permanent, because nodes that use the profile cannot start without it.
+    script = f'apparmor_parser -rK <"$0" && install -m 644 "$0" {apparmor.INSTALLED}'
+    fix = ("sh", "-c", script, str(profile))
+    what = (
+        f"the AppArmor profile {apparmor.PROFILE} is not installed, so the host's profiles can "
+        "break programs in new nodes, such as curl and wg"
+    )
+    return [Finding(Level.WARN, APPARMOR, what, packages.as_root(shlex.join(fix)), fix)]
 
 
 def _bridge_findings(kernel: KernelFacts) -> list[Finding]:

@@ -71,6 +71,16 @@ def test_suitable_host_passes_all_preflight_checks(three_masters: Topology) -> N
     assert {"engine", "memory", "inotify instances", "subnets"} <= {f.name for f in findings}
 
 
+def test_missing_apparmor_profile_is_a_warning_that_the_setup_script_fixes(three_masters):
+    lacking = replace(KERNEL, lacks_apparmor_profile=True)
+    setup, warning = problems(inspection.checks(three_masters, HOST, ENGINE, lacking, MACHINE))
+    assert "setup-host.sh" in setup.advice
+    assert (warning.name, warning.level) == ("apparmor", Level.WARN)
+    assert "profile labtool-node " in Path(warning.fix[-1]).read_text()
+    snap = replace(ENGINE, root_dir="/var/snap/docker/common/var-lib-docker")
+    assert not problems(inspection.checks(three_masters, HOST, snap, lacking, MACHINE))
+
+
 def test_all_preflight_failures_are_reported_together_with_fixes(three_masters: Topology) -> None:
     findings = inspection.checks(
         three_masters,

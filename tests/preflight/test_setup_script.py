@@ -18,6 +18,7 @@ from labtool.provision.host import endpoint, location, packages
 SOCKET = "/run/docker.sock"
 COMMANDS = {
     "modprobe": "",
+    "apparmor_parser": "",
     "sysctl": "echo 1",
     "systemctl": "exit 1",
     "docker": "",

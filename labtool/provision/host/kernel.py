@@ -19,6 +19,7 @@ from pathlib import Path
 from labtool import process
 from labtool.model.spec import ipvs
 from labtool.model.spec.networks import IPV4, IPV6
+from labtool.provision.host import apparmor
 
 # The kernel modules that nodes need, each with its kernel config option and its purpose.
 FEATURES = {
@@ -75,6 +76,7 @@ class KernelFacts:
     swap_bytes: int
     ipv6: str = "on"
     ip_vs_loaded: bool = False
+    lacks_apparmor_profile: bool = False
 
     @property
     def version(self) -> tuple[int, int]:
@@ -105,6 +107,7 @@ def gather(proc: Path = Path("/proc"), boot: Path = Path("/boot")) -> KernelFact
         swap_bytes=_swap_bytes(proc / "swaps"),
         ipv6=_ipv6(proc / _IPV6_OFF),
         ip_vs_loaded=(proc / "net/ip_vs").exists(),
+        lacks_apparmor_profile=apparmor.is_missing(),
     )
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -17,8 +18,8 @@ from docker.errors import APIError
 from labtool import paths
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import networks
-from labtool.provision.artifacts.container_images.engine_images import readable_log
-from labtool.provision.host import engine
+from labtool.provision.artifacts.container_images.engine_images import run_container
+from labtool.provision.host import apparmor, engine
 
 # A container's settings are immutable, so nodes with a lower revision are recreated.
 REVISION = 1
@@ -72,9 +73,23 @@ def privileges(api: APIClient, image: str, cgroup_version: int) -> dict[str, Any
         seccomp = str(file)
     return {
         "cap_add": _known_to_daemon(api, wanted),
-        "security_opt": [f"seccomp={seccomp}", "apparmor=unconfined", "label=disable"],
+        "security_opt": [
+            f"seccomp={seccomp}",
+            f"apparmor={_apparmor_profile(api, image)}",
+            "label=disable",
+        ],
         "device_cgroup_rules": _DEVICE_RULES[cgroup_version],
     }
+
+
+def _apparmor_profile(api: APIClient, image: str) -> str:
+    """Return the nodes' profile if a container starts with it. Only root can list profiles."""
+    if apparmor.is_enabled() and apparmor.suits_daemon(api.info()["DockerRootDir"]):
+        with suppress(APIError):
+            options = [f"apparmor={apparmor.PROFILE}"]
+            if run_container(api, image, ["true"], security_opt=options).code == 0:
+                return apparmor.PROFILE
+    return "unconfined"
 
 
 def capabilities(status: str) -> tuple[str, ...]:
@@ -90,17 +105,10 @@ def _available(api: APIClient, image: str) -> tuple[str, ...]:
     if "SYS_ADMIN" in own:
         return own
     # labtool is running in a container. Read the bounding set of a container's parent process.
-    script = "grep CapBnd /proc/$PPID/status"
-    config = api.create_host_config(
-        pid_mode="host", network_mode="none", init=False, log_config=readable_log()
+    probe = run_container(
+        api, image, ["sh", "-c", "grep CapBnd /proc/$PPID/status"], pid_mode="host"
     )
-    probe = api.create_container(image, entrypoint=["sh", "-c", script], host_config=config)["Id"]
-    try:
-        api.start(probe)
-        api.wait(probe)
-        return capabilities(api.logs(probe).decode()) or tuple(_CAPABILITIES)
-    finally:
-        api.remove_container(probe, force=True)
+    return capabilities(probe.output) or tuple(_CAPABILITIES)
 
 
 def _known_to_daemon(api: APIClient, names: Sequence[str]) -> list[str]:

@@ -23,6 +23,7 @@ def create(monkeypatch):
     monkeypatch.setattr(endpoint, "request", lambda _, spec, **__: requests.append(spec))
     monkeypatch.setattr(docker_isolation, "_available", lambda *_: ("SYS_ADMIN",))
     monkeypatch.setattr(docker_isolation, "_known_to_daemon", lambda _, names: names)
+    monkeypatch.setattr(docker_isolation.apparmor, "is_enabled", lambda: False)
     for method in ("inspect_image", "create_volume"):
         monkeypatch.setattr(api, method, lambda *_, **__: None)
 
