@@ -12,15 +12,21 @@ Host:
   Debian 13, cgroup v2, AppArmor, Docker 26:
     tests: [test_stock_host]
     limits: An emulated QEMU guest, a non-root user and volumes on Btrfs
+  Debian 13, cgroup v2, SELinux:
+    tests: [TestSelinux]
+    limits: An emulated guest that enforces Debian's policy
+  arm64:
+    tests: [TestArm64]
+    limits: An emulated guest, cross-compiled binaries and a `1-node` lab
   Docker snap:
     unit: preflight/test_setup_script.py
     substitute: A stub `snap` command
   macOS, also on Intel:
-    unit: cli/test_launcher.py
-    substitute: Linux with only the tools that macOS has
-  Ubuntu, Fedora, RHEL, SELinux, ZFS; Windows (WSL 2); arm64: {}
+    tests: [test_real_macos]
+    substitute: Linux that reports itself as macOS, with stubs of Apple's tools
+  Ubuntu, Fedora, RHEL, ZFS; Windows (WSL 2): {}
 Engine:
-  Docker 20.10 as a non-root user:
+  Docker as a non-root user:
     tests: [test_non_root_user]
   Docker Desktop, Colima:
     tests: ['test_real_engines.*\[dockerd']
@@ -29,10 +35,10 @@ Engine:
   Docker Desktop's MTU and kernel:
     tests: [test_real_docker_desktop]
     substitute: An MTU of 65535, and a simulated lack of nftables features
-  Rootful Podman 4.3:
+  Rootful Podman:
     tests: ['test_real_engines.*\[podman']
     limits: "Debian's package and a non-root user. Not covered: the systemd socket"
-  Docker 29 with the containerd image store; Podman 5, `podman machine`: {}
+  "`podman machine`": {}
 Installation:
   A wheel and a git URL:
     tests: [test_real_installations]

@@ -1,4 +1,4 @@
-"""A disposable QEMU guest: stock Debian 13 with cgroup v2, AppArmor, swap and a watchdog.
+"""A disposable QEMU guest: stock Debian 13 with cgroup v2, AppArmor or SELinux, and swap.
 
 Its disks are built once and cached, and every boot discards its writes. It has no route out.
 """
@@ -6,17 +6,22 @@ Its disks are built once and cached, and every boot discards its writes. It has 
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
 from contextlib import contextmanager
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import second_engine
+import stacks
+from packaging.requirements import Requirement
 
 from labtool import paths
+from labtool.console import Console
 from labtool.preflight import host_setup
 from labtool.provision.artifacts import digests
 from labtool.provision.artifacts.node import debian
@@ -25,10 +30,11 @@ from labtool.wait import poll
 
 ROOT = Path(__file__).resolve().parents[2]
 CLONE = "/home/user/labtool"
+SETUP = f"sudo sh {CLONE}/labtool/preflight/setup-host.sh"
 SITE = "usr/local/lib/python3.13/dist-packages"
 PACKAGES = (
-    "linux-image-amd64", "systemd-sysv", "udev", "dbus", "systemd-resolved", "openssh-server",
-    "sudo", "python3", "docker.io", "docker-cli", "apparmor", "kmod", "procps", "iproute2",
+    "systemd-sysv", "udev", "dbus", "systemd-resolved", "openssh-server",
+    "sudo", "python3", "docker.io", "docker-cli", "kmod", "procps", "iproute2",
     "iputils-ping", "btrfs-progs",
 )  # fmt: skip
 FILES = {
@@ -39,7 +45,7 @@ FILES = {
     "etc/systemd/network/20-wired.network": "[Match]\nName=en*\n[Network]\nDHCP=yes\n",
     "etc/systemd/system.conf.d/slow.conf": "[Manager]\nDefaultDeviceTimeoutSec=900\n"
     "DefaultTimeoutStartSec=900\n",
-    "etc/docker/daemon.json": '{"init": true, "mtu": 1400}\n',
+    "etc/docker/daemon.json": '{"init": true, "mtu": 1400, "selinux-enabled": true}\n',
     "etc/fstab": "/dev/vdb /var/lib/docker ext4 defaults\n"
     "/dev/vdc /var/lib/docker/volumes btrfs nodatacow,x-systemd.makefs\n"
     "/dev/vdd none swap x-systemd.makefs\n",
@@ -50,10 +56,53 @@ INITRAMFS = (
     'echo MODULES=list >"$1/etc/initramfs-tools/conf.d/small"; '
     'printf "virtio_pci\\nvirtio_blk\\next4\\n" >"$1/usr/share/initramfs-tools/modules.d/disk"'
 )
+# molecule/vm/machine.py explains the CPU and kernel options.
 KERNEL = (
-    "root=/dev/vda rw console=ttyS0 quiet mitigations=off tsc=reliable no_timer_check "
-    "modprobe.blacklist=iTCO_wdt"
+    "root=/dev/vda rw quiet mitigations=off tsc=reliable no_timer_check norandmaps "
+    "init_on_alloc=0 cryptomgr.notests modprobe.blacklist=iTCO_wdt"
 )
+FILE_CONTEXTS = "/etc/selinux/default/contexts/files/file_contexts"
+
+
+@dataclass(frozen=True)
+class Kind:
+    """What differs between guests. `architecture` is Debian's name, and `machine` the kernel's."""
+
+    architecture: str
+    machine: str
+    packages: tuple[str, ...]
+    emulator_package: str
+    emulator_options: str
+    kernel_options: str
+
+
+APPARMOR = Kind(
+    "amd64",
+    "x86_64",
+    ("linux-image-amd64", "apparmor", "selinux-policy-default", "wireguard-tools"),
+    "qemu-system-x86",
+    "-machine q35 -cpu Westmere,rdrand=on -device i6300esb",
+    "console=ttyS0",
+)
+SELINUX = replace(
+    APPARMOR,
+    kernel_options="console=ttyS0 security=selinux enforcing=1 fstab=no "
+    "systemd.mount-extra=/dev/vdb:/var/lib/docker:ext4",
+)
+ARM64 = Kind(
+    "arm64",
+    "aarch64",
+    ("linux-image-cloud-arm64", "apparmor"),
+    "qemu-system-arm",
+    "-machine virt -cpu cortex-a72 -device virtio-rng-pci",
+    "console=ttyAMA0",
+)
+
+
+def require(tools):
+    """Install the packages of the missing commands."""
+    if missing := [package for tool, package in tools.items() if not shutil.which(tool)]:
+        host_setup.install_packages(Console(), missing, "the guest needs packages", install=True)
 
 
 def _run(*argv, **options):
@@ -77,11 +126,18 @@ def _cached(name, inputs, build):
     return directory
 
 
-def _build_system(directory):
+def _system(kind):
+    inputs = [PACKAGES, kind.packages, INITRAMFS]
+    return _cached(f"system-{kind.architecture}", inputs, lambda path: _build_system(kind, path))
+
+
+def _build_system(kind, directory):
     root = directory / "root"
     _run(
         "sh", "-ec", debian.MMDEBSTRAP, "sh", f"--setup-hook={INITRAMFS}",
-        *debian.arguments(root, "trixie", PACKAGES), env=os.environ | debian.environment("trixie"),
+        f"--architectures={kind.architecture}",
+        *debian.arguments(root, "trixie", PACKAGES + kind.packages),
+        env=os.environ | debian.environment("trixie"),
     )  # fmt: skip
     _run("useradd", "--root", root, "-m", "-s", "/bin/bash", "user")
     _run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", directory / "key")
@@ -90,26 +146,46 @@ def _build_system(directory):
     _run("ln", "-sf", "/run/systemd/resolve/stub-resolv.conf", root / "etc/resolv.conf")
 
 
-def _build_root_disk(system, directory):
+def _run_natively(tree, *argv):
+    """Run a command of the amd64 guest on this host, with a directory mounted at /mnt."""
+    script = 'mount --bind "$0" "$1/mnt"; exec chroot "$@"'
+    _run("unshare", "--mount", "sh", "-ec", script, tree, _system(APPARMOR) / "root", *argv)
+
+
+def _compile(tree, *paths_in_tree):
+    """Create Python's bytecode, which takes minutes under emulation."""
+    targets = (f"/mnt/{path}" for path in paths_in_tree)
+    _run_natively(
+        tree, "/usr/bin/python3", "-m", "compileall", "-q", "-x", "ansible_test", *targets
+    )
+
+
+def _label(tree):
+    """Set the SELinux labels of a root file system."""
+    _run_natively(tree, "/usr/sbin/setfiles", "-m", "-r", "/mnt", FILE_CONTEXTS, "/mnt")
+
+
+def _build_root_disk(kind, directory):
     root = directory / "root"
-    _run("cp", "-a", system / "root", root)
+    _run("cp", "-a", _system(kind) / "root", root)
+    # pip evaluates markers for the Python that runs it, not for --python-version.
+    lock = (ROOT / "requirements.lock").read_text()
+    guest = {"python_full_version": "3.13.0"}
+    locked = map(Requirement, re.findall(r"(?m)^\w[^\\\n]*", lock))
+    pins = [f"{r.name}{r.specifier}" for r in locked if not r.marker or r.marker.evaluate(guest)]
+    tags = ("2014", *(f"_2_{glibc}" for glibc in range(17, 42)))
+    platforms = (f"--platform=manylinux{tag}_{kind.machine}" for tag in tags)
     _run(
-        sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--no-compile",
-        "--python-version=3.13", f"--target={root / SITE}", "-r", ROOT / "requirements.lock",
+        sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--no-compile", *platforms,
+        "--python-version=3.13", "--ignore-requires-python", f"--target={root / SITE}", *pins,
     )  # fmt: skip
     for path, text in FILES.items():
         _write(root / path, text)
-    imported = ("ansible", "cryptography", "docker", "jinja2", "lightkube", "pydantic", "rich")
-    _run(
-        "chroot",
-        root,
-        "/usr/bin/python3",
-        "-m",
-        "compileall",
-        "-q",
-        *(f"/{SITE}/{p}" for p in imported),
-    )
-    _run("chroot", root, "chown", "-R", "user:", f"/{SITE}")  # so that Python can cache bytecode
+    _compile(root, SITE)
+    (root / "var/lib/docker").mkdir(exist_ok=True)
+    _label(root)
+    # The policy does not allow a mount on a directory with Docker's label.
+    os.setxattr(root / "var/lib/docker", "security.selinux", b"system_u:object_r:mnt_t:s0")
     _pack(root, directory)
 
 
@@ -117,14 +193,18 @@ def _build_docker_disk(image, directory):
     """Load the image natively: under emulation that takes a quarter of an hour."""
     with tempfile.TemporaryDirectory(prefix="labtool-") as short:
         url, options = second_engine.daemon_arguments(Path(short), "e")
-        argv = ["unshare", "--net", "--mount", "dockerd", *options, "--storage-driver=overlay2"]
+        data = Path(short, "root/var/lib/docker")
+        dockerd = [*stacks.with_usr(_system(APPARMOR) / "root"), "dockerd", *options]
+        hide_containerd = ("sh", "-ec", 'mount -t tmpfs tmpfs /run; exec "$@"', "sh")
+        argv = ["unshare", "--net", "--mount", *hide_containerd, *dockerd, f"--data-root={data}"]
         with subprocess.Popen(argv) as daemon:
             try:
                 host_setup.wait_for_engine(url, hint="see the captured output")
                 _run("sh", "-ec", f"docker save {image} | docker -H {url} load -q")
             finally:
                 daemon.terminate()
-        _pack(Path(short, "e-data-root"), directory)
+        _label(Path(short, "root"))
+        _pack(data, directory)
 
 
 def _pack(tree, directory):
@@ -171,39 +251,60 @@ class Guest:
 
     def copy_source(self):
         """Copy labtool from this checkout."""
-        names = ("labtool", "artifacts", "playbooks", "roles", "templates", "tests/bare_lab.py")
-        tar = _run("tar", "-cC", ROOT, "--exclude=__pycache__", *names, capture_output=True)
+        names = ("labtool", "artifacts", "playbooks", "roles", "scenarios", "templates")
+        with tempfile.TemporaryDirectory() as copy:
+            _run("cp", "-a", "--parents", *names, "tests/bare_lab.py", copy, cwd=ROOT)
+            _run("find", copy, "-name", "*.pyc", "-delete")
+            _compile(copy, "labtool")
+            tar = _run("tar", "-cC", copy, ".", capture_output=True)
         self.run(f"mkdir -p {CLONE}; tar -xC {CLONE}", stdin=tar.stdout)
+
+    def create_lab(self):
+        """Create the lab `1-node`, and return the output."""
+        # With `patience`, the API server requests a whole CPU, and the guest has only one.
+        manifests = "control_plane/etc/kubernetes/manifests"
+        template = f"{manifests}/kube-apiserver.yaml.j2"
+        self.run(f"mkdir -p small/{manifests}")
+        self.run(f"sed 's/cpu: .*/cpu: 200m/' {CLONE}/templates/{template} >small/{template}")
+        return self.labtool("create 1-node --set patience=10 --set overrides=$PWD/small")
+
+
+def root_disk(kind):
+    """Return the guest's root disk, and build it if necessary."""
+    require({"mmdebstrap": "mmdebstrap", "mke2fs": "e2fsprogs", "ssh": "openssh-client"})
+    inputs = [_system(kind).name, FILES, (ROOT / "requirements.lock").read_text()]
+    name = f"root-{kind.architecture}"
+    return _cached(name, inputs, lambda path: _build_root_disk(kind, path)) / "disk"
 
 
 @contextmanager
-def booted(image, directory):
+def booted(kind, image, directory):
     """Boot a guest whose Docker daemon has this node image, and yield a client for it."""
-    system = _cached("system", [PACKAGES, INITRAMFS], _build_system)
-    inputs = [system.name, FILES, (ROOT / "requirements.lock").read_text()]
+    emulator, name = f"qemu-system-{kind.machine}", f"docker-{kind.architecture}"
+    require({emulator: kind.emulator_package})
     disks = [
-        _cached("root", inputs, lambda target: _build_root_disk(system, target)) / "disk",
-        _cached("docker", image, lambda target: _build_docker_disk(image, target)) / "disk",
+        root_disk(kind),
+        _cached(name, image, lambda path: _build_docker_disk(image, path)) / "disk",
         directory / "volumes",
         directory / "swap",
     ]
     _run("truncate", "-s", "4G", *disks[2:])
-    port, boot = free_port(), system / "root/boot"
-    # molecule/vm/machine.py explains the CPU and kernel options.
+    port, boot = free_port(), _system(kind) / "root/boot"
     argv = [
-        "qemu-system-x86_64", "-machine", "q35", "-accel", "tcg,tb-size=1024", "-m", "3072",
-        "-cpu", "max,erms=off,fsrm=off,la57=off", "-nodefaults", "-display", "none", "-snapshot",
+        emulator, *kind.emulator_options.split(), "-accel", "tcg,tb-size=1024", "-m", "4096",
+        "-nodefaults", "-display", "none", "-snapshot",
         # Guest time advances by 1 ns per instruction, so slow emulation triggers no timeouts.
         "-icount", "shift=0",
         "-kernel", *boot.glob("vmlinuz-*"), "-initrd", *boot.glob("initrd.img-*"),
-        "-append", KERNEL, "-serial", f"file:{directory}/console.log", "-device", "i6300esb",
-        "-nic", f"user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:{port}-:22",
+        "-append", f"{KERNEL} {kind.kernel_options}", "-serial", f"file:{directory}/console.log",
+        "-netdev", f"user,id=net,restrict=on,hostfwd=tcp:127.0.0.1:{port}-:22",
+        "-device", "virtio-net-pci,netdev=net,romfile=",
     ]  # fmt: skip
     for disk in disks:
         argv += ["-drive", f"file={disk},format=raw,if=virtio"]
     with subprocess.Popen(argv, stdin=subprocess.DEVNULL) as qemu:
         try:
-            guest = Guest(system / "key", port, directory)
+            guest = Guest(_system(kind) / "key", port, directory)
             guest.wait_for("systemctl is-active docker")
             guest.copy_source()
             yield guest

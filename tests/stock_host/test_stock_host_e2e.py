@@ -8,15 +8,15 @@ from __future__ import annotations
 import json
 import platform
 import re
-import shutil
+import subprocess
 
 import guest as guests
 import pytest
 import second_engine
+import stacks
 
 from labtool.console import Console
 from labtool.model.spec.versions import DEFAULT, RELEASES
-from labtool.preflight import host_setup
 from labtool.provision import artifacts
 
 pytestmark = [
@@ -26,12 +26,6 @@ pytestmark = [
     pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest is x86-64"),
 ]
 
-TOOLS = {
-    "qemu-system-x86_64": "qemu-system-x86",
-    "mmdebstrap": "mmdebstrap",
-    "mke2fs": "e2fsprogs",
-    "ssh": "openssh-client",
-}
 NODE = "bare-m1"
 BOOTED = f"docker exec {NODE} systemctl is-system-running"
 STARTED = f"docker inspect -f '{{{{.State.StartedAt}}}}' {NODE}"
@@ -42,7 +36,7 @@ grep . kernel/panic kernel/panic_on_oops kernel/random/boot_id vm/overcommit_mem
   /sys/class/watchdog/watchdog0/state /sys/kernel/mm/transparent_hugepage/enabled
 grep -c '^dummy ' /proc/modules
 """
-SETUP = f"sudo sh {guests.CLONE}/labtool/preflight/setup-host.sh"
+SETUP = guests.SETUP
 
 
 @pytest.fixture(scope="module")
@@ -52,9 +46,7 @@ def image():
 
 @pytest.fixture(scope="module")
 def stock(image, tmp_path_factory):
-    if missing := [package for tool, package in TOOLS.items() if not shutil.which(tool)]:
-        host_setup.install_packages(Console(), missing, "the guest needs packages", install=True)
-    with guests.booted(image, tmp_path_factory.mktemp("guest")) as guest:
+    with guests.booted(guests.APPARMOR, image, tmp_path_factory.mktemp("guest")) as guest:
         yield guest
 
 
@@ -154,6 +146,31 @@ def test_node_cannot_change_host_wide_kernel_state(node, command, error):
     assert error in node(command, code=None)
 
 
+def test_apparmor_profiles_of_the_host_do_not_apply_in_a_node(host, node, image, tmp_path):
+    """Uses the profiles of AppArmor 5, which only its own parser can compile."""
+    root = stacks.unpack_daemons("unstable", Console())
+    features = host.run("cp -r /sys/kernel/security/apparmor/features .; tar -cz features | base64")
+    subprocess.run(
+        ["sh", "-c", "base64 -d | tar -xz"], input=features.encode(), cwd=tmp_path, check=True
+    )
+    parser = [*stacks.with_usr(root), "apparmor_parser", "--stdout", "--skip-cache"]
+    parser += [f"--base={root}/etc/apparmor.d", f"--kernel-features={tmp_path}/features"]
+    for name in ("wg", "dig", "hostname", "nc.openbsd", "nslookup", "systemd-detect-virt"):
+        policy = subprocess.check_output([*parser, root / "etc/apparmor.d" / name])
+        host.run("cat >policy; sudo apparmor_parser --replace --binary policy", stdin=policy)
+    host.run(f"sudo modprobe wireguard; docker cp /usr/bin/wg {NODE}:/usr/bin/wg")
+    script = (
+        "cd /root; umask 77; ip link add wg0 type wireguard; wg genkey | cat >private; "
+        "wg set wg0 private-key private; wg show wg0; ip link delete wg0"
+    )
+    options = "--security-opt apparmor=unconfined --cap-add NET_ADMIN -v /usr/bin/wg:/usr/bin/wg"
+    unconfined = f"docker run --rm {options} --entrypoint sh {image} -ec '{script}'"
+    assert "Permission denied" in host.run(unconfined, code=1)
+    assert "public key" in node(script)
+    assert "public key" in node(f"systemd-run --pipe --quiet sh -ec '{script}'")
+    assert "labtool-node" not in host.run("sudo dmesg | grep -E 'ALLOWED|DENIED'")
+
+
 def test_host_devices_are_not_visible_in_a_node(node):
     assert not re.search("watchdog|rtc|zfs|mem|vd[abd]", node("ls /dev"))
     # The placeholder for the Btrfs volume.
@@ -186,12 +203,7 @@ def lab(host):
     """A lab on a host with cgroup v2, Btrfs, systemd-resolved and a bind-mounted kubeconfig."""
     before = host.run(HOST_STATE)
     host.run("mkdir -p .kube; touch outer .kube/config; sudo mount --bind outer .kube/config")
-    # With `patience`, the API server requests a whole CPU, and the guest has only one.
-    manifests = "control_plane/etc/kubernetes/manifests"
-    template = f"{manifests}/kube-apiserver.yaml.j2"
-    host.run(f"mkdir -p small/{manifests}")
-    host.run(f"sed 's/cpu: .*/cpu: 200m/' {guests.CLONE}/templates/{template} >small/{template}")
-    output = host.labtool("create 1-node --set patience=10 --set overrides=$PWD/small")
+    output = host.create_lab()
     assert "the host has 1 CPU" in output
     assert host.run(HOST_STATE) == before
     return "1-node"
