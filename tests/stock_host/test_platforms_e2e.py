@@ -68,6 +68,7 @@ def selinux(tmp_path_factory):
 def saved(selinux):
     """The contents of the node in the save `clean`."""
     selinux.labtool("save clean")
+    assert selinux.run("docker volume ls --quiet --filter dangling=true") == ""
     return selinux.in_node(NODE, CONTENTS)
 
 

@@ -39,12 +39,14 @@ _PRESERVE_METADATA = (
 _HELPER_SECONDS = 3600
 _STAGE = "/stage"
 # Copies volumes from a node's root ($0) to a staging directory ($1). The other arguments are the
-# volumes' mount points.
-_STAGE_VOLUMES = """
+# volumes' mount points. cp reads xattr.conf; with copied labels, the daemon could not delete
+# the files.
+_STAGE_VOLUMES = f"""
+printf '%s skip\\n' {" ".join(HOST_XATTRS)} >>/etc/xattr.conf
 stage=$1
 shift
 for volume; do
-  mkdir -p "$stage/${volume%/*}"
+  mkdir -p "$stage/${{volume%/*}}"
   cp --archive --one-file-system --sparse=always "$0/$volume" "$stage/$volume"
 done"""
 # Enters the mount namespace of a process (the first argument) and unmounts the other arguments.
