@@ -125,7 +125,7 @@ def _isolated_home(
     # A command that runs in this process would leave its download settings behind.
     monkeypatch.setattr("labtool.model.spec.downloads._overrides", {})
     monkeypatch.setenv("LABTOOL_HOME", str(tmp_path / "labtool-home"))
-    for name in ("LABTOOL_CACHE", "KUBECONFIG", "DOCKER_HOST"):
+    for name in ("LABTOOL_CACHE", "LABTOOL_PYTHON", "KUBECONFIG", "DOCKER_HOST"):
         monkeypatch.delenv(name, raising=False)
 
 

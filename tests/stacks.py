@@ -52,7 +52,9 @@ STACKS = {
     "podman": Stack("3.15", "unstable", "podman"),
     "oldest": Stack("3.11", "bookworm", "dockerd"),
 }
-_COMMON = ("dash", "coreutils", "iptables", "nftables", "kmod", "procps", "xz-utils", "apparmor")
+# Some tests mount the daemon's /usr in a container, and run a shell from it.
+_SHELL = ("bash", "dash", "coreutils")
+_COMMON = (*_SHELL, "iptables", "nftables", "kmod", "procps", "xz-utils", "apparmor")
 _PODMAN = ("podman", "netavark", "aardvark-dns", "runc")
 _PACKAGES = {
     "unstable": ("docker.io", "docker-cli", *_PODMAN, *_COMMON),

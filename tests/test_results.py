@@ -50,7 +50,7 @@ class Project:
     def __init__(self, root):
         self.root = root
         (root / "tests").mkdir()
-        for pattern in ("conftest.py", "groups.*", "plans.py", "results*.py"):
+        for pattern in ("conftest.py", "groups.*", "plans.py", "results*.py", "stacks.py"):
             for file in (groups.ROOT / "tests").glob(pattern):
                 shutil.copy(file, root / "tests")
         (root / "pytest.ini").write_text(
@@ -86,6 +86,7 @@ def test_stale_records_each_outcome_and_then_runs_only_tests_without_a_current_p
     expected = {"passes": "passed", "fails": "failed", "skips": "skipped", "leaks": "failed"}
     assert project.outcomes == expected, output
     assert project.record["skips"].note == "no loop device"
+    assert project.record["passes"].stack.startswith(f"Python {sys.version.split()[0]}, ")
     assert project.record["passes"].note == "passed on retry: V-DNS[m1]: timed out"
     assert "test_passes: passed on retry: V-DNS[m1]" in output
     (project.root / "fixed").touch()

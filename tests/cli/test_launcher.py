@@ -718,8 +718,8 @@ def test_dockerd_starts_in_its_own_session_with_a_log(socket_dir: Path) -> None:
 @pytest.mark.usefixtures("isolated_dockerd")
 def test_dockerd_that_exits_is_reported_with_its_log(tmp_path: Path) -> None:
     url, arguments = daemon_arguments(tmp_path, "e")
-    pid = host_setup.start_dockerd(tmp_path / "log", [*arguments, "--no-such-flag"])
-    with pytest.raises(WaitTimeoutError, match="unknown flag: --no-such-flag"):
+    pid = host_setup.start_dockerd(tmp_path / "log", [*arguments, "--config-file=unheard-of.json"])
+    with pytest.raises(WaitTimeoutError, match="unheard-of"):
         host_setup.wait_for_engine(url, hint="none", log=tmp_path / "log", pid=pid)
 
 

@@ -253,7 +253,11 @@ def ready_lab(monkeypatch: pytest.MonkeyPatch) -> Topology:
     for name in ("execvp", "execvpe"):
         monkeypatch.setattr(os, name, allow)
     monkeypatch.setattr(
-        load, "find_save", lambda _: SimpleNamespace(lab=topology.name, name="whole")
+        load,
+        "find_save",
+        lambda _: SimpleNamespace(
+            lab=topology.name, name="whole", lab_data={"spec": topology.spec}
+        ),
     )
     return topology
 

@@ -106,7 +106,7 @@ def test_playbook_run_ignores_user_ansible_settings(
     Playbook("create", state).start().follow(lambda _: None)
     monkeypatch.setattr(subprocess, "Popen", real)
     result = subprocess.run(
-        [sys.executable, "-m", "ansible", "config", "dump", "--only-changed"],
+        [sys.executable, "-m", "ansible", "config", "dump", "--type=base", "--only-changed"],
         env=started["env"],
         cwd=hostile,
         capture_output=True,
@@ -119,7 +119,7 @@ def test_playbook_run_ignores_user_ansible_settings(
         *("INTERPRETER_PYTHON", "INVENTORY_ANY_UNPARSED_IS_FAILED", "LOCALHOST_WARNING"),
         *("INVENTORY_UNPARSED_WARNING", "RETRY_FILES_ENABLED", "SYSTEM_WARNINGS", "ANSIBLE_HOME"),
         *("ANSIBLE_NOCOLOR", "ANSIBLE_NOCOWS", "ANSIBLE_PIPELINING", "CONFIG_FILE"),
-        *("INVENTORY_UNPARSED_IS_FAILED", "DEFAULT_INTERNAL_POLL_INTERVAL"),
+        *("INVENTORY_UNPARSED_IS_FAILED", "DEFAULT_INTERNAL_POLL_INTERVAL", "INJECT_FACTS_AS_VARS"),
     }
     rows = [line for line in result.stdout.splitlines() if "(" in line.split("=")[0]]
     assert rows
