@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import platform
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -26,18 +27,13 @@ GCC = "aarch64-linux-gnu-gcc"
 def c_environment(directory):
     """Return the variables with which gcc and pkg-config build for arm64."""
     guest.require({GCC: "crossbuild-essential-arm64"})
-    root = directory / "libraries"
-    gcc, include = root / "cross/gcc", root / "cross/include"
-    if not gcc.exists():
-        subprocess.run(["rm", "-rf", root], check=True)
-        options = ["--variant=extract", "--architectures=arm64", "--include=libseccomp-dev"]
-        argv = ["sh", "-ec", debian.MMDEBSTRAP, "sh", *options, debian.SUITE, root]
-        subprocess.run(argv, env=os.environ | debian.environment(debian.SUITE), check=True)
-        include.mkdir(parents=True)
-        for file in (*root.glob("usr/include/seccomp*"), *root.glob("usr/lib/*/libseccomp.a")):
-            file.rename(include / file.name)
-        gcc.write_text(f'#!/bin/sh\nexec {GCC} -I"{include}" -L"{include}" "$@"\n')
-        gcc.chmod(0o755)
+    package = guest.node_package("libseccomp-dev", "arm64")
+    gcc, include = directory / "cross/gcc", directory / "cross/include"
+    include.mkdir(parents=True, exist_ok=True)
+    for file in (*package.glob("usr/include/seccomp*"), *package.glob("usr/lib/*/libseccomp.a")):
+        shutil.copy(file, include)
+    gcc.write_text(f'#!/bin/sh\nexec {GCC} -I"{include}" -L"{include}" "$@"\n')
+    gcc.chmod(0o755)
     return {"CC": str(gcc), "PATH": f"{gcc.parent}:{os.environ['PATH']}"}
 
 

@@ -126,6 +126,17 @@ def _cached(name, inputs, build):
     return directory
 
 
+def node_package(name, architecture):
+    """Return a directory with the files of a package of the nodes' Debian release."""
+
+    def unpack(directory):
+        options = ("--variant=extract", f"--architectures={architecture}", f"--include={name}")
+        env = os.environ | debian.environment(debian.SUITE)
+        _run("sh", "-ec", debian.MMDEBSTRAP, "sh", *options, debian.SUITE, directory, env=env)
+
+    return _cached(f"{name}-{architecture}", debian.SUITE, unpack)
+
+
 def _system(kind):
     inputs = [PACKAGES, kind.packages, INITRAMFS]
     return _cached(f"system-{kind.architecture}", inputs, lambda path: _build_system(kind, path))

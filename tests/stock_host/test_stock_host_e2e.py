@@ -158,12 +158,14 @@ def test_apparmor_profiles_of_the_host_do_not_apply_in_a_node(host, node, image,
     for name in ("wg", "dig", "hostname", "nc.openbsd", "nslookup", "systemd-detect-virt"):
         policy = subprocess.check_output([*parser, root / "etc/apparmor.d" / name])
         host.run("cat >policy; sudo apparmor_parser --replace --binary policy", stdin=policy)
-    host.run(f"sudo modprobe wireguard; docker cp /usr/bin/wg {NODE}:/usr/bin/wg")
+    wg = guests.node_package("wireguard-tools", "amd64") / "usr/bin/wg"
+    host.run(f"cat >wg; chmod 755 wg; docker cp wg {NODE}:/usr/bin/wg", stdin=wg.read_bytes())
+    host.run("sudo modprobe wireguard")
     script = (
         "cd /root; umask 77; ip link add wg0 type wireguard; wg genkey | cat >private; "
         "wg set wg0 private-key private; wg show wg0; ip link delete wg0"
     )
-    options = "--security-opt apparmor=unconfined --cap-add NET_ADMIN -v /usr/bin/wg:/usr/bin/wg"
+    options = "--security-opt apparmor=unconfined --cap-add NET_ADMIN -v $PWD/wg:/usr/bin/wg"
     unconfined = f"docker run --rm {options} --entrypoint sh {image} -ec '{script}'"
     assert "Permission denied" in host.run(unconfined, code=1)
     assert "public key" in node(script)

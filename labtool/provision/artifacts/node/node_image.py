@@ -8,7 +8,7 @@ import uuid
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labtool import paths
+from labtool import parallel, paths
 from labtool.console import Console, Step
 from labtool.errors import ArtifactError
 from labtool.model.spec.versions import Versions
@@ -77,13 +77,13 @@ def _assemble(
     tools["busybox"] = layout.scratch("busybox", layout.rootfs.read("usr/bin/busybox"))
     tag = node_image_tag(versions, cni)
     untested_tag = f"{engines.untested_tag_prefix()}{uuid.uuid4().hex[:8]}"
+    seed = parallel.start(empty_snapshot.make, layout.binary_path("etcd", "etcd"))
     step.update("unpacking container images")
     with containerd_root.unpacked(engine, layout, tools) as members:
         step.update("importing into Docker")
-        seed = empty_snapshot.make(layout.binary_path("etcd", "etcd"))
         generated_files = (
             node_layer.templates(versions)
-            | {empty_snapshot.PATH: (seed, 0o644)}
+            | {empty_snapshot.PATH: (seed.result(), 0o644)}
             | imported_images.cni_tools(cni)
         )
         node = NodeLayer(versions, layout, members, generated_files)
