@@ -39,8 +39,14 @@ disabled_plugins = [
 ]
 [grpc]
   address = "/work/containerd.sock"
+# Nothing refers to the layers until the images are imported.
+[plugins."io.containerd.gc.v1.scheduler"]
+  mutation_threshold = 1000000
+  startup_delay = "24h"
 """
 # Starts containerd, imports the images, prints their names, and stops containerd.
+# Layers are moved into the content store, so that `ingest` only registers them. An import would
+# copy, hash and sync each one.
 # Layers are deleted after unpacking, as with the CRI's `discard_unpacked_layers`. Nodes never read
 # them again, and they would double the image's size.
 _SCRIPT = """\
@@ -54,6 +60,13 @@ until $ctr version >/dev/null 2>&1; do
   [ $tries -lt 100 ] || { tail -n 20 /work/log; exit 1; }
   sleep 0.1
 done
+store=/work/root/io.containerd.content.v1.content/blobs/sha256
+mkdir -p $store
+while IFS=: read -r _ name; do
+  mv /work/blobs/sha256/$name $store
+  $ctr content ingest --expected-digest sha256:$name --expected-size $(stat -c %s $store/$name) \\
+    $name <$store/$name
+done </layers
 tar -c -C /work oci-layout index.json blobs |
   $ctr images import --local --snapshotter overlayfs - >/work/import 2>&1 ||
   { tail -n 20 /work/import /work/log; exit 1; }
@@ -65,7 +78,7 @@ cd /work/root/*.content/blobs
 tr : / </layers | xargs rm -f
 """
 # The BusyBox commands that the script uses.
-_APPLETS = ("sh", "sleep", "tail", "grep", "tar", "tr", "xargs", "rm")
+_APPLETS = ("sh", "sleep", "tail", "grep", "tar", "tr", "xargs", "rm", "mkdir", "mv", "stat")
 # The capabilities that mounting needs in addition to Docker's defaults.
 _CAPABILITIES = ["SYS_ADMIN", "DAC_READ_SEARCH"]
 
