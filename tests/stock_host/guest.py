@@ -79,7 +79,7 @@ class Kind:
 APPARMOR = Kind(
     "amd64",
     "x86_64",
-    ("linux-image-amd64", "apparmor", "selinux-policy-default", "wireguard-tools"),
+    ("linux-image-amd64", "apparmor", "selinux-policy-default"),
     "qemu-system-x86",
     "-machine q35 -cpu Westmere,rdrand=on -device i6300esb",
     "console=ttyS0",
