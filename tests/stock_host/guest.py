@@ -66,7 +66,7 @@ FILE_CONTEXTS = "/etc/selinux/default/contexts/files/file_contexts"
 
 @dataclass(frozen=True)
 class Kind:
-    """What differs between guests. `architecture` is Debian's name, and `machine` the kernel's."""
+    """Describes a guest. `architecture` is the name in Debian, and `machine` in the kernel."""
 
     architecture: str
     machine: str
