@@ -8,21 +8,23 @@ Every step can be interrupted and repeated, because it reads its progress from t
 from __future__ import annotations
 
 import shlex
-import subprocess
+import tarfile
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtool import parallel
+from labtool import parallel, paths
 from labtool.clients.nodes.remote_call import output_of
 from labtool.errors import LabtoolError
 from labtool.model.plan.components import CONTROL_PLANE
 from labtool.model.plan.node import ETCD_DATA, Node, peer_url
 from labtool.model.plan.topology import Topology
+from labtool.model.spec.untrusted import Rule
 from labtool.model.state import lab
 from labtool.operations.etcd import start
 from labtool.operations.etcd.backup.restore_state import RestoreState
 from labtool.operations.restart import pods_and_units
+from labtool.operations.saves.archive import BoundedHeader
 from labtool.provision.providers import Provider, files
 
 # Holds the manifests of stopped static pods. It is next to the directory that the kubelet watches,
@@ -97,6 +99,21 @@ def _stop_script(*names: str) -> str:
     """Return a script that stops static pods and the kubelet, until `_START` runs."""
     move = _MOVE_ASIDE.format(aside=STOPPED_MANIFESTS, names=" ".join(names))
     return pods_and_units.remove_script(*names) + move
+
+
+def _extract_member(archive: Path) -> None:
+    """Extract `member` next to an archive, which is untrusted because a node wrote it."""
+    with tarfile.open(archive, "r:", tarinfo=BoundedHeader) as tar:
+        for entry in tar:
+            Rule.RELATIVE_PATH.require(entry.name)
+            plain = entry.type in {tarfile.REGTYPE, tarfile.DIRTYPE} and not entry.issparse()
+            if not plain or entry.name.partition("/")[0] != "member":
+                raise ValueError(f"{entry.name!r} is not a regular file or directory in member/")
+            path = archive.parent / entry.name
+            paths.private_dir(path if entry.isdir() else path.parent)
+            if entry.isreg():
+                path.touch(mode=0o600)
+                tar.makefile(entry, path)
 
 
 @dataclass(frozen=True, slots=True)
@@ -181,15 +198,15 @@ class RestoreSteps:
         archive = directory / "member.tar"
         argv = ["sh", "-c", script]
         result = files.get_output(self.provider, self.topology, node, argv, archive)
-        if result.code:
-            raise LabtoolError(
-                f"failed to read the etcd data on {node.name}",
-                cause=result.error,
-                next_step=f"labtool status {self.topology.name}",
-            )
+        failure = f"failed to read the etcd data on {node.name}"
+        output_of(result, failure, f"labtool status {self.topology.name}")
         if not archive.stat().st_size:
             return False
-        subprocess.run(["tar", "-xf", archive.name], cwd=directory, check=True)
+        try:
+            _extract_member(archive)
+        except (tarfile.TarError, OSError, ValueError) as error:
+            fix = f"check {ETCD_DATA}/member there, or pass --from SNAPSHOT"
+            raise LabtoolError(failure, cause=str(error), next_step=fix) from error
         archive.unlink()
         return True
 
@@ -219,12 +236,8 @@ class RestoreSteps:
         result = files.put_file(self.provider, self.topology, node, file, target)
         if not result.code:
             result = self.provider.execute(self.topology, node, ["sh", "-c", check])
-        if result.code:
-            raise LabtoolError(
-                f"failed to copy the snapshot to {node.name}",
-                cause=result.error or result.output,
-                next_step=f"check labtool status {self.topology.name}, then rerun the command",
-            )
+        fix = f"check labtool status {self.topology.name}, then rerun the command"
+        output_of(result, f"failed to copy the snapshot to {node.name}", fix)
 
     def _install_script(self, plan: RestoreState, node: Node) -> str:
         peers = {n.name: peer_url(n) for n in self.topology.etcd_members}
