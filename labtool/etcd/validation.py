@@ -65,11 +65,13 @@ class Validation:
 
     @property
     def headline(self) -> str:
-        """The outcome of both parts, and the version that the drill ran."""
+        """The outcome of both parts, the version that the drill ran, and the backup's problems."""
         drill = "did not run"
         if self.drill:
-            outcome = "passed" if self.drill.verdict is Verdict.YES else "failed"
-            drill = f"{outcome} on etcd {' and '.join(self.drill.versions)}"
+            outcomes = {Verdict.YES: "passed", Verdict.NO: "failed"}
+            outcome = outcomes.get(self.drill.verdict, "inconclusive")
+            versions = " and ".join(self.drill.versions)
+            drill = ". ".join([f"{outcome} on etcd {versions}", *self.drill.backup_problems])
         checks = self.report.verdict.lower().replace(": ", " (")
         return f"{'Passed' if self.passed else 'Failed'}. Checks: {checks}). Drill: {drill}"
 
@@ -87,10 +89,11 @@ class Validation:
     @property
     def sections(self) -> dict[str, tuple[str, list[str]]]:
         """The title and the lines of each part of the verdict, by its JSON key."""
+        no_change = "Nothing" if self.passed else "Unknown"
         return {
             "survives": ("What it survives", [*self._survives()]),
             "outages": ("How long outages last", [*self._outages()] or ["Not measured"]),
-            "change": ("What to change", [*self._changes()] or ["Nothing"]),
+            "change": ("What to change", [*self._changes()] or [no_change]),
             "not_tested": ("What was not tested", [*self._not_tested()]),
         }
 
@@ -105,15 +108,15 @@ class Validation:
             yield f"In the drill: {self.drill.headline}"
             return
         for label, limited in (("Writes continue after", True), ("It recovers from", False)):
-            names = (w.name for w in self.drill.windows if bool(w.limits) is limited)
-            yield f"{label} {', '.join(names)}, with consistent data"
+            if names := [w.name for w in self.drill.measured if bool(w.limits) is limited]:
+                yield f"{label} {', '.join(names)}, with consistent data"
 
     def _outages(self) -> Iterator[str]:
         if self.drill is None:
             return
         data, *procedures = (": ".join(row) for row in drill_report.runbook(self.drill))
         yield data
-        for window in self.drill.windows:
+        for window in self.drill.measured:
             if window.limits and self.drill.members >= FAULT_TOLERANT_SIZE:
                 seconds = window.seen["etcd"].without_writes
                 yield f"{window.title.capitalize()}: {seconds:.1f} s without writes"
@@ -123,6 +126,8 @@ class Validation:
         """Yield the drill's problems, then each fix once, with the first finding that needs it."""
         if self.drill:
             yield from (f"Drill: {what}" for what, _ in drill_report.list_problems(self.drill))
+            yield from (f"Drill: {what}" for what, _ in drill_report.list_known_bugs(self.drill))
+            yield from (f"{p}. Next: labtool etcd snapshot" for p in self.drill.backup_problems)
         problems: dict[str, list[str]] = {}
         for level in (Level.FAILED, Level.WARNING):
             for finding in (f for r in self.report.results for f in r.findings if f.level is level):
@@ -136,14 +141,15 @@ class Validation:
             yield "Your disks, network and workload: all members ran on this host, so times differ"
             if self.drill.seed is None:
                 yield "Your data: the database was empty. Pass --snapshot or --from FILE"
-            yield from self.drill.caveats
+            yield from (c for c in self.drill.caveats if c not in self.drill.backup_problems)
             for reason, names in self.drill.deployment.omitted.items():
                 if reason != deployment.OWN_IDENTITY:
                     yield f"Settings: {', '.join(names)} ({reason})"
-        ran = {r.check for r in self.report.results if r.level is not Level.SKIPPED}
+        results = self.report.results
+        ran = {r.check for r in results if all(f.level is not Level.SKIPPED for f in r.findings)}
         audit = self.evidence.target.nodes
         if skipped := [c.name for c in (*CHECKS, *(AUDIT if audit else ())) if c not in ran]:
-            yield f"Checks: {', '.join(skipped)}"
+            yield f"Checks, in whole or in part: {', '.join(skipped)}"
         if not audit:
             yield "Single points of failure on the nodes: audit them with --inventory"
 
@@ -186,6 +192,7 @@ def run(
             data = None
             if request.file:
                 data = on_linux.call(seed.copy, request.file, directory, etcd, size, console)
+                data = data.compare(evidence.cluster)
             if request.download:
                 evidence, data = _download(evidence, directory / "seed.db", etcd, size, console)
             series = on_linux.call(_drill, etcd, size, settings, data, console)

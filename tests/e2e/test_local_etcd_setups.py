@@ -19,7 +19,8 @@ from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd.drill.injectors import local
 from labtool.operations import lookup
-from labtool.operations.etcd.backup import database_copy, restore_state, snapshot_check
+from labtool.operations.etcd.backup import database_copy, snapshot_check
+from labtool.provision.artifacts.cache.store import file_sha256
 from labtool.provision.host.host_facts import free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.etcd]
@@ -197,7 +198,7 @@ def test_etcd_restore_accepts_a_copied_database_and_rejects_a_damaged_one(
     database_copy.to_snapshot(copy, snapshot)
     assert copy.read_bytes() == content
     assert not database_copy.is_copy(snapshot)
-    assert database_copy.snapshot_sha256(copy) == restore_state.sha256(snapshot)
+    assert database_copy.snapshot_sha256(copy) == file_sha256(snapshot)
     with snapshot_check.serve_snapshot(etcd_binaries, snapshot) as client:
         assert client.get("kept") == b"x" * 50_000
     for size in (100, 16384, len(content) - 1):

@@ -19,8 +19,9 @@ from harness import CommandLine, execute, until
 
 from labtool import paths
 from labtool.clients.etcd.cluster_status import inspect_cluster
+from labtool.console import Console
 from labtool.etcd.drill.injectors import local
-from labtool.etcd.drill.settings import deployment
+from labtool.etcd.drill.settings import deployment, seed
 
 pytestmark = [pytest.mark.e2e, pytest.mark.drill]
 
@@ -150,10 +151,43 @@ def test_drill_restores_authentication_and_alarms_without_contacting_the_source(
             with pytest.raises(BlockingIOError):
                 listener.accept()
     caveats = " ".join(result.data["caveats"])
+    assert "The backup has no checksum" in caveats
     assert "Authentication was not tested" in caveats
     assert "disarmed CORRUPT and NOSPACE" in caveats
     assert file.read_bytes() == original
     assert_no_marker(result, user.home)
+
+
+def test_real_backups_are_compared_with_their_cluster(snapshot, scratch, tmp_path):
+    etcd = etcd_releases.binary("3.7")
+    with local.cluster(etcd, tmp_path / "real", 1) as cluster:
+        empty = save(cluster, tmp_path / "empty.db")
+        plant(cluster)
+        recent, status = save(cluster, tmp_path / "recent.db"), inspect_cluster(cluster.target)
+    stripped = tmp_path / "stripped.db"
+    stripped.write_bytes(recent.read_bytes()[:-32])
+
+    def problems(file):
+        data = seed.copy(file, scratch, etcd, 1, Console(quiet=True))
+        return " ".join(data.compare(status).problems)
+
+    assert problems(recent) == ""
+    assert "far behind" in problems(empty)
+    assert "another cluster" in problems(snapshot)
+    assert "no checksum" in problems(stripped)
+    restore = (str(etcd.with_name("etcdutl")), "snapshot", "restore", str(stripped))
+    assert "--skip-hash-check" in execute(*restore, cwd=tmp_path, code=1).err
+
+
+def test_validation_names_an_unreliable_backup_in_its_headline(user, tmp_path):
+    with local.cluster(etcd_releases.binary("3.7"), tmp_path / "real", 1) as cluster:
+        file = save(cluster, tmp_path / "backup.db")
+        file.write_bytes(file.read_bytes()[:-32])
+        plant(cluster)
+        options = ("--only=alarms", "--drill", f"--from={file}", "--json")
+        verdict = user.run("etcd", "check", *connection(cluster), *options).data["verdict"]
+    assert "no checksum" in verdict["summary"]
+    assert "far behind" in verdict["summary"]
 
 
 def test_faults_that_copy_or_rewrite_the_data_pass_on_a_snapshot(user, snapshot, scratch, tmp_path):

@@ -124,6 +124,7 @@ def assess(result: DrillResult, faults: Sequence[Fault]) -> Recommendation:
     majority_sites = {fault.site for fault in faults if fault.site and not fault.rounds}
     relevant = tuple(w for w in result.windows if w.site not in majority_sites or not w.recovered)
     problems = [f"{w.fault} failed" for w in relevant if w.error]
+    problems += [f"{w.fault} had no effect" for w in relevant if w.no_effect]
     # Without the faults' results, the verdict covers only the consistency checks. No timeout can
     # prevent a known bug.
     if replace(result, windows=(), violations=result.unexplained).verdict is not Verdict.YES:

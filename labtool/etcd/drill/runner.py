@@ -71,6 +71,7 @@ class Options:
     max_outage: float | None = None
     baseline: float = CALM_SECONDS
     sites: Sites | None = None
+    defaults: Sequence[Fault] = ()  # the default faults, including those that cannot run here
 
 
 def run(
@@ -149,7 +150,7 @@ def _run(
         if store:
             store.record_snapshots()
         final = inspect_cluster(injector.target)
-        member_hashes = set(hashes(final).values())
+        same_data = _same_data(hashes(final), len(injector.names))
         with tolerant:
             for workload in workloads.values():
                 retry(workload.clear, retry_seconds, every=CALM_SECONDS)
@@ -174,13 +175,15 @@ def _run(
     terms = leadership.leader_terms(
         monitor.samples, start_time, end_time, len(injector.names), patience
     )
+    ran = {result.title for result in results}
+    planned = [*faults, *(f for f in options.defaults if f.id not in {g.id for g in faults})]
     return DrillResult(
         name=injector.target.name,
         began=start_time,
         ended=end_time,
         windows=tuple(results),
         consistency=consistency,
-        same_data=len(member_hashes) == 1 and all(isinstance(h, Hash) for h in member_hashes),
+        same_data=same_data,
         violations=violated,
         histories={client_kind: workload.operations for client_kind, workload in workloads.items()},
         reigns=tuple(
@@ -196,7 +199,16 @@ def _run(
         unsafe_flags=_unsafe_flags(injector),
         extended_load=observed.totals() if store else {},
         seed=injector.seed,
+        not_run=tuple(f"{f.name} {f.site}".strip() for f in planned if f.title not in ran),
     )
+
+
+def _same_data(results: Mapping[str, Hash | str], members: int) -> bool | None:
+    """Compare the members' hashes. Return None if some are missing or cover other revisions."""
+    reported = [result for result in results.values() if isinstance(result, Hash)]
+    if len({*reported}) > len({result.compacted for result in reported}):
+        return False
+    return True if len(reported) >= members and len({*reported}) == 1 else None
 
 
 @dataclass(frozen=True, slots=True)

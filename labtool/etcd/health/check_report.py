@@ -70,7 +70,7 @@ class Report:
         """A one-line summary."""
         counts = Counter(r.level for r in self.results)
         if self.passed:
-            outcome = "Passed"
+            outcome = "Not checked" if {*counts} == {Level.SKIPPED} else "Passed"
         elif counts[Level.FAILED]:
             outcome = "Failed"
         else:

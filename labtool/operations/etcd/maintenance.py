@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from labtool.clients.etcd import quorum
@@ -58,7 +59,7 @@ def defrag(target: Target, console: Console, *, compact: bool = False) -> list[D
         # Choose again each time, because the leader may have changed.
         member = min(remaining, key=lambda s: (bool(s.status and s.status.is_leader), s.name))
         results.append(_defrag_one(target, member, console))
-        cluster = _wait_until_healthy(target)
+        cluster = wait_for_members(target, HEALTHY_SECONDS, _is_caught_up)
     return results
 
 
@@ -87,19 +88,23 @@ def _defrag_one(target: Target, member: MemberStatus, console: Console) -> Defra
     return DefragResult(member.name, before, after, took)
 
 
-def _wait_until_healthy(target: Target) -> ClusterStatus:
-    """Wait until every member has quorum and has caught up.
-
-    Raises:
-        WaitTimeoutError: some members did not within HEALTHY_SECONDS.
-    """
-    for _ in poll(HEALTHY_SECONDS, every=_POLL_SECONDS):
+def wait_for_members(
+    target: Target,
+    seconds: float,
+    is_ready: Callable[[MemberStatus, int], bool] = lambda member, _: member.linear.succeeded,
+    progress: Callable[[str], None] = lambda _: None,
+    slowdown: int = 1,
+) -> ClusterStatus:
+    """Wait until `is_ready(member, committed_index)` holds for all, or raise WaitTimeoutError."""
+    for _ in poll(seconds, every=_POLL_SECONDS * slowdown):
         cluster = inspect_cluster(target)
-        lagging = [s.name for s in cluster.endpoints if not _is_caught_up(s, cluster.committed)]
-        if not lagging:
+        unready = {s.name: s for s in cluster.endpoints if not is_ready(s, cluster.committed)}
+        if not unready:
             return cluster
+        progress(f"waiting for {', '.join(unready)}")
     raise WaitTimeoutError(
-        f"{', '.join(lagging)} did not become healthy within {HEALTHY_SECONDS:.0f} s",
+        f"{', '.join(unready)} did not become ready within {seconds:.0f} s",
+        cause="\n".join(s.error or s.linear.error for s in unready.values()),
         next_step=target.command("status"),
     )
 

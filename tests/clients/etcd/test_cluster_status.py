@@ -28,6 +28,7 @@ from labtool.model.state import lab
 from labtool.operations.etcd.backup import recover, restore, restore_proof, restore_state, snapshot
 from labtool.operations.etcd.quantities import format_size, format_timing
 from labtool.provision.ansible import inventory
+from labtool.provision.artifacts.cache.store import file_sha256
 
 TIMED_OUT_READ = ReadProbe(3.0, "timed out")
 
@@ -345,7 +346,7 @@ def test_etcd_restore_state_persists_and_rejects_a_different_snapshot(tmp_path: 
     assert restore_state.read(etcd_fakes.LAB) is None
     file = tmp_path / "s.db"
     file.write_bytes(b"abc")
-    state = replace(PLAN, sha256=restore_state.sha256(file))
+    state = replace(PLAN, sha256=file_sha256(file))
     state.write(etcd_fakes.LAB)
     assert restore_state.read(etcd_fakes.LAB) == state
     assert restore._require_same_snapshot(etcd_fakes.LAB, state, file) == state

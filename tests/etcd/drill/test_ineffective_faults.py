@@ -16,8 +16,8 @@ from labtool.errors import LabtoolError
 from labtool.etcd.drill import failover, faults
 from labtool.etcd.drill.failover import NoEffectError
 from labtool.etcd.drill.faults import effects, repairs, vm_faults
-from labtool.etcd.drill.injectors import injector as injector_module
 from labtool.etcd.drill.timing import Timing
+from labtool.operations.etcd import maintenance
 
 STARTING = '{"level":"info","logger":"bbolt","caller":"bbolt@v1.5.0/db.go:327","msg":"Opening"}'
 PANIC = "panic: assertion failed: Page expected to be: 7, but self identifies as 5721925861487269"
@@ -27,7 +27,7 @@ SIGNAL = "fatal error: fault\ngo.etcd.io/bbolt.(*Tx).forEachPage(0xc0001a2000)"
 @pytest.fixture
 def injector(monkeypatch):
     """An injector that does nothing, for a healthy cluster that m1 leads."""
-    for module in (failover, injector_module, repairs):
+    for module in (failover, maintenance, repairs):
         monkeypatch.setattr(module, "inspect_cluster", lambda _: etcd_fakes.cluster_status())
     monkeypatch.setattr(repairs, "_POLL_SECONDS", 0.001)
     monkeypatch.setattr(repairs, "SETTLE_SECONDS", 0.5)
@@ -99,7 +99,7 @@ def test_renewal_needs_new_certificates_from_the_same_processes(
     before = etcd_fakes.cluster_status()
     m1, m2, m3 = before.endpoints
     after = replace(before, endpoints=(m1, replace(m2, metrics=etcd_fakes.metrics(up=uptime)), m3))
-    monkeypatch.setattr(injector_module, "inspect_cluster", Mock(side_effect=[before, after]))
+    monkeypatch.setattr(maintenance, "inspect_cluster", Mock(side_effect=[before, after]))
     certificate = injector.target.inspect.return_value.certificate
     certificate.serial_number = 1
     injector.renew.side_effect = lambda: setattr(certificate, "serial_number", serial)

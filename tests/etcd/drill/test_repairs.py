@@ -13,7 +13,6 @@ from labtool.clients.etcd.etcd_errors import EtcdError
 from labtool.clients.etcd.responses import Member
 from labtool.errors import WaitTimeoutError
 from labtool.etcd.drill.faults import repairs
-from labtool.etcd.drill.injectors import injector
 from labtool.model import Json
 
 
@@ -73,7 +72,7 @@ def test_promotion_of_lagging_etcd_learner_is_not_mistaken_for_success(
     behind = "etcdserver: can only promote a learner member which is in sync with leader"
     monkeypatch.setattr(repairs, "_leader_client", lambda _: FakeLeader(behind))
     with pytest.raises(WaitTimeoutError, match="rejected cluster/member/promote"):
-        repairs._promote(etcd_fakes.target(), "2")
+        repairs._call_with_retries(etcd_fakes.target(), "cluster/member/promote", {"ID": "2"})
 
 
 def test_etcd_learner_id_is_read_from_member_list_if_add_response_was_lost(
@@ -99,7 +98,7 @@ def test_freeing_etcd_space_waits_for_a_slow_member(monkeypatch: pytest.MonkeyPa
         quorum.require(next(statuses), all_members=True)
         calls.append(f"defrag, compact {compact}")
 
-    monkeypatch.setattr(injector, "inspect_cluster", lambda _: next(statuses))
+    monkeypatch.setattr(repairs.maintenance, "inspect_cluster", lambda _: next(statuses))
     monkeypatch.setattr(repairs, "_call_with_retries", lambda *_: None)
     monkeypatch.setattr(repairs.maintenance, "defrag", defrag)
     monkeypatch.setattr(repairs.maintenance, "disarm", lambda *_: calls.append("disarm"))

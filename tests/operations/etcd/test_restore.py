@@ -35,6 +35,7 @@ from labtool.operations.etcd.backup import (
 from labtool.operations.etcd.backup.restore_state import RestoreState
 from labtool.operations.nodes import node_objects
 from labtool.process import ExecResult
+from labtool.provision.artifacts.cache.store import file_sha256
 from labtool.provision.providers import Provider
 
 EXPECTED = Hash(7, 1_000_000_100, 1_000_000_100)
@@ -143,14 +144,14 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
 
     def prepare(*arguments: Any, keep: bool, **_: Any) -> RestoreState:
         fake.record(f"test restore {arguments[2]}")
-        digest = restore_state.sha256(arguments[1])
+        digest = file_sha256(arguments[1])
         return RestoreState(
             "T", arguments[2], digest, EXPECTED.revision, 7, EXPECTED.compacted, 42, keep=keep
         )
 
     monkeypatch.setattr(target, "of_lab", lambda *_: etcd)
     monkeypatch.setattr(target.Target, "client", lambda *_: FakeClient(fake))
-    for module in (restore, restore_proof, recover):
+    for module in (restore, restore_proof, restore_proof.maintenance, recover):
         monkeypatch.setattr(module, "inspect_cluster", fake.look)
         monkeypatch.setattr(module, "prepare", prepare, raising=False)
     monkeypatch.setattr(recover, "GRACE_SECONDS", 0)

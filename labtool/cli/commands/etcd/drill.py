@@ -268,11 +268,10 @@ def _faults_and_options(
         raise UsageError("upgrade-members requires --upgrade-to")
     else:
         default = tuple(name for name in default if name != faults.UPGRADE)
-    return (
-        faults.select(named, default, size, layout, local=options["local"], lab=topology),
-        runner.Options(
-            options["clients"], options["seconds"], options["max_outage"], baseline, layout
-        ),
+    selected = faults.select(named, default, size, layout, local=options["local"], lab=topology)
+    defaults = [] if named else [faults.BY_ID[fault] for fault in default]
+    return selected, runner.Options(
+        options["clients"], options["seconds"], options["max_outage"], baseline, layout, defaults
     )
 
 

@@ -122,7 +122,7 @@ def replace_member(injector: FaultInjector, seconds: float) -> Iterator[float]:
             next_step=target.rebuild_command(name),
         )
     start_time, extra = time.monotonic(), transfer_seconds(max(s.size for s in cluster.statuses))
-    _promote(target, learner, extra)
+    _call_with_retries(target, "cluster/member/promote", {"ID": str(int(learner, 16))}, extra)
     wait_until_ready(target, IN_SYNC_SECONDS * target.patience + extra)
     yield time.monotonic() - start_time
 
@@ -134,13 +134,6 @@ def _add_learner(target: Target, member: Member) -> str:
     with _leader_client(target) as client:
         members = client.members(linearizable=True)
     return next(m.id for m in members if m.peer_urls == member.peer_urls)
-
-
-def _promote(target: Target, learner: str, extra_seconds: float = 0) -> None:
-    """Promote a learner as soon as etcd considers it in sync."""
-    _call_with_retries(
-        target, "cluster/member/promote", {"ID": str(int(learner, 16))}, extra_seconds
-    )
 
 
 @contextmanager
@@ -215,10 +208,7 @@ def _restore_problems(target: Target, old_ids: set[str], last_revision: int) -> 
     cluster = inspect_cluster(target)
     if unchanged := old_ids & {m.id for m in cluster.members}:
         yield f"members still have their old IDs {', '.join(sorted(unchanged))}"
-    if cluster.leader is None:
-        yield "the cluster has no leader"
-        return
-    with target.client(cluster.leader.url) as client:
+    with _leader_client(target) as client:
         if client.get(_BEFORE) is None:
             yield "a key written before the snapshot is missing"
         if client.get(_AFTER) is not None:

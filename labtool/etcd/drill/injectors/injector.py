@@ -10,20 +10,18 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Protocol
 
-from labtool.clients.etcd.cluster_status import ClusterStatus, inspect_cluster
+from labtool.clients.etcd.cluster_status import ClusterStatus
 from labtool.clients.etcd.target import Target
 from labtool.console import Console
-from labtool.errors import WaitTimeoutError
 from labtool.etcd.drill.settings.seed import Seed
 from labtool.etcd.drill.settings.sites import Link
 from labtool.etcd.drill.timing import Timing
 from labtool.etcd.drill.workloads.registers import Connector
-from labtool.wait import poll
+from labtool.operations.etcd import maintenance
 
 FaultContext = AbstractContextManager[None]
 # A static pod takes seconds to come back, and much longer on a busy host.
 SETTLE_SECONDS = 120.0
-_POLL_SECONDS = 0.3
 _MAX_SLOWDOWN = 30
 
 
@@ -114,19 +112,5 @@ def slowdown(target: Target) -> int:
 
 
 def wait_until_ready(target: Target, seconds: float) -> ClusterStatus:
-    """Wait until every member serves a linearizable read, and return the cluster's status.
-
-    Raises:
-        WaitTimeoutError: some members did not become ready in time.
-    """
-    for _ in poll(seconds, every=_POLL_SECONDS * slowdown(target)):
-        cluster = inspect_cluster(target)
-        # `linear` is the result of a test read that needs a quorum (a linearizable read).
-        unready = [s for s in cluster.endpoints if not s.linear.succeeded]
-        if not unready:
-            return cluster
-    raise WaitTimeoutError(
-        f"{', '.join(s.name for s in unready)} did not become ready within {seconds:.0f} s",
-        cause="\n".join(s.error or s.linear.error for s in unready),
-        next_step=target.command("status"),
-    )
+    """Wait until every member serves a linearizable read, and return the cluster's status."""
+    return maintenance.wait_for_members(target, seconds, slowdown=slowdown(target))

@@ -126,7 +126,7 @@ class DrillResult:
         began, ended: time.monotonic() values.
         windows: the result of each fault, in the order of injection.
         consistency: the result of checking the history for consistency.
-        same_data: whether all members had the same hash when the clients stopped.
+        same_data: whether all members had the same hash when the clients stopped; None if unknown.
         violations: the guarantees that watches and the extended load found to be violated.
         histories: the clients' operations, by kind of client.
         reigns: the periods during which each member, by name, was the leader.
@@ -143,7 +143,7 @@ class DrillResult:
     ended: float
     windows: tuple[FaultResult, ...]
     consistency: Consistency
-    same_data: bool
+    same_data: bool | None
     violations: tuple[Violation, ...]
     histories: Mapping[str, Sequence[Operation]]
     reigns: tuple[LeaderTerm, ...]
@@ -158,13 +158,24 @@ class DrillResult:
     unsafe_flags: tuple[UnsafeFlag, ...] = ()
     extended_load: Mapping[str, int] = field(default_factory=dict)
     seed: Seed | None = None
+    not_run: tuple[str, ...] = ()  # the faults that were skipped, or followed an early stop
+
+    @property
+    def measured(self) -> list[FaultResult]:
+        """The faults that took effect, and from which the cluster recovered."""
+        return [w for w in self.windows if w.recovered and not w.no_effect]
+
+    @property
+    def backup_problems(self) -> tuple[str, ...]:
+        """The reasons not to rely on the user's snapshot."""
+        return self.seed.problems if self.seed else ()
 
     @property
     def runbook(self) -> dict[str, float]:
         """The seconds that each procedure took, if the drill ran it. The keys are for JSON."""
         seconds = {"restore": self.seed.seconds} if self.seed else {}
-        for window in self.windows:
-            if (key := _PROCEDURES.get(window.fault)) and window.downtime and window.recovered:
+        for window in self.measured:
+            if (key := _PROCEDURES.get(window.fault)) and window.downtime:
                 seconds[key] = max(window.downtime, seconds.get(key, 0))
         return seconds
 
@@ -190,10 +201,12 @@ class DrillResult:
         return bool(self.known_bugs) and otherwise is not Verdict.NO
 
     @property
-    def members_agree(self) -> bool:
-        """Whether the members had the same data at the very end, which is after X22."""
+    def data_problem(self) -> str:
+        """Why the members were not shown to agree at the very end, which is after X22."""
         diverged = any(v.guarantee is Guarantee.REJECTION and v.bug for v in self.violations)
-        return self.same_data and not diverged
+        if diverged or self.same_data is False:
+            return "the members have different data"
+        return "" if self.same_data else "the members' data could not be compared"
 
     @property
     def data_loss(self) -> DataLossError | None:
@@ -203,18 +216,20 @@ class DrillResult:
     @property
     def durability_tested(self) -> bool:
         """Whether a fault discarded the data that members had not synced."""
-        return any(w.tests_durability for w in self.windows)
+        return bool(self.data_loss) or any(w.tests_durability for w in self.measured)
 
     @property
     def caveats(self) -> list[str]:
         """The sentences that qualify the headline."""
         untested = "Durability was not tested: no fault discarded the unsynced data of all members"
-        unsafe = [f"etcd ran with {flag}: {flag.risk}" for flag in self.unsafe_flags]
-        ineffective = [
-            f"{w.fault} had no effect: {w.no_effect}" for w in self.windows if w.no_effect
+        return [
+            *self.backup_problems,
+            *([] if self.durability_tested else [untested]),
+            *(f"etcd ran with {flag}: {flag.risk}" for flag in self.unsafe_flags),
+            *(f"{w.fault} had no effect: {w.no_effect}" for w in self.windows if w.no_effect),
+            *([f"Faults that did not run: {', '.join(self.not_run)}"] if self.not_run else []),
+            *(self.seed.changes if self.seed else ()),
         ]
-        changes = self.seed.changes if self.seed else ()
-        return [*([] if self.durability_tested else [untested]), *unsafe, *ineffective, *changes]
 
     def outcome(self, window: FaultResult) -> str:
         """Return a fault's result, including the violations that it is designed to find."""
@@ -235,7 +250,7 @@ class DrillResult:
             return "Failed: etcd lost data"
         if self.consistency.verdict is Verdict.NO or self.unexplained:
             return "Failed: clients saw inconsistent data"
-        sites = {w.site for w in self.windows if w.site}
+        sites = {w.site for w in self.measured if w.site}
         fatal_sites = {w.site for w in self.windows if w.site and w.error}
         survived, lost = (
             " or ".join(sorted(names)) for names in (sites - fatal_sites, fatal_sites)
@@ -248,7 +263,7 @@ class DrillResult:
             parts.append(f"survives the loss of {survived}" + (f", not {lost}" if lost else ""))
         elif lost or self.members < FAULT_TOLERANT_SIZE:
             parts.append(f"does not survive the loss of {lost or 'a member'}")
-        other_faults = [w for w in self.windows if not w.site]
+        other_faults = [w for w in self.windows if not w.site or w.no_effect]
         for verb, outcome in (
             ("fails", "failed"),
             ("passes", "passed"),
@@ -257,7 +272,7 @@ class DrillResult:
             if matching := [w for w in other_faults if self.outcome(w) == outcome]:
                 parts.append(f"{verb} {list_faults(matching)}")
         if not self.same_data:
-            parts.append("the members' data does not match")
+            parts.append(self.data_problem)
         if self.consistency.verdict is Verdict.UNKNOWN:
             parts.append("the linearizability check timed out")
         sentence = "; ".join(parts)
@@ -277,18 +292,13 @@ class DrillResult:
         other_failure = self.verdict is Verdict.NO and self.consistency.verdict is not Verdict.NO
         return "failed" if other_failure else self.verdict.value
 
-    @property
-    def history(self) -> list[Operation]:
-        """The operations of all clients."""
-        return [o for operations in self.histories.values() for o in operations]
-
     def as_dict(self) -> dict[str, Any]:
         """Return plain data for JSON, without the history."""
         loss, seed = self.data_loss, self.seed
         return {
             "name": self.name,
             "verdict": self.verdict_text,
-            "same_data": self.members_agree,
+            "same_data": not self.data_problem,
             "operations": self.consistency.operations,
             "faults": [w.as_dict() for w in self.windows],
             "contradictions": [c.what for c in self.consistency.contradictions],
@@ -328,7 +338,7 @@ class DrillResult:
 def _list_names(faults: Sequence[FaultResult]) -> str:
     if len(faults) > _MAX_NAMES:
         return f"{len(faults)} faults"
-    return ", ".join(fault.name for fault in faults)
+    return ", ".join(fault.label for fault in faults)
 
 
 def summary(window: FaultResult) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -88,7 +88,8 @@ def write(series: DrillSeries, directory: Path) -> tuple[Path, ...]:
 
 def history(result: DrillResult) -> str:
     """Return the clients' operations in the format that `labtool etcd judge` reads."""
-    return "".join(o.model_dump_json(exclude_defaults=True) + "\n" for o in result.history)
+    operations = (o for recorded in result.histories.values() for o in recorded)
+    return "".join(o.model_dump_json(exclude_defaults=True) + "\n" for o in operations)
 
 
 def html(series: DrillSeries) -> str:
@@ -187,7 +188,8 @@ def outages(series: DrillSeries) -> dict[str, dict[int, tuple[float, str]]]:
     for number, run in enumerate(series.runs):
         for w in (w for w in run.windows if w.seen):
             seconds = max(f.without_writes for f in w.seen.values())
-            cell = (seconds, f"{seconds:.1f} s{' (failed)' if w.error else ''}")
+            note = " (failed)" if w.error else " (no effect)" if w.no_effect else ""
+            cell = (seconds, f"{seconds:.1f} s{note}")
             by_run = by_fault.setdefault(w.label, {})
             by_run[number] = max(cell, by_run.get(number, cell))
     return by_fault
@@ -228,7 +230,7 @@ def list_problems(result: DrillResult) -> list[tuple[str, list[str]]]:
     problems += [(f"{w.label}: {w.error}", []) for w in result.windows if w.error]
     problems += [(v.what, v.details(result.versions)) for v in result.unexplained]
     if not result.same_data:
-        problems.append(("the members have different data", []))
+        problems.append((result.data_problem, []))
     return problems
 
 
@@ -270,37 +272,32 @@ def cases(result: DrillResult) -> list[Case]:
     problems = dict([*list_problems(result), *list_known_bugs(result)])
     detail = "\n".join(line for lines in problems.values() for line in lines)
 
-    def case(kind: str, name: str, errors: Iterable[str], seconds: float = 0.0) -> Case:
+    def case(kind: str, name: str, errors: Iterable[str], untested: str = "") -> Case:
         error = "\n".join(errors)
-        return Case(f"{_CLASS}.{kind}", name, error, error and detail, seconds=seconds)
+        return Case(f"{_CLASS}.{kind}", name, error, error and detail, "" if error else untested)
 
-    reported = [
-        case("fault", f"{w.fault}: {_CASE_NAMES.get(w.fault, w.title)}", [w.error], w.seconds)
-        for w in result.windows
-        if w.error or not w.no_effect
-    ]
+    reported = []
+    for w in result.windows:
+        name = f"{w.fault}: {_CASE_NAMES.get(w.fault, w.title)}"
+        reported.append(replace(case("fault", name, [w.error], w.no_effect), seconds=w.seconds))
     for key, search in result.consistency.keys.items():
         failure = "" if search.verdict is Verdict.YES else search.verdict.value
         reported.append(case("history", f"{key} is linearizable", [failure]))
     contradicted = (c.what for c in result.consistency.contradictions)
-    different = "" if result.members_agree else "the members have different data"
     reported += [
         case("history", "etcd's revisions contradict nothing", contradicted),
         case("watch", "a watch was told everything in order", result.watch_problems),
-        case("data", "all members have the same data", [different]),
+        case("data", "all members have the same data", [result.data_problem]),
     ]
     for guarantee in Guarantee if result.extended_load else ():
         violated = [v for v in result.violations if v.guarantee is guarantee]
         messages = (f"{v.what} (likely {v.bug})" if v.bug else v.what for v in violated)
-        reported.append(case("guarantee", guarantee.value, messages))
-    reported += [
-        Case(f"{_CLASS}.fault", f"{w.fault}: {w.title}", skipped=w.no_effect)
-        for w in result.windows
-        if w.no_effect and not w.error
-    ]
-    durability = case("data", _DURABILITY_CASE, [result.data_loss.what] if result.data_loss else [])
-    untested = Case(f"{_CLASS}.data", _DURABILITY_CASE, skipped="; ".join(result.caveats))
-    return [*reported, durability if result.durability_tested else untested]
+        probed = any(guarantee in w.probes for w in result.measured)
+        untested = "" if probed or guarantee is not Guarantee.REJECTION else "X22 did not test it"
+        reported.append(case("guarantee", guarantee.value, messages, untested))
+    lost = [result.data_loss.what] if result.data_loss else []
+    untested = "" if result.durability_tested else "; ".join(result.caveats)
+    return [*reported, case("data", _DURABILITY_CASE, lost, untested)]
 
 
 def _bins(result: DrillResult, operations: Sequence[Operation]) -> list[Bin]:

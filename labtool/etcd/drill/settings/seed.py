@@ -6,6 +6,7 @@ and values, so errors pass through `snapshot_check.safe_reason`.
 
 from __future__ import annotations
 
+import mmap
 import re
 import shutil
 from dataclasses import dataclass, replace
@@ -13,6 +14,7 @@ from pathlib import Path
 
 from packaging.version import Version
 
+from labtool.clients.etcd.cluster_status import ClusterStatus
 from labtool.console import Console, counted
 from labtool.errors import LabtoolError, PreflightError, UsageError
 from labtool.etcd import known_bugs
@@ -27,6 +29,10 @@ _MEMBER_BYTES = 128 * MIB
 _DEFAULT_QUOTA, _ROOM_FOR_CLIENTS = 2048 * MIB, 16 * MIB
 # The magic numbers of gzip, zip, xz, Zstandard and bzip2.
 _COMPRESSED = (b"\x1f\x8b", b"PK\x03\x04", b"\xfd7zXZ", b"\x28\xb5\x2f\xfd", b"BZh")
+# A snapshot has no cluster ID, but it stores each etcd member as JSON.
+_MEMBER_ID = re.compile(rb'\{"id":(\d{1,20}),"peerURLs"')
+_MAX_MISSING_REVISIONS = 1_000_000
+_NO_CHECKSUM = "The backup has no checksum, so etcdutl rejects it without --skip-hash-check"
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +44,7 @@ class Seed:
         seconds: the time from starting etcdutl until every member had applied a request.
         etcdutl_seconds: the part of that time in which etcdutl ran, for all members at once.
         changes: sentences that state what the drill had to change in its copy of the data.
+        problems: sentences that state why the user cannot rely on the file as a backup.
     """
 
     source: str
@@ -46,10 +53,26 @@ class Seed:
     seconds: float = 0.0
     etcdutl_seconds: float = 0.0
     changes: tuple[str, ...] = ()
+    problems: tuple[str, ...] = ()
+    member_ids: frozenset[str] = frozenset()
 
     def __str__(self) -> str:
         size, keys = format_size(self.status.size), counted(self.status.keys, "key")
         return f"{self.source} ({size}, {keys})"
+
+    def compare(self, cluster: ClusterStatus) -> Seed:
+        """Add a problem if this is not a recent backup of the cluster."""
+        saved = max(self.status.revision, 1)  # etcdutl reports 0 for an empty store, and etcd 1
+        current = max(status.revision for status in cluster.statuses)
+        if self.member_ids and self.member_ids.isdisjoint(m.id for m in cluster.members):
+            problem = "has none of the current members: it is from another cluster, or outdated"
+        elif saved > current:
+            problem = f"is ahead of the cluster (revision {saved}, against {current})"
+        elif current - saved > min(saved - 1, _MAX_MISSING_REVISIONS):
+            problem = f"is far behind the cluster (revision {saved} of {current})"
+        else:
+            return self
+        return replace(self, problems=(*self.problems, f"The backup {problem}"))
 
     def fit(self, settings: Deployment) -> Deployment:
         """Raise the quota if the data leaves no room for the drill's writes."""
@@ -107,7 +130,8 @@ def copy(file: Path, directory: Path, etcd: Path, members: int, console: Console
     require_resources(file.stat().st_size, members, directory)
     with console.step(f"Copy and check {file}"):
         database_copy.to_snapshot(file, directory / "seed.db")
-        return examine(directory / "seed.db", str(file), etcd)
+        seed = examine(directory / "seed.db", str(file), etcd)
+    return replace(seed, problems=(_NO_CHECKSUM,)) if database_copy.is_copy(file) else seed
 
 
 def examine(file: Path, source: str, etcd: Path) -> Seed:
@@ -133,4 +157,6 @@ def examine(file: Path, source: str, etcd: Path) -> Seed:
             f"{source} has storage version {status.version}, which etcd {local} cannot open",
             next_step="pass your cluster's etcd binary to --etcd",
         )
-    return Seed(source, file, status)
+    with file.open("rb") as stream, mmap.mmap(stream.fileno(), 0, prot=mmap.PROT_READ) as content:
+        member_ids = frozenset(f"{int(number):x}" for number in _MEMBER_ID.findall(content))
+    return Seed(source, file, status, member_ids=member_ids)

@@ -133,7 +133,8 @@ def _check_agreement(
         return HealthFinding(
             Level.FAILED, "no member has a leader", value="none", limit="one", advice=fix
         )
-    return HealthFinding(Level.OK, f"all members report {label} {value}", value=value, limit="one")
+    message = f"all responding members report {label} {value}"
+    return HealthFinding(Level.OK, message, value=value, limit="one")
 
 
 def progress(evidence: Evidence) -> Iterator[HealthFinding]:

@@ -16,6 +16,7 @@ from labtool.errors import UsageError
 from labtool.operations.etcd.backup import scratch, snapshot_check
 from labtool.operations.etcd.backup.snapshot_check import WrongSnapshotError
 from labtool.operations.etcd.executables import Binaries
+from labtool.provision.artifacts.cache.store import file_sha256
 
 # Magic number, page size and page count in a meta page (bbolt, internal/common/meta.go).
 _META = struct.Struct("<16xI4xI28xQ")
@@ -70,10 +71,7 @@ def snapshot_sha256(file: Path) -> str:
 
 def _checksum(file: Path) -> bytes:
     """Return the checksum to append to a database, or nothing if the file already has one."""
-    if not is_copy(file):
-        return b""
-    with file.open("rb") as stream:
-        return hashlib.file_digest(stream, "sha256").digest()
+    return bytes.fromhex(file_sha256(file)) if is_copy(file) else b""
 
 
 def examine(binaries: Binaries, file: Path) -> str:

@@ -15,7 +15,6 @@ so does --force-new-cluster (etcd, server/etcdserver/bootstrap.go, bootstrapRaft
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -237,9 +236,8 @@ def _snapshot_newest_data(steps: RestoreSteps, file: Path) -> str:
     """
     binaries = executables.find(steps.topology)
     best: tuple[tuple[int, int], Node] | None = None
-    with ExitStack() as stack:
-        for node in steps.topology.etcd_members:
-            directory = stack.enter_context(scratch.directory())
+    for node in steps.topology.etcd_members:
+        with scratch.directory() as directory:
             if not steps.fetch_data(node, directory):
                 continue
             with standalone.serving(

@@ -47,6 +47,7 @@ from labtool.operations.etcd.quantities import format_timing
 from labtool.operations.manual_changes.keys import probe_control_plane, read_encryption_configs
 from labtool.provision.ansible import inventory
 from labtool.provision.ansible.playbook import Playbook
+from labtool.provision.artifacts.cache.store import file_sha256
 from labtool.provision.providers import Provider, start_hint
 
 # The prefix of a key that is written just before the restore, and must be gone after it.
@@ -184,7 +185,7 @@ def prepare(  # noqa: PLR0913 - the inputs of a RestoreState
     return RestoreState(
         id=plans.new_id(),
         source=source,
-        sha256=plans.sha256(saved_copy),
+        sha256=file_sha256(saved_copy),
         revision=revision,
         hash=expected.value,
         compacted=expected.compacted,

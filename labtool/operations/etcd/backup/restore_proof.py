@@ -16,32 +16,17 @@ from labtool.model.plan.node import ETCD_DATA
 from labtool.operations.etcd import maintenance
 from labtool.operations.etcd.backup.restore_state import RestoreState
 from labtool.operations.etcd.backup.restore_steps import RestoreSteps
-from labtool.wait import poll
 
 READY_SECONDS = 180
-_POLL_SECONDS = 0.3
 
 
 def wait_for_quorum(etcd: Target, progress: Callable[[str], None]) -> ClusterStatus:
-    """Wait until every member serves a linearizable read.
-
-    Raises:
-        WaitTimeoutError: some members did not become ready in time.
-    """
-    patience = etcd.patience
-    for _ in poll(READY_SECONDS * patience, every=_POLL_SECONDS):
-        cluster = inspect_cluster(etcd)
-        # `linear` is the result of a test read that needs a quorum (a linearizable read).
-        unready = [s.name for s in cluster.endpoints if not s.linear.succeeded]
-        if not unready:
-            return cluster
-        progress(f"waiting for {', '.join(unready)}")
-    name = etcd.topology.name if etcd.topology else ""
-    raise WaitTimeoutError(
-        f"{', '.join(unready)} did not become ready within {READY_SECONDS * patience} s",
-        cause="\n".join(s.error or s.linear.error for s in cluster.endpoints if s.name in unready),
-        next_step=f"check labtool logs {name} {unready[0]} etcd, then rerun the command to resume",
-    )
+    """Wait until every member serves a linearizable read, or raise WaitTimeoutError."""
+    try:
+        return maintenance.wait_for_members(etcd, READY_SECONDS * etcd.patience, progress=progress)
+    except WaitTimeoutError as error:
+        error.next_step = f"check {etcd.command('status')}, then rerun the command to resume"
+        raise
 
 
 def verify(etcd: Target, plan: RestoreState, cluster: ClusterStatus, steps: RestoreSteps) -> str:

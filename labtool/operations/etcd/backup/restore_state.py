@@ -5,7 +5,6 @@ The record lets the same command resume after an interruption, and prevents a se
 
 from __future__ import annotations
 
-import hashlib
 import time
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -120,9 +119,3 @@ def clear(topology: Topology) -> None:
     operations.finish(topology.name, OperationKind.MEMBER)
     operations.finish(topology.name, OperationKind.RESTORE)
     snapshot_path(topology).unlink(missing_ok=True)
-
-
-def sha256(file: Path) -> str:
-    """Return a file's SHA-256 in hexadecimal."""
-    with file.open("rb") as stream:
-        return hashlib.file_digest(stream, "sha256").hexdigest()
