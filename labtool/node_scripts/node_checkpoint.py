@@ -47,6 +47,7 @@ from labtool.node_scripts.kernel_state import (
     settings_of,
     systemd_facts,
 )
+from labtool.node_scripts.network_settings import read_firewall, read_sysctls
 
 Action = Callable[[dict[str, Any]], dict[str, Any]]
 
@@ -241,6 +242,7 @@ class Checkpoint:
         self.saved["units"] = [name for name, state in active_units().items() if state == "active"]
         self.saved["states"] = self.states(processes)
         self.saved["daemons"] = {process.identity for process in daemons(processes)}
+        self.saved["firewall"], self.saved["sysctls"] = read_firewall(), read_sysctls()
         data = marshal.dumps(self.saved)
         digest = hashlib.sha256(data).hexdigest()
         # labtool may be interrupted before it stores the new digest, so its current one stays.

@@ -43,6 +43,7 @@ from labtool.node_scripts.kernel_state import (
     mount_fact,
     read_processes,
 )
+from labtool.node_scripts.network_settings import restore_firewall, restore_sysctls
 from labtool.node_scripts.node_checkpoint import NOT_COMPARED, PODS, TERMINAL, Checkpoint, action
 
 _KUBELET = "kubelet.service"
@@ -91,6 +92,7 @@ class _Reverter(Checkpoint):
             added = [name for name in units if name not in self.saved["units"]]
             self._stop([*added, *(services & units.keys())], pods)
             paths = self._restore_files(pods)
+            self._restore_network(pods, processes)
             # A running kubelet waits 10 s or more before it replaces a static pod.
             if any(is_within(path, ["/etc/kubernetes/manifests"]) for path in paths):
                 services.add(_KUBELET)
@@ -227,6 +229,14 @@ class _Reverter(Checkpoint):
         with open(f"{self.directory}/contents", "rb") as contents:
             restore(self.saved["files"], files, changes, contents)
         return [*used.added, *edited]
+
+    def _restore_network(self, pods: set[str], processes: dict[int, Process]) -> None:
+        """Restore the sysctls and the firewall, unless the checkpoint is from labtool 0.4."""
+        restore_sysctls(self.saved.get("sysctls", {}))
+        # kube-proxy writes only its own changes, unless it has just started.
+        if restore_firewall(self.saved.get("firewall", {})):
+            pods |= {p.pod for p in processes.values() if p.name == "kube-proxy"} & self.pods.keys()
+            self._stop((), pods)
 
     def _restorable(self, changes: Changes) -> Changes:
         """Leave out the files that containerd or the kubelet must write."""

@@ -101,6 +101,18 @@ END
         """,
         (),
     ),
+    "firewall rules and sysctls": (
+        """
+        iptables -I INPUT -p tcp --dport 6443 -j REJECT; iptables -P FORWARD DROP; iptables -N MINE
+        iptables -t nat -A PREROUTING -p tcp --dport 9 -j REDIRECT; iptables -t raw -A OUTPUT
+        ip6tables -A INPUT -p udp -j DROP; iptables -F KUBE-FIREWALL
+        sysctl -w net.ipv4.ip_forward=0 net.ipv4.ip_local_reserved_ports=99 net.core.somaxconn=77
+        sysctl -w net.ipv4.conf.default.arp_filter=1 net.ipv4.tcp_rmem='4096 8192 65536'
+        """,
+        # The leaders exit if they cannot renew their Leases in time.
+        ("kube-controller-manager", "kube-scheduler"),
+    ),
+    "an empty firewall": ("nft flush ruleset", ("kube-proxy",)),
     "the scheduler's manifest": (
         f"""
         sed -i 's/--leader-elect=true/--no-such-flag/' {MANIFESTS}/kube-scheduler.yaml
@@ -127,8 +139,7 @@ COMPONENTS = (
     "containerd,kubelet,etcd,kube-apiserver,kube-controller,kube-scheduler,kube-proxy,coredns"
 )
 NOT_REVERTED = {
-    "sysctl": ("sysctl -w net.ipv4.tcp_keepalive_time=77", "tcp_keepalive_time"),
-    "firewall rule": ("iptables -A INPUT -p tcp --dport 9 -j DROP", "dport 9"),
+    "route": ("ip route add blackhole 192.0.2.0/24", "192.0.2.0/24"),
     "program": ("echo >>/usr/bin/tac", "/usr/bin/tac has changed"),
 }
 
@@ -213,6 +224,28 @@ def test_change_that_cannot_be_reverted_is_named_and_causes_a_full_load(lab, loa
     lab.script("w1", script)
     assert reason in reset(lab).partition(FULL_LOAD)[2].splitlines()[0]
     assert lab_contents.differences(loaded, machines(lab)) == []
+
+
+def test_change_during_a_save_is_not_kept_by_a_quick_reset(lab, loaded, log):
+    job = lab.cli.start("save", lab.name, "busy", log=log)
+    for state in ("paused", "running"):
+        while docker_cli("inspect", "-f{{.State.Status}}", lab.machine("m1")).out.strip() != state:
+            assert job.poll() is None
+    lab.on("m1", "touch", "/srv/data/late")
+    assert job.wait(300) == 0
+    lab.run("load", "busy", "--quick", "--yes")
+    lab.cli.run("saves", "delete", lab.name, "busy", "--yes")
+    assert lab.script("m1", "ls /srv/data").split() == ["file"]
+
+
+def test_object_that_is_added_during_a_full_load_is_not_kept_by_the_next_reset(lab, loaded, log):
+    docker_cli("stop", "--time=0", lab.machine("m1"))
+    job = lab.cli.start("load", lab.name, SAVE, "--quick", "--yes", log=log)
+    create = ("exec", lab.machine("m1"), "kubectl", "create", "configmap", "early")
+    until(lambda: docker_cli(*create, code=None).code == 0, 300, "the API server is back")
+    assert job.wait(300) == 0
+    reset(lab)
+    assert "early" not in lab.script("m1", "kubectl get configmaps")
 
 
 def test_killed_quick_reset_can_be_repeated(lab, loaded, log):
@@ -309,6 +342,18 @@ def test_save_records_no_checkpoint_while_a_static_pod_has_no_mirror_pod(lab, lo
     lab.cli.run("saves", "delete", lab.name, "lone", "--yes")
     assert "skipped, because agnhost on m1 runs in a pod that the API server does not" in saved.err
     assert lab_contents.differences(loaded, machines(lab)) == []
+
+
+def test_services_work_after_a_quick_reset_of_kube_proxys_iptables_rules(labs):
+    lab = labs.create("1-node", "quick-iptables", "--set", "proxy_mode=iptables")
+    lab.script("m1", WORKLOAD)
+    lab.run("save", SAVE)
+    for change in ("iptables -t nat -F", "iptables -I OUTPUT -p tcp --dport 8080 -j DROP"):
+        lab.script("m1", change)
+        assert FULL_LOAD not in reset(lab)
+        address = "$(kubectl get service mine -o jsonpath={.spec.clusterIP})"
+        assert lab.script("m1", f"curl -sS -m 10 {address}:8080/hostname").startswith("mine-")
+    lab.delete()
 
 
 def test_quick_reset_restarts_a_changed_api_server_on_one_node_only(saved_ha_lab):

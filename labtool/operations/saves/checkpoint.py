@@ -39,6 +39,11 @@ _FILE = "checkpoint.json"
 _ATTEMPTS = 4
 # If the kubelet fails to create a mirror pod, it tries again once the pod's probes succeed.
 _MIRROR_POD_SECONDS = 45
+# How long the user's pods may take to start after a load, which does not wait for them.
+_POD_SECONDS = 20
+# The resources that a restart of the nodes changes.
+_RENEWED = frozenset({"leases", "minions", "csinodes", "certificatesigningrequests", "ranges"})
+_DISCARDED = "The lab changed while it was being {}, so the next quick reset is a full load: {}"
 
 
 class NeedsFullLoadError(LabtoolError):
@@ -88,6 +93,14 @@ class Checkpoint:
     digests: dict[str, str]
     labtool: str = __version__
 
+    def updated(self, objects: Objects, results: Mapping[str, Json]) -> Checkpoint:
+        """Return a copy with the objects and digests of a comparison that has passed."""
+        return replace(self, objects=objects, digests={n: r["digest"] for n, r in results.items()})
+
+    def store(self, topology: Topology, save: str) -> None:
+        """Write the checkpoint to a save's directory."""
+        paths.write_private(_file(topology, save), json.dumps(asdict(self)).encode())
+
 
 @dataclass(frozen=True, slots=True)
 class Connection:
@@ -95,7 +108,7 @@ class Connection:
 
     topology: Topology
     provider: Provider
-    save: Save
+    save: str
     etcd: Client
     api: Api
 
@@ -107,7 +120,7 @@ class Connection:
         """
 
         def run(node: Node) -> Json:
-            request = {**requests[node.name], "save": self.save.name}
+            request = {**requests[node.name], "save": self.save}
             argv = loader.command(action, request, urgent=True)
             output = self.provider.execute(self.topology, node, argv)
             result: Json = json_of(output, f"cannot inspect {node.name}", "")
@@ -131,22 +144,15 @@ class Connection:
         }
         return self.on_nodes(action, requests)
 
-    def store(self, checkpoint: Checkpoint, objects: Objects, results: Mapping[str, Json]) -> None:
-        """Store a checkpoint with the latest objects and digests, after a comparison has passed."""
-        digests = {name: result["digest"] for name, result in results.items()}
-        data = asdict(replace(checkpoint, objects=objects, digests=digests))
-        paths.write_private(_file(self.save), json.dumps(data).encode())
-
 
 @contextmanager
-def connect(topology: Topology, provider: Provider, save: Save) -> Iterator[Connection]:
+def connect(topology: Topology, provider: Provider, save: str) -> Iterator[Connection]:
     """Yield the clients of a lab.
 
     Raises:
         NeedsFullLoadError: the lab has state that a checkpoint does not cover.
     """
     uncovered = {
-        "the lab was not ready when it was saved": save.lacks,
         "the lab was created with --blank": not topology.creates_cluster,
         "the kernel of a VM cannot be compared with the save": topology.vm_nodes,
         "CRI-O's storage cannot be compared with the save": topology.cri_o_nodes,
@@ -161,31 +167,52 @@ def connect(topology: Topology, provider: Provider, save: Save) -> Iterator[Conn
         yield Connection(topology, provider, save, etcd, api)
 
 
-def record(
-    topology: Topology, provider: Provider, save: Save, console: Console, pod_seconds: float = 0
-) -> None:
-    """Record a lab that was just saved or loaded. If that fails, the next reset is a full load.
-
-    It first waits up to `pod_seconds` for the user's pods, which a load does not wait for.
-    """
-    _file(save).unlink(missing_ok=True)
+def prepare(
+    topology: Topology, provider: Provider, name: str, console: Console, pod_seconds: float = 0
+) -> Checkpoint | None:
+    """Record a ready lab, without storing the result. Return None if that is not possible."""
     with (
         suppress(LabtoolError),
-        connect(topology, provider, save) as connection,
+        connect(topology, provider, name) as connection,
         console.step("Record a checkpoint for quick resets") as step,
     ):
         try:
             _wait_for_mirror_pods(connection, step.update)
-            _record(connection, pod_seconds * topology.patience)
             step.update("")
+            return _observe_settled(connection, pod_seconds * topology.patience)
         except LabtoolError as error:
             step.update(f"skipped, because {error.what}")
+    return None
+
+
+def confirm(provider: Provider, save: Save, prepared: Checkpoint, console: Console) -> None:
+    """Store a checkpoint from before a save, if the lab is still the same after the save."""
+    with suppress(LabtoolError), connect(save.topology, provider, save.name) as connection:
+        for _ in range(_ATTEMPTS):
+            if not (differences := _store_if_equal(connection, prepared)):
+                return
+        console.info(_DISCARDED.format("saved", differences[0]))
+
+
+def renew(topology: Topology, provider: Provider, save: Save, console: Console) -> None:
+    """Record a lab after a full load, unless its objects differ from the previous checkpoint."""
+    previous, differences = _read_file(topology, save.name), []
+    _file(topology, save.name).unlink(missing_ok=True)
+    if save.lacks or not (new := prepare(topology, provider, save.name, console, _POD_SECONDS)):
+        return
+    if previous:  # its revisions are from before the load
+        changes = stored_objects.compare(replace(previous.objects, revision=0), new.objects)
+        differences = [d for d in changes.describe() if stored_objects.resource(d) not in _RENEWED]
+    if differences:
+        console.info(_DISCARDED.format("loaded", _printable(differences[0])))
+    else:
+        new.store(topology, save.name)
 
 
 def is_current(topology: Topology, provider: Provider, save: Save) -> bool:
     """Return whether a lab is known to equal a save."""
-    with suppress(LabtoolError), connect(topology, provider, save) as connection:
-        return _confirm(connection, read(connection), ())
+    with suppress(LabtoolError), connect(topology, provider, save.name) as connection:
+        return not _store_if_equal(connection, read(connection))
     return False
 
 
@@ -195,12 +222,8 @@ def read(connection: Connection) -> Checkpoint:
     Raises:
         NeedsFullLoadError: there is none, or the nodes are no longer those that it describes.
     """
-    try:
-        data = json.loads(_file(connection.save).read_bytes())
-        pods = {uid: Pod(**pod) for uid, pod in data["pods"].items()}
-        checkpoint = Checkpoint(**{**data, "pods": pods, "objects": Objects(**data["objects"])})
-    except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
-        raise NeedsFullLoadError("the save has no checkpoint yet") from error
+    if not (checkpoint := _read_file(connection.topology, connection.save)):
+        raise NeedsFullLoadError("the save has no checkpoint yet")
     if checkpoint.labtool != __version__:
         raise NeedsFullLoadError("another version of labtool recorded the checkpoint")
     if checkpoint.lab_data != connection.topology.as_json():
@@ -228,8 +251,17 @@ def _printable(text: str) -> str:
     return "".join(character if character.isprintable() else "?" for character in text[:300])
 
 
-def _file(save: Save) -> Path:
-    return catalog.save_dir(save.lab, save.name) / _FILE
+def _file(topology: Topology, save: str) -> Path:
+    return catalog.save_dir(topology.name, save) / _FILE
+
+
+def _read_file(topology: Topology, save: str) -> Checkpoint | None:
+    try:
+        data = json.loads(_file(topology, save).read_bytes())
+        pods = {uid: Pod(**pod) for uid, pod in data["pods"].items()}
+        return Checkpoint(**{**data, "pods": pods, "objects": Objects(**data["objects"])})
+    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+        return None
 
 
 def _wait_for_mirror_pods(connection: Connection, report: Callable[[str], None]) -> None:
@@ -254,16 +286,17 @@ def _wait_for_mirror_pods(connection: Connection, report: Callable[[str], None])
     raise NeedsFullLoadError(unlisted[0])
 
 
-def _record(connection: Connection, pod_seconds: float) -> None:
+def _observe_settled(connection: Connection, pod_seconds: float) -> Checkpoint:
     for _ in poll(pod_seconds, every=0.5):
         pods = _scheduled_pods(connection)
         if all(is_true(pod, "Ready") or pod["status"]["phase"] in TERMINAL_PHASES for pod in pods):
             break
     for _ in range(_ATTEMPTS):
         # Two equal observations show that the lab has settled. Pods may keep writing data.
-        checkpoint = _observe(connection)
-        if checkpoint and _confirm(connection, checkpoint, checkpoint.pods):
-            return
+        if checkpoint := _observe(connection):
+            checkpoint, differences = _compare(connection, checkpoint, checkpoint.pods)
+            if not differences:
+                return checkpoint
     raise NeedsFullLoadError("the lab keeps changing")
 
 
@@ -299,15 +332,24 @@ def _observe(connection: Connection) -> Checkpoint | None:
     return Checkpoint(topology.as_json(), _containers(topology), pods, objects, settings, digests)
 
 
-def _confirm(connection: Connection, checkpoint: Checkpoint, writers: Collection[str]) -> bool:
-    """Return whether the lab equals a checkpoint, and store the checkpoint if it does."""
+def _compare(
+    connection: Connection, checkpoint: Checkpoint, writers: Collection[str]
+) -> tuple[Checkpoint, list[str]]:
+    """Return the checkpoint, which is updated if the lab equals it, and the differences."""
     results = connection.compare_nodes(node_checkpoint.compare_node, checkpoint, writers)
     objects = stored_objects.read(connection.etcd, checkpoint.objects)
     differences = describe(stored_objects.compare(checkpoint.objects, objects), results)
-    if differences or stored_objects.settings(connection.etcd) != checkpoint.etcd_settings:
-        return False
-    connection.store(checkpoint, objects, results)
-    return True
+    if stored_objects.settings(connection.etcd) != checkpoint.etcd_settings:
+        differences.append("changed etcd members, alarms, users or leases")
+    return checkpoint if differences else checkpoint.updated(objects, results), differences
+
+
+def _store_if_equal(connection: Connection, checkpoint: Checkpoint) -> list[str]:
+    """Store a checkpoint if the lab equals it, or else return the differences."""
+    checkpoint, differences = _compare(connection, checkpoint, ())
+    if not differences:
+        checkpoint.store(connection.topology, connection.save)
+    return differences
 
 
 def _pod(topology: Topology, pod: Json) -> Pod:

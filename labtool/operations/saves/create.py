@@ -55,6 +55,7 @@ def save_lab(topology: Topology, console: Console, name: str, *, replace: bool) 
         states = provider.states(topology)
         _require_nodes_intact(topology, states)
         unready = _unready_reasons(topology, states)
+        prepared = None if unready else checkpoint.prepare(topology, provider, name, console)
         with catalog.new_save(topology.name, name) as directory:
             state_directory.pack(lab.state(topology), directory / catalog.STATE_ARCHIVE)
             images = {n.name: provider.image(n) for n in topology.nodes}
@@ -75,7 +76,8 @@ def save_lab(topology: Topology, console: Console, name: str, *, replace: bool) 
             paths.write_private(directory / catalog.METADATA_FILE, save.as_json().encode())
         if seconds > _HARMLESS_PAUSE_SECONDS and not unready:
             _wait_for_leaders(topology, console)
-        checkpoint.record(topology, provider, save, console)
+        if prepared:
+            checkpoint.confirm(provider, save, prepared, console)
     return save
 
 

@@ -178,7 +178,8 @@ class _Comparison:
         pending = self._starting_pods({id_ for r in results.values() for id_ in r["containers"]})
         if not (pending or differences or (pending := readiness.pending(self.connection.topology))):
             stored_objects.write(self.connection.etcd, {}, changes.added)  # only Events are left
-            self.connection.store(self.checkpoint, self.objects, results)
+            updated = self.checkpoint.updated(self.objects, results)
+            updated.store(self.connection.topology, self.connection.save)
         return pending, differences
 
     def _starting_pods(self, running: set[str] | None = None) -> list[str]:

@@ -90,7 +90,7 @@ def load(save: Save, console: Console, *, quick: bool = False) -> Loaded:
                     error.what = error.what.removesuffix("; nothing was changed")
                 raise
             if quick:
-                checkpoint.record(loaded.topology, provider, save, console, pod_seconds=20)
+                checkpoint.renew(loaded.topology, provider, save, console)
     _warn_if_expired(save, console)
     return loaded
 
@@ -100,7 +100,9 @@ def _reset_quickly(
 ) -> bool:
     """Revert the running lab, or report why it needs a full load and return False."""
     try:
-        with checkpoint.connect(topology, provider, save) as connection:
+        if save.lacks:
+            raise NeedsFullLoadError("the lab was not ready when it was saved")
+        with checkpoint.connect(topology, provider, save.name) as connection:
             unfinished = [
                 o.kind for o in operations.unfinished(save.lab) if o.kind not in _REVERTED
             ]

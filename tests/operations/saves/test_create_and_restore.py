@@ -173,7 +173,7 @@ def fake_docker(monkeypatch: pytest.MonkeyPatch) -> FakeDocker:
     monkeypatch.setattr(power, "power_on", power_on)
     monkeypatch.setattr(power, "wait_ready", lambda *_: fake.record("ready"))
     monkeypatch.setattr(name_servers, "sync", lambda *_: fake.host_repairs.append("name servers"))
-    monkeypatch.setattr(checkpoint, "record", lambda *_, **__: None)
+    monkeypatch.setattr(checkpoint, "prepare", lambda *_, **__: None)
     return fake
 
 
