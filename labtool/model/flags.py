@@ -14,8 +14,19 @@ from collections.abc import Iterable, Iterator
 
 # A single dash and a negative number are values.
 _FLAG = re.compile(r"-\D")
-# These comma-separated lists accumulate if they are repeated (pflag's StringSlice).
-_LISTS = {"controllers", "disable-admission-plugins", "enable-admission-plugins", "etcd-servers"}
+# These comma-separated lists and maps accumulate if they are repeated (see each --help).
+LISTS = re.compile(
+    r"""controllers | .+-admission-plugins | etcd-servers.* | api-audiences | authorization-mode
+    | runtime-config | tls-(cipher-suites|curve-preferences) | requestheader-.*(names|headers.*)
+    | .+-(origins|directives|algs|allow-paths|address-types|sysctls|policy-options|reserved)
+    | watch-cache-sizes | disabled-metrics | cluster-dns | node-labels | feature-gates
+    | enforce-node-allocatable | eviction-(hard|soft.*|minimum-reclaim)""",
+    re.VERBOSE,
+)
+# These take several values only if they are repeated.
+REPEATED = (
+    "oidc-required-claim", "service-account-issuer", "service-account-key-file", "tls-sni-cert-key",
+)  # fmt: skip
 
 
 def flag_occurrences(arguments: Iterable[str]) -> Iterator[tuple[str, str]]:
@@ -30,6 +41,6 @@ def parse_flags(arguments: Iterable[str]) -> dict[str, str]:
     """Return the value of each flag by name. The last occurrence wins, unless it is a list."""
     flags: dict[str, str] = {}
     for name, value in flag_occurrences(arguments):
-        earlier = flags.get(name) if name in _LISTS else None
+        earlier = flags.get(name) if LISTS.fullmatch(name) else None
         flags[name] = ",".join(filter(None, (earlier, value)))
     return flags

@@ -14,6 +14,7 @@ from typing import Any
 
 import yaml
 
+from labtool.model.flags import REPEATED
 from labtool.model.pki import encryption
 
 ABSENT: Any = object()
@@ -102,7 +103,10 @@ def _edits(base: list[Any], other: list[Any]) -> list[_Edit]:
 
 def by_name(items: list[Any]) -> dict[str, Any]:
     """Index objects, named entries or command-line flags; empty unless the names are unique."""
-    named = {_name(item): item for item in items}
+    named: dict[str, Any] = {}
+    for item in items:
+        name = _name(item)
+        named[str(item) if name in named and name[2:] in REPEATED else name] = item
     return named if len(named) == len(items) and "" not in named else {}
 
 

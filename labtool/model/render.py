@@ -163,11 +163,12 @@ def _to_block_yaml(value: Any) -> str:
 
 
 def _amended(text: str, changes: dict[str, Any]) -> str:
-    """Merge values into a YAML document, and keep its indentation."""
+    """Merge values into a YAML document, and keep its indentation. An empty map clears a field."""
     if not changes:
         return text
     indent = text[: len(text) - len(text.lstrip(" "))]
-    return textwrap.indent(_to_block_yaml(merged(yaml.safe_load(text), changes)), indent)
+    base = {key: value for key, value in yaml.safe_load(text).items() if changes.get(key) != {}}
+    return textwrap.indent(_to_block_yaml(merged(base, changes)), indent)
 
 
 def _digest(text: str) -> str:

@@ -38,18 +38,23 @@ apiServer:
     - {{name: encryption-provider-config, value: /etc/kubernetes/missing.yaml}}
     - {{name: oidc-issuer-url, value: "https://127.0.0.1:1"}}
     - {{name: oidc-client-id, value: own}}
+    - {{name: service-account-issuer, value: "https://kubernetes.default.svc"}}
+    - {{name: service-account-issuer, value: "https://kubernetes.default.svc.cluster.local"}}
   extraVolumes:
     - {{name: logs, hostPath: /var/log/own, mountPath: /var/log/own, pathType: Directory}}
     - {{name: keys, hostPath: /etc/missing.yaml, mountPath: /etc/kubernetes/missing.yaml, pathType: File}}
 etcd:
   local:
-    extraArgs: [{{name: quota-backend-bytes, value: "4294967296"}}]
+    extraArgs:
+      - {{name: quota-backend-bytes, value: "4294967296"}}
+      - {{name: experimental-compaction-batch-limit, value: "500"}}
 ---
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 maxPods: 60
 clusterDNS: [127.9.9.10]
-featureGates: {{EphemeralContainers: true}}
+featureGates: {{EphemeralContainers: true, InPlacePodVerticalScaling: false}}
+evictionHard: {{}}
 ---
 apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
@@ -81,6 +86,9 @@ def test_lab_from_a_kubeadm_configuration_has_its_settings(labs: Labs, tmp_path:
     flags = lab.script("m1", "tr '\\0' ' ' </proc/$(pgrep -x kube-apiserver)/cmdline")
     assert "--audit-policy-file=/etc/kubernetes/files/own-policy.yaml" in flags
     assert "--oidc" not in flags
+    assert flags.count("--service-account-issuer=") == 2
+    configz = lab.kubectl("get", "--raw", "/api/v1/nodes/m1/proxy/configz").data
+    assert not configz["kubeletconfig"].get("evictionHard")
     mode = ("curl", "-s", "http://127.0.0.1:10249/proxyMode")
     until(lambda: lab.on("m1", *mode, code=None).out == "iptables", 30, "kube-proxy's mode")
     assert SECRET not in lab.created.out + lab.created.err

@@ -575,6 +575,17 @@ def test_kubeadm_config_keeps_user_override_of_kubeadm_default_flag() -> None:
     assert {"name": "kubelet-preferred-address-types", "value": "Hostname"} in configured
 
 
+def test_repeated_flag_reaches_the_manifests_and_the_kubeadm_config() -> None:
+    flags = {"tls-sni-cert-key": ["b.crt,b.key", "a.crt,a.key"]}
+    extra_args = dict.fromkeys(("apiserver", "controller_manager", "scheduler"), flags)
+    planned = plan("1-node", extra_args=extra_args)
+    # The ClusterConfiguration is derived from the rendered manifests.
+    config = kubeadm_config(render_node(planned, planned.masters[0], ROOT))
+    for component in ("apiServer", "controllerManager", "scheduler"):
+        values = [arg["value"] for arg in config[component]["extraArgs"] if arg["name"] in flags]
+        assert values == flags["tls-sni-cert-key"]
+
+
 def test_two_load_balancers_share_virtual_ip_over_unicast_vrrp(
     trees: dict[str, list[Rendered]],
 ) -> None:

@@ -107,3 +107,10 @@ def test_verify_ranks_kubelet_flags_over_drop_ins_over_the_config_file(fake_node
     running = [["kubelet", "--version"], ["kubelet", "--config-dir=/d", "--resolv-conf", "/c"]]
     config = inspection.kubelet_config(fake_node("m1", text=text, processes=running))
     assert config == {"failSwapOn": False, "resolvConf": "/c", "maxPods": 9}
+
+
+def test_verify_combines_the_repeated_flags_of_a_stock_lab():
+    flags = [{"name": "authorization-mode", "value": mode} for mode in ("Node", "RBAC")]
+    cluster = {"apiServer": {"extraArgs": flags}}
+    lab = discovery.apply_settings(plan("1-node", stock=True), cluster, {}, policies=False)
+    assert lab.spec["extra_args"]["apiserver"] == {"authorization-mode": "Node,RBAC"}

@@ -32,6 +32,7 @@ KUBELET_FLAGS = {
     "authentication.anonymous.enabled": "anonymous-auth",
 }
 _PROXY_PORTS = {"metricsBindAddress": 10249, "healthzBindAddress": 10256}
+_ERRORS_MAX = 20  # suggesting a field is slow
 _RESERVED = {
     "featureGates": "use feature_gates",
     "registerWithTaints": "use nodes.NAME.taints",
@@ -131,6 +132,8 @@ def _validate(fields: Mapping[str, str], config: dict[str, Any]) -> dict[str, An
             converted = _convert(fields, name, value)
         except ValueError as error:
             errors.append(f"{name}: {error}")
+            if len(errors) == _ERRORS_MAX:
+                break
             continue
         *parents, key = name.split(".")
         section = result

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Iterator
 from typing import Any
 
 from labtool.errors import UsageError
 from labtool.model.spec import kind_config, names
+from labtool.model.spec.kind_translation import scalars
 
 
 def error(source: str, values: dict[str, Any]) -> UsageError:
     """Return the error for a k3d file. It names the fields that the command does not cover."""
-    fields = {k: v for k, v in _leaves(values) if k not in {"kind", "apiVersion"}}
+    fields = {".".join(k): v for k, v in scalars(values) if k[0] not in {"kind", "apiVersion"}}
 
     def take(key: str, pattern: str) -> list[str]:
         """Remove the matching values of a field, and return the pattern's group in each."""
@@ -40,11 +40,3 @@ def error(source: str, values: dict[str, Any]) -> UsageError:
         cause=f"this command has no equivalent of {', '.join(omitted)}" if omitted else "",
         next_step=shlex.join(command),
     )
-
-
-def _leaves(value: Any, prefix: str = "") -> Iterator[tuple[str, Any]]:
-    if isinstance(value, dict | list):
-        for key, item in value.items() if isinstance(value, dict) else enumerate(value):
-            yield from _leaves(item, f"{prefix}{key}.")
-    elif value not in {None, ""}:
-        yield prefix[:-1], value

@@ -1,8 +1,4 @@
-"""Translates a kind cluster configuration into lab.yaml values.
-
-`result` collects the values, warnings and errors. A `Field` is a path of keys: `result.set` takes
-the field in the kind file, the field in lab.yaml, and the value.
-"""
+"""Translates a kind cluster configuration into lab.yaml values."""
 
 from __future__ import annotations
 
@@ -23,23 +19,21 @@ from labtool.model.spec import (
     versions,
 )
 from labtool.model.spec.kind_schema import WILDCARDS, KindConfig, Networking, Node, Patched
-from labtool.model.spec.kind_translation import Field, Translation
+from labtool.model.spec.kind_translation import Field, Translation, scalars
 from labtool.model.spec.topology_name import NODES_MAX
-from labtool.model.spec.validation_errors import Positions, format_error
+from labtool.model.spec.validation_errors import format_error
 
 _IMAGE = re.compile(r"(?:.+/)?kindest/node:(v[\d.]+)(?:@sha256:\w+)?")
 _PROXY_MODES = ("iptables", "ipvs", "nftables", "none")
 
 
-def translate(values: dict[str, Any], positions: Positions, given: Collection[str]) -> Translation:
+def translate(result: Translation, values: dict[str, Any], given: Collection[str]) -> Translation:
     """Translate as much of a file as possible, so that all errors are reported together.
 
-    Args:
-        values: the file's contents.
-        positions: the position of each of its fields.
-        given: the lab.yaml fields that the command line sets.
+    `given` has the lab.yaml fields that the command line sets.
     """
-    result = Translation(positions)
+    result.inputs.update(scalars(values))
+    result.used += [("kind",), ("apiVersion",), ("name",)]
     config = _parse(result, values)
     if config is None:
         return result
@@ -61,11 +55,10 @@ def translate(values: dict[str, Any], positions: Positions, given: Collection[st
     kind_containerd.translate(result, config.containerdConfigPatches)
     select_version(result, overridden="kubernetes" in given)
     if (mode := result.values["proxy_mode"]) not in _PROXY_MODES and "proxy_mode" not in given:
-        result.errors.append(
-            f"{result.origins['proxy_mode',]}: proxy_mode: {mode} is not supported; "
-            "to use iptables instead, add --proxy-mode iptables"
-        )
+        problem = f"{mode} is not supported; to use iptables instead, add --proxy-mode iptables"
+        result.reject(result.sources["proxy_mode",], problem, "--proxy-mode", "iptables")
         result.values["proxy_mode"] = None
+    result.report_unused()
     return result
 
 
@@ -122,7 +115,7 @@ def _topology(result: Translation, prefixes: list[str], *, report: bool) -> None
     if report and name.endswith("etcd"):
         message = f"etcd needs an odd number of members, so it runs on separate nodes ({name})"
         result.warn(("nodes",), message)
-    result.set(("nodes",), ("topology",), name)
+    result.values["topology"], result.sources["topology",] = name, ("nodes",)
 
 
 def _networking(result: Translation, networking: Networking) -> None:
@@ -135,12 +128,17 @@ def _networking(result: Translation, networking: Networking) -> None:
         "serviceSubnet": (("network", "services"), networking.serviceSubnet or None),
     }
     for name, (target, value) in fields.items():
-        result.set(("networking", name), target, value)
+        source = ("networking", name) if name in networking.model_fields_set else ()
+        result.set(source, target, value)
+    result.used.append(("networking", "apiServerAddress"))
+    if networking.dnsSearch == []:
+        result.warn(("networking", "dnsSearch"), "ignored; set dnsConfig.searches in pods")
     if networking.apiServerAddress in WILDCARDS:
         result.warn(("networking", "apiServerAddress"), "the API is published only on 127.0.0.1")
 
 
 def _node(result: Translation, source: Field, name: str, node: Node) -> None:
+    result.used += [(*source, "role"), (*source, "image")]
     if node.image:
         match = _IMAGE.fullmatch(node.image)
         result.versions.setdefault(match[1] if match else node.image, (*source, "image"))
@@ -170,11 +168,13 @@ def _patches(result: Translation, parent: Field, section: Patched) -> Iterator[k
         yield from kind_patches.merge_patches(result, source, text)
     for index, item in enumerate(section.kubeadmConfigPatchesJSON6902):
         source = (*parent, "kubeadmConfigPatchesJSON6902", str(index))
+        result.used += [(*source, key) for key in item.model_fields_set]
         yield from kind_patches.json_patches(result, source, item.kind, item.patch)
 
 
 def select_version(result: Translation, *, overridden: bool) -> None:
     """Use the file's Kubernetes version, or explain why --kubernetes is needed."""
+    option: tuple[str, ...] = ()
     for name, source in result.versions.items():
         custom = not re.fullmatch(r"v?[\d.]+", name)
         if overridden:
@@ -190,8 +190,8 @@ def select_version(result: Translation, *, overridden: bool) -> None:
         else:
             result.set(source, ("kubernetes",), name)
             continue
-        result.suggested_version = result.suggested_version or nearest_version(name)
-        result.reject(source, f"{problem}; add --kubernetes {result.suggested_version}")
+        option = option or ("--kubernetes", nearest_version(name))
+        result.reject(source, f"{problem}; add {' '.join(option)}", *option)
 
 
 def nearest_version(name: str) -> str:

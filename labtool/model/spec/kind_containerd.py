@@ -1,9 +1,6 @@
 """Translates kind's `containerdConfigPatches` into the `registries` of lab.yaml.
 
 Source: https://github.com/containerd/containerd/blob/main/docs/cri/registry.md
-
-`result` collects the values, warnings and errors. A `Field` is a path of keys, and `source` is the
-field of the kind file that messages refer to.
 """
 
 from __future__ import annotations
@@ -14,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import PurePosixPath
 from typing import Any
 
-from labtool.model.spec.kind_translation import LAB_NAME, Field, Translation
+from labtool.model.spec.kind_translation import LAB_NAME, OVERRIDDEN, Field, Translation
 
 # The CRI plugin's names in configuration versions 1, 2 and 3.
 _CRI = {
@@ -47,14 +44,21 @@ def translate(result: Translation, patches: Sequence[str]) -> None:
     settings: dict[Field, tuple[Field, Any]] = {}
     for index, text in enumerate(patches):
         source: Field = ("containerdConfigPatches", str(index))
+        result.inputs.pop(source, None)
         try:
-            settings |= {path: (source, value) for path, value in _leaves(tomllib.loads(text))}
-        except (tomllib.TOMLDecodeError, RecursionError) as error:
+            # Each of these characters starts a key or a value.
+            result.limit.add(sum(map(text.count, ".=,[")))
+            for path, value in _leaves(tomllib.loads(text)):
+                if path in settings:
+                    result.skip(settings[path][0], ".".join(path), OVERRIDDEN)
+                settings[path] = (*source, "#0", *path), value
+        except (ValueError, RecursionError) as error:
             result.reject(source, f"invalid TOML: {error}")
     # TLS settings may be for a mirror, so mirrors come first.
     for path in sorted(settings, key=lambda path: "mirrors" not in path):
         source, value = settings[path]
         if path[0] == "plugins" and len(path) > 2 and path[1] in _CRI:  # noqa: PLR2004
+            result.inputs[source] = value
             _setting(result, source, path[2:], value)
         elif path != ("version",):
             result.reject(source, f"{'.'.join(path)}: {UNSUPPORTED}")
@@ -88,8 +92,10 @@ def _setting(result: Translation, source: Field, path: Field, value: Any) -> Non
                 f"--set registries.{host}.credentials=FILE (docs/labs/registries.md)",
             )
         case _ if path in _IGNORED:
-            result.warn(source, f"{name} is ignored: {_IGNORED[path]}")
-        case _ if _DEFAULTS.get(path) != value:
+            result.skip(source, name, f"ignored ({_IGNORED[path]})")
+        case _ if _DEFAULTS.get(path) == value:
+            result.used.append(source)
+        case _:
             result.reject(source, f"{name}: {UNSUPPORTED}")
 
 

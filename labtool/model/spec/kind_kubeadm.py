@@ -4,16 +4,19 @@ kind patches a copy of kubeadm's documents for each node. The first control-plan
 `kubeadm init`, which reads all but the JoinConfiguration. The other nodes read only that one.
 """
 
+# ruff: noqa: SLF001 - an Applier delegates each field to a copy of itself
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Self
 
+from labtool.model.flags import LISTS, REPEATED
 from labtool.model.spec import kind_gates
-from labtool.model.spec.fields import merged
+from labtool.model.spec.component_config import leaves
+from labtool.model.spec.component_fields import KUBE_PROXY, KUBELET
 from labtool.model.spec.kind_patches import Patch
-from labtool.model.spec.kind_translation import Field, Translation
+from labtool.model.spec.kind_translation import OVERRIDDEN, Field, Translation, scalars
 from labtool.model.spec.node_settings import CONTROL_PLANE_TAINT, pairs, split
 from labtool.model.spec.settings import stringify
 
@@ -23,6 +26,7 @@ COMPONENT_CONFIGS = {
     "KubeletConfiguration": "kubelet_config",
     "KubeProxyConfiguration": "kube_proxy_config",
 }
+CONFIG_FIELDS = {"kubelet_config": KUBELET, "kube_proxy_config": KUBE_PROXY}
 KINDS = ("ClusterConfiguration", "InitConfiguration", JOIN, *COMPONENT_CONFIGS)
 _COMPONENTS = {
     "apiServer": "apiserver",
@@ -37,7 +41,6 @@ _RENAMED = {
     "networking.serviceSubnet": ("network", "services"),
     "networking.dnsDomain": ("network", "domain"),
     "clusterName": ("extra_args", "controller_manager", "cluster-name"),
-    "mode": ("proxy_mode",),
 }
 _VOLUME_FIELDS = {
     "hostPath": "host_path",
@@ -95,13 +98,13 @@ def translate(
     result: Translation, shared: Sequence[Patch], own: Mapping[str, Sequence[Patch]]
 ) -> None:
     """Apply the cluster's patches, then each node's own. `own` has an entry for every node."""
-    applied: list[Patch] = []
+    applied: dict[Field, Patch] = {}
     for node in sorted(own):
         for patch in (*shared, *own[node]):
             # The first node reads every kind but JoinConfiguration, and the rest only that.
             if patch.kind in KINDS and (patch.kind == JOIN) != (node == FIRST_NODE):
-                Applier(result, patch, node).apply()
-                applied.append(patch)
+                Applier(result, patch, node, patch.source).apply()
+                applied[patch.source] = patch
     for patch in (*shared, *(patch for patches in own.values() for patch in patches)):
         if patch.kind not in KINDS:
             reason = f"its kind is not one of {', '.join(KINDS)}"
@@ -110,8 +113,8 @@ def translate(
         else:
             reason = f"only the first control-plane node reads the {patch.kind}"
         # Files often repeat the first node's patch on the other control-plane nodes.
-        if not any((other.kind, other.fields) == (patch.kind, patch.fields) for other in applied):
-            result.warn(patch.source, f"ignored, as in kind: {reason}")
+        if not any((p.kind, p.fields) == (patch.kind, patch.fields) for p in applied.values()):
+            result.skip(patch.source, ", ".join(map(str, patch.fields)), f"ignored ({reason})")
     share_common_flags(result, list(own))
     keep_etcd_probe_port(result)
     if result.get("extra_args", "apiserver", "audit-policy-file"):
@@ -137,9 +140,8 @@ def share_common_flags(result: Translation, nodes: Sequence[str]) -> None:
     flags = [result.get("nodes", node, "kubelet_args") or {} for node in nodes]
     for name, value in list(flags[0].items()):
         if all(name in node_flags and node_flags[name] == value for node_flags in flags):
-            target = ("extra_args", "kubelet", name)
-            result.set((), target, value)
-            result.origins[target] = result.origins["nodes", nodes[0], "kubelet_args", name]
+            source = result.sources["nodes", nodes[0], "kubelet_args", name]
+            result.set(source, ("extra_args", "kubelet", name), value)
             for node_flags in flags:
                 del node_flags[name]
     for node, settings in list((result.get("nodes") or {}).items()):
@@ -147,37 +149,41 @@ def share_common_flags(result: Translation, nodes: Sequence[str]) -> None:
             del result.values["nodes"][node]
 
 
-def flatten(section: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
-    """Yield the dotted name and the value of each field of a document."""
-    for key, value in section.items():
-        name = f"{prefix}{key}"
-        if name in _SECTIONS and isinstance(value, dict):
-            yield from flatten(value, f"{name}.")
-        elif value is not None:
-            yield name, value
-
-
 @dataclass(frozen=True)
 class Applier:
-    """Applies one patch for one node."""
+    """Applies one patch for one node. `source` is the field that it is reading."""
 
     result: Translation
     patch: Patch
     node: str
+    source: Field
 
     def apply(self) -> None:
-        for name, value in flatten(self.patch.fields):
+        self.result.inputs.update(scalars(self.patch.fields, self.source))
+        self._section("", self.patch.fields)
+
+    def _at(self, *keys: object) -> Self:
+        return replace(self, source=(*self.source, *map(str, keys)))
+
+    def _section(self, prefix: str, fields: Mapping[Any, Any]) -> None:
+        for key, value in fields.items():
+            name, child = f"{prefix}{key}", self._at(key)
             try:
-                self._field(name, value)
+                if name in _SECTIONS and isinstance(value, dict):
+                    child._section(f"{name}.", value)
+                elif value in _DEFAULTS.get(name, ()):
+                    self.result.used.append(child.source)
+                elif value is not None:
+                    child._field(name, value)
             except ValueError as error:
-                self.result.reject(self.patch.source, f"{name}: {error}")
+                self.result.reject(child.source, f"{name}: {error}")
 
     def _field(self, name: str, value: Any) -> None:
         if name in _UNNECESSARY:
             self._ignore(name, _UNNECESSARY[name])
         elif config := COMPONENT_CONFIGS.get(self.patch.kind):
             self._component_config(config, name, value)
-        elif self._is_default(name, value):
+        elif value in ("", {}):
             return
         elif self.patch.kind == "ClusterConfiguration":
             self._cluster(name, value)
@@ -190,13 +196,13 @@ class Applier:
         if name in _RENAMED:
             self._set(_RENAMED[name], value)
         elif name == "kubernetesVersion":
-            self.result.versions.setdefault(str(value), self.patch.source)
+            self.result.versions.setdefault(str(value), self.source)
+            self.result.used.append(self.source)
         elif name == "apiServer.certSANs":
             for san in as_list(value):
-                self.result.append(self.patch.source, ("pki", "extra_sans"), san)
+                self.result.append(self.source, ("pki", "extra_sans"), san)
         elif component and key == "extraArgs":
-            for flag, text in self._flags(value, component):
-                self._set(("extra_args", component, flag), text)
+            self._flags(component, value)
         elif component and component != "etcd" and key == "extraVolumes":
             volumes = [
                 {
@@ -213,8 +219,7 @@ class Applier:
         if name == "nodeRegistration.taints":
             self._set_list(("nodes", self.node, "taints"), as_list(value))
         elif name == "nodeRegistration.kubeletExtraArgs":
-            for flag, text in self._flags(value, "kubelet"):
-                self._kubelet_flag(flag, text)
+            self._flags("kubelet", value)
         elif name == "skipPhases" and value == ["addon/kube-proxy"]:
             self._set(("proxy_mode",), "none")
         else:
@@ -223,10 +228,7 @@ class Applier:
     def _unsupported(self, name: str, value: Any) -> None:
         if name in _SECTIONS and not isinstance(value, dict):
             raise ValueError("expected a mapping")
-        if name.rpartition(".")[2] not in _UNSUPPORTED.split():
-            reason = f"the {self.patch.kind} has no such field; check its indentation"
-            self.result.warn(self.patch.source, f"{name} is ignored, as in kind: {reason}")
-        elif value != []:
+        if name.rpartition(".")[2] in _UNSUPPORTED.split() and value != []:
             raise ValueError(
                 "not supported; remove it, or override a template (docs/reference/overrides.md)"
             )
@@ -245,51 +247,72 @@ class Applier:
         elif f"--{flag}" in _UNNECESSARY:
             self._ignore(f"--{flag}", _UNNECESSARY[f"--{flag}"])
         elif advice := _UNSUPPORTED_KUBELET_FLAGS.get(flag):
-            self.result.reject(self.patch.source, f"--{flag} is not supported; {advice}")
+            self.result.reject(self.source, f"--{flag} is not supported; {advice}")
         else:
             self._set((*node, "kubelet_args", flag), value)
 
     def _component_config(self, config: str, name: str, value: Any) -> None:
         if name == "featureGates":
-            kind_gates.add(self.result, self.patch.source, as_mapping(value))
+            kind_gates.add(self.result, self.source, as_mapping(value))
         elif name == "mode" and config == "kube_proxy_config":
-            self._set(_RENAMED[name], value or "iptables")
-        elif self.patch.appends and isinstance(value, list):
+            self._set(("proxy_mode",), value or "iptables")
+        else:
+            for leaf, item in leaves({name: value}, CONFIG_FIELDS[config]):
+                self._at(*leaf.removeprefix(name).split(".")[1:])._setting(config, leaf, item)
+
+    def _setting(self, config: str, name: str, value: Any) -> None:
+        """Set a field of a component's configuration. Validation expands its dotted name."""
+        earlier = self.result.get(config, name)
+        if isinstance(value, list):
             self._set_list((config, name), value)
         else:
-            self._set((config,), merged(self.result.get(config) or {}, {name: value}))
+            both_maps = isinstance(earlier, dict) and isinstance(value, dict)
+            self._set((config, name), earlier | value if both_maps else value)
 
-    def _flags(self, value: Any, component: str) -> Iterator[tuple[str, Any]]:
-        """Yield the flags of a map (v1beta3) or list (v1beta4). Feature gates are set instead."""
-        if isinstance(value, list):
-            items = [(as_mapping(item).get("name"), item.get("value")) for item in value]
+    def _flags(self, component: str, value: Any) -> None:
+        """Apply the flags of a map (v1beta3), or of a list (v1beta4), which can repeat a flag."""
+        if not isinstance(value, list):
+            for flag, text in as_mapping(value).items():
+                self._at(flag)._flag(component, flag, stringify(text))
+            return
+        indexes: dict[str, list[int]] = {}
+        for index, item in enumerate(value):
+            if not isinstance(item, dict) or item.keys() - {"value"} != {"name"}:
+                raise ValueError(f"item {index + 1} must have only the keys `name` and `value`")
+            indexes.setdefault(str(item["name"]), []).append(index)
+        for flag, (*earlier, last) in indexes.items():
+            texts = [stringify(value[index].get("value")) for index in (*earlier, last)]
+            text = texts[-1]
+            if earlier and flag in REPEATED:
+                text = texts
+            elif LISTS.fullmatch(flag) and all(isinstance(item, str) for item in texts):
+                text = ",".join(dict.fromkeys(filter(None, texts)))
+            elif any(item != text for item in texts):
+                self.result.skip(self._at(earlier[0]).source, f"{component} --{flag}", OVERRIDDEN)
+            self.result.used += [self._at(index).source for index in earlier]
+            self._at(last)._flag(component, flag, text)
+
+    def _flag(self, component: str, flag: str, value: Any) -> None:
+        if value in ("", None):
+            self._ignore(f"{component} --{flag}", "it is empty")
+        elif (component, flag) == ("etcd", "feature-gates"):
+            self._ignore("etcd --feature-gates", "labtool sets etcd's feature gates")
+        elif flag == "feature-gates":
+            kind_gates.add(self.result, self.source, as_mapping(pairs(value)))
+        elif component == "kubelet":
+            self._kubelet_flag(flag, value)
         else:
-            items = list(as_mapping(value).items())
-        seen: dict[str, Any] = {}
-        for key, item in items:
-            name, text = str(key), stringify(item)
-            if name == "feature-gates" and component == "etcd":
-                self._ignore("etcd --feature-gates", "labtool sets etcd's feature gates")
-            elif name == "feature-gates":
-                kind_gates.add(self.result, self.patch.source, as_mapping(pairs(text or "")))
-            elif seen.setdefault(name, text) != text and name != "node-labels":
-                self.result.reject(self.patch.source, f"--{name} can have only one value")
-            elif text is not None:
-                yield name, text
+            self._set(("extra_args", component, flag), value)
 
     def _set(self, target: Field, value: Any) -> None:
-        self.result.set(self.patch.source, target, value)
+        self.result.set(self.source, target, value)
 
     def _set_list(self, target: Field, items: list[Any]) -> None:
         earlier = self.result.get(*target) if self.patch.appends else None
         self._set(target, [*as_list(earlier or []), *items])
 
     def _ignore(self, name: str, reason: str) -> None:
-        self.result.warn(self.patch.source, f"{name} is ignored: {reason}")
-
-    @staticmethod
-    def _is_default(name: str, value: Any) -> bool:
-        return value in ("", {}, *_DEFAULTS.get(name, ()))
+        self.result.skip(self.source, name, f"ignored ({reason})")
 
 
 # A wrong type is an error in the user's file, like any other wrong value.

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import chain
 from typing import Any
 
-import yaml
-
-from labtool.model.spec import yaml_file
 from labtool.model.spec.kind_translation import Field, Translation
 from labtool.model.spec.validation_errors import record_positions
+
+_MAX_DEPTH = 20  # of the path of a JSON patch
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,7 +18,7 @@ class Patch:
     """The fields that a patch sets in one of kubeadm's documents.
 
     Attributes:
-        source: the path of the patch in the kind file, for messages.
+        source: the path of the patch in the file.
         kind: the document that it patches, such as ClusterConfiguration.
         appends: whether its lists extend the earlier ones, instead of replacing them.
     """
@@ -30,26 +29,29 @@ class Patch:
     appends: bool = False
 
 
+def from_document(source: Field, document: dict[Any, Any]) -> Patch:
+    """Return a patch that sets all fields of a document."""
+    fields = {k: v for k, v in document.items() if k not in ("kind", "apiVersion", "metadata")}
+    return Patch(source, str(document.get("kind", "")), fields)
+
+
 def merge_patches(result: Translation, source: Field, text: str) -> Iterator[Patch]:
     """Parse an item of `kubeadmConfigPatches`.
 
     kind skips a patch whose apiVersion differs from the one that it generates. That depends on the
     versions of kind and Kubernetes, so labtool applies the patch in any case.
     """
-    for part in re.split(r"^---[ \t]*$", text, flags=re.MULTILINE):
-        document = _parse(result, source, part)
+    for index, document in enumerate(_parse(result, source, text)):
         if isinstance(document, dict):
-            header = ("kind", "apiVersion", "metadata")
-            fields = {key: value for key, value in document.items() if key not in header}
-            yield Patch(source, str(document.get("kind", "")), fields)
-        elif document is not None:
+            yield from_document((*source, f"#{index}"), document)
+        else:
             result.reject(source, "a patch must be a YAML mapping with a kind")
 
 
 def json_patches(result: Translation, source: Field, kind: str, text: str) -> Iterator[Patch]:
     """Parse an item of `kubeadmConfigPatchesJSON6902`."""
-    operations = _parse(result, source, text) or []
-    for operation in operations if isinstance(operations, list) else [None]:
+    lists = (item if isinstance(item, list) else [None] for item in _parse(result, source, text))
+    for index, operation in enumerate(chain.from_iterable(lists)):
         match operation:
             case {"op": "add" | "replace", "path": str(path), "value": value}:
                 # Decode the JSON Pointer (RFC 6901). A final "-" means the end of a list.
@@ -57,20 +59,16 @@ def json_patches(result: Translation, source: Field, kind: str, text: str) -> It
                 appends = keys[-1:] == ["-"]
                 if appends:
                     keys, value = keys[:-1], [value]
-                if keys and not any(key.isdecimal() for key in keys):
+                if 0 < len(keys) < _MAX_DEPTH and not any(key.isdecimal() for key in keys):
                     for key in reversed(keys):
                         value = {key: value}
-                    yield Patch(source, kind, value, appends)
+                    yield Patch((*source, f"#{index}"), kind, value, appends)
                     continue
         result.reject(source, "only add and replace operations without list indexes are supported")
 
 
-def _parse(result: Translation, source: Field, text: str) -> Any:
-    try:
-        root, value = yaml_file.parse(text)
-    except ValueError as error:
-        result.reject(source, f"invalid YAML in the patch: {error}")
-        return None
-    for duplicate in record_positions(root, (), {}) if isinstance(root, yaml.MappingNode) else ():
-        result.warn(source, f"in the patch at {duplicate}; the last one applies")
-    return value
+def _parse(result: Translation, source: Field, text: str) -> Iterator[Any]:
+    for root, value in result.parse(source, text, "patch"):
+        for duplicate in record_positions(root, (), {}):
+            result.warn(source, f"in the patch at {duplicate}; the last one applies")
+        yield value

@@ -1,48 +1,84 @@
-"""Collects the lab.yaml values, warnings and errors that a kind configuration produces."""
+"""Collects the lab.yaml values, warnings and errors that a kind or kubeadm configuration produces.
+
+A translation records each value that it reads, and each that it uses. It reports all the others,
+by name only, because a value may be a token.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass, field
+from itertools import accumulate
 from typing import Any, TypeAlias
 
+from labtool.model.spec import yaml_file
 from labtool.model.spec.validation_errors import Positions, position_of
 
-# The path of a field, such as ("nodes", "0", "image").
+# The path of a field, such as ("nodes", "0", "image"). A key such as "#1" starts a document.
 Field: TypeAlias = tuple[str, ...]
 # Stands for the lab's name in a warning. The name is known only after validation.
 LAB_NAME = "<lab>"
+NO_EQUIVALENT = "ignored, because they are unknown, misplaced or unsupported"
+OVERRIDDEN = "overridden by another setting in the file"
+
+
+def scalars(value: Any, path: Field = ()) -> Iterator[tuple[Field, Any]]:
+    """Yield the path and the value of each scalar that is not empty."""
+    if isinstance(value, dict | list):
+        for key, item in value.items() if isinstance(value, dict) else enumerate(value):
+            yield from scalars(item, (*path, str(key)))
+    elif value not in (None, ""):
+        yield path, value
 
 
 @dataclass(slots=True)
 class Translation:
-    """A translation in progress. `source` parameters name a field of the kind file.
+    """A translation in progress. `source` parameters name a field of the file.
 
     Attributes:
-        positions: the position of each field of the kind file.
-        origins: for each field of `values`, the position in the kind file that it came from.
-        entries: for each list item in `values`, the field of the kind file that it came from.
+        positions: the position of each field of the file.
+        sources: for each field of `values`, the field of the file that it came from.
         versions: the field that first named each Kubernetes version or custom image.
-        suggested_version: the value of --kubernetes that resolves the errors about them.
+        remedies: the arguments of `create` that resolve an error, by error.
+        inputs: the values that the file has, by field.
+        used: the fields that were applied or explained, with everything that they contain.
+        skipped: the reason for not applying a setting, by field and name.
     """
 
-    positions: Positions
+    positions: Positions = field(default_factory=dict)
+    limit: yaml_file.Limit = field(default_factory=lambda: yaml_file.Limit(5000, 8192))
     values: dict[str, Any] = field(default_factory=dict)
-    origins: Positions = field(default_factory=dict)
-    entries: dict[Field, Field] = field(default_factory=dict)
+    sources: dict[Field, Field] = field(default_factory=dict)
     errors: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     versions: dict[str, Field] = field(default_factory=dict)
-    suggested_version: str = ""
+    remedies: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    inputs: dict[Field, Any] = field(default_factory=dict)
+    used: list[Field] = field(default_factory=list)
+    skipped: dict[tuple[Field, str], str] = field(default_factory=dict)
+
+    def parse(self, source: Field, text: str, label: str) -> list[yaml_file.Document]:
+        """Parse the YAML in a field. The caller adds its documents to `inputs`."""
+        self.inputs.pop(source, None)
+        try:  # only the first text beyond the limit is reported
+            if self.limit.used <= self.limit.values:
+                return yaml_file.parse_all(text, self.limit)
+        except ValueError as error:
+            self.reject(source, f"invalid YAML in the {label}: {error}")
+        return []
 
     def set(self, source: Field, target: Field, value: Any) -> None:
-        """Set a lab.yaml field."""
+        """Set a lab.yaml field. If that discards an earlier value of the file, report it."""
+        if self.sources.get(target) and not _includes(value, self.get(*target)):
+            self.skip(self.sources[target], ".".join(target), OVERRIDDEN)
         section = self.values
         for key in target[:-1]:
             section = section.setdefault(key, {})
         section[target[-1]] = value
-        self.origins[target] = position_of(source, self.positions)
+        self.used.append(source)
+        self.sources[target] = source
         for length in range(1, len(target)):
-            self.origins.setdefault(target[:length], self.origins[target])
+            self.sources.setdefault(target[:length], source)
 
     def get(self, *target: str) -> Any:
         """Return a lab.yaml field, or None if it is not set."""
@@ -54,20 +90,45 @@ class Translation:
     def append(self, source: Field, target: Field, value: Any) -> None:
         """Add an item to a list in lab.yaml."""
         items = [*(self.get(*target) or ()), value]
+        self.sources.pop(target, None)  # nothing is discarded, so the lists need no comparison
         self.set(source, target, items)
-        entry = (*target, str(len(items) - 1))
-        self.origins[entry], self.entries[entry] = self.origins[target], source
+        self.sources[*target, str(len(items) - 1)] = source
 
-    def reject(self, source: Field, message: str) -> None:
-        """Record a setting that labtool cannot apply."""
-        self._record(self.errors, source, message)
+    def skip(self, source: Field, name: str, reason: str) -> None:
+        """Record why a setting is not applied."""
+        self.used.append(source)
+        self.skipped[source, name] = reason
+
+    def reject(self, source: Field, message: str, *remedy: str) -> None:
+        """Record a setting that labtool cannot apply, and any arguments that resolve this."""
+        self.errors.append(self._format(source, message))
+        self.remedies[self.errors[-1]] = remedy
 
     def warn(self, source: Field, message: str) -> None:
-        """Record a setting that is unnecessary, or that has a different effect than in kind."""
+        """Record a setting that has a different effect than in kind."""
         if not any(line.endswith(message) for line in self.warnings):
-            self._record(self.warnings, source, message)
+            self.warnings.append(self._format(source, message))
 
-    def _record(self, lines: list[str], source: Field, message: str) -> None:
-        parts = (position_of(source, self.positions), ".".join(source), message)
-        if (line := ": ".join(filter(None, parts))) not in lines:
-            lines.append(line)
+    def report_unused(self) -> None:
+        """Add a warning for each document and reason, which names the unused values."""
+        used = {".".join(source) for source in self.used}
+        for source in self.inputs:
+            if used.isdisjoint(accumulate(source, "{}.{}".format)):
+                self.skip(source, ".".join(source[len(_document(source)) :]), NO_EQUIVALENT)
+        groups: dict[str, dict[str, None]] = {}
+        for (source, name), reason in self.skipped.items():
+            groups.setdefault(self._format(_document(source), reason), {})[name] = None
+        self.warnings += [f"{start}: {', '.join(names)}" for start, names in groups.items()]
+
+    def _format(self, source: Field, message: str) -> str:
+        name = ".".join(source).partition("#")[0].rstrip(".")
+        return ": ".join(filter(None, (position_of(source, self.positions), name, message)))
+
+
+def _document(source: Field) -> Field:
+    """Return the path of the document that contains a field, or the field itself."""
+    return source[: max((n + 1 for n, key in enumerate(source) if key[:1] == "#"), default=None)]
+
+
+def _includes(new: Any, old: Any) -> bool:
+    return new == old or dict(scalars(old)).items() <= dict(scalars(new)).items()

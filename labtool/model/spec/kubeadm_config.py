@@ -1,11 +1,11 @@
 """Translates the kubeadm configuration of a real cluster into lab.yaml values.
 
 Each document is applied like one of kind's patches, except for what belongs to the real cluster.
-Every setting that is not applied is listed by name only, because its value may be a token.
 """
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -18,20 +18,20 @@ from pydantic import ValidationError
 
 from labtool.model.spec import kind_config, kind_kubeadm, networks, removed, versions, yaml_file
 from labtool.model.spec import kubeadm_rules as rules
-from labtool.model.spec.component_config import KUBELET_FLAGS, leaves
-from labtool.model.spec.component_fields import KUBE_PROXY, KUBELET
+from labtool.model.spec.component_config import KUBELET_FLAGS
 from labtool.model.spec.kind_kubeadm import JOIN, KINDS, as_list, as_mapping
-from labtool.model.spec.kind_patches import Patch
-from labtool.model.spec.kind_translation import Field, Translation
+from labtool.model.spec.kind_patches import Patch, from_document
+from labtool.model.spec.kind_translation import NO_EQUIVALENT, OVERRIDDEN, Field, Translation
 from labtool.model.spec.lab_spec import LabSpec, Network
 from labtool.model.spec.topology_name import ETCD_MAX, Counts, parse_topology
-from labtool.model.spec.validation_errors import Positions, position_of, record_positions
+from labtool.model.spec.validation_errors import Positions, record_positions
 
 # Where nodes and control-plane pods have the files that flags refer to.
 _FILES = "/etc/kubernetes/files"
 _CIDR_FLAGS = {"cluster-cidr": "pods", "service-cluster-ip-range": "services"}
 _ALGORITHMS = {"RSA-2048": "rsa", "ECDSA-P256": "ecdsa"}
-_HOST = re.compile(r"(?:[\da-f]*:){2,}[\da-f]+|[\w.-]+")
+_EXTERNAL_MAX = 30
+_HOST = re.compile(r"(?:[\da-f]{0,4}:){2,7}[\da-f]+|[\w.-]+")
 # The parts of the real cluster's addresses that do not identify it.
 _COMMON = re.compile(r"https?|\d+|kubernetes(\.default.*)?|localhost|(127|0)\..+")
 
@@ -39,17 +39,20 @@ _COMMON = re.compile(r"https?|\d+|kubernetes(\.default.*)?|localhost|(127|0)\..+
 class Cluster:
     """Translates one file. `given` has the lab.yaml values that the command line sets."""
 
-    def __init__(self, file: Path, given: Mapping[str, Any], routes: Sequence[str]) -> None:
+    def __init__(
+        self, result: Translation, file: Path, given: Mapping[str, Any], routes: Sequence[str]
+    ) -> None:
         self.directory, self.given, self.routes = file.absolute().parent, given, routes
         topology = str(given.get("topology", LabSpec().topology)).lower()
-        self.result = Translation({}, {"proxy_mode": "iptables", "topology": topology})
+        self.result = result
+        result.values |= {"proxy_mode": "iptables", "topology": topology}
         self.counts = Counts(1, etcd=1)
         with suppress(ValueError):  # validation reports it
             self.counts = parse_topology(topology)
         sizes = {"m": self.counts.masters, "w": self.counts.workers}
         self.nodes = [f"{role}{n + 1}" for role, size in sizes.items() for n in range(size)]
-        self.skipped: dict[str, str] = {}  # the reason for each setting that is not applied
-        self.external: dict[str, tuple[Field, str]] = {}  # the settings that need confirmation
+        # The source, target and value of each setting that needs confirmation.
+        self.external: dict[str, tuple[Field, Field, Any]] = {}
         self.hosts: set[str] = set()  # the names and addresses of the real cluster
 
     def translate(
@@ -57,11 +60,7 @@ class Cluster:
     ) -> Translation:
         """Translate as much as possible, so that all errors are reported together."""
         result = self.result
-        for root, values in documents:
-            positions: Positions = {}
-            duplicates = record_positions(root, (), positions) if isinstance(values, dict) else []
-            result.warnings += [f"{duplicate}; the last one applies" for duplicate in duplicates]
-            self._read(values, positions)
+        self._apply(list(self._read(documents)))
         kind_config.select_version(result, overridden=False)
         self._select_network()
         self._apply_external(confirm)
@@ -70,37 +69,56 @@ class Cluster:
         kind_kubeadm.keep_etcd_probe_port(result)
         del result.values["topology"]
         release = versions.resolve(str((result.values | {**self.given}).get("kubernetes")))
-        by_reason: dict[str, list[str]] = {}
-        for name, reason in self.skipped.items():
+        for source, name in result.skipped:
             section, _, flag = name.partition(" --")
             version = removed.since(section, flag, release or versions.DEFAULT)
-            by_reason.setdefault(f"removed in {version}" if version else reason, []).append(name)
-        result.warnings += [f" {reason}: {', '.join(names)}" for reason, names in by_reason.items()]
+            if version and flag not in removed.RENAMED:
+                result.skipped[source, name] = f"removed in {version}"
+        result.report_unused()
         return result
 
-    def _read(self, values: Any, positions: Positions) -> None:
-        """Apply a document to the nodes that would read it."""
+    def _read(self, documents: list[yaml_file.Document], parent: Field = ()) -> Iterator[Patch]:
+        """Yield the documents of the file, or those in the ConfigMap key `parent`."""
+        known = self.result.positions
+        for index, (root, values) in enumerate(documents):
+            positions: Positions = {(): f"{root.start_mark.line + 1}:1"}
+            for duplicate in record_positions(root, (), positions):
+                self.result.warn(parent, f"{duplicate}; the last one applies")
+            source = (*parent, f"#{index}")
+            # A literal block keeps its lines, and kubectl indents it by two spaces.
+            if block := known.get((*parent, "|"), "" if parent else "0:-1"):
+                top, left = map(int, block.split(":"))
+                for path, position in positions.items():
+                    line, column = map(int, position.split(":"))
+                    known[*source, *path] = f"{top + line}:{left + 1 + column}"
+            yield from self._unwrap(source, values)
+
+    def _unwrap(self, source: Field, values: Any) -> Iterator[Patch]:
         match values:
             case {"kind": "List", "items": list(items)}:
-                for item in items:
-                    self._read(item, {})
+                for index, item in enumerate(items):
+                    yield from self._unwrap((*source, "items", str(index)), item)
             case {"kind": "ConfigMap", "data": dict(data)}:
                 for key, text in data.items():
-                    try:
-                        self._read(yaml_file.parse(str(text))[1], {})
-                    except ValueError as error:
-                        self.result.reject(("data", str(key)), str(error))
-            case {"kind": str(kind), **fields} if kind in KINDS:
-                role = "m" if "controlPlane" in fields else "w"
-                nodes = [n for n in self.nodes[1:] if n[0] == role] if kind == JOIN else ["m1"]
-                if not nodes:
-                    self.skipped[kind] = "ignored, because the topology has no such node"
-                for node in nodes:
-                    patch = Patch((kind,), kind, as_mapping(fields) | {"apiVersion": None})
-                    _Applier(self.result, patch, node, self, positions).apply()
+                    field = (*source, "data", str(key))
+                    yield from self._read(self.result.parse(field, str(text), "ConfigMap"), field)
             case _:
-                other = values.get("kind") if isinstance(values, dict) else None
-                self.skipped[f"a document of kind {other or '(none)'}"] = rules.NO_EQUIVALENT
+                yield from_document(source, values if isinstance(values, dict) else {})
+
+    def _apply(self, patches: list[Patch]) -> None:
+        """Apply each JoinConfiguration to one node. The last of a role gets all that remain."""
+        roles = [p.kind == JOIN and ("m" if "controlPlane" in p.fields else "w") for p in patches]
+        for index, (patch, role) in enumerate(zip(patches, roles, strict=True)):
+            free = [n for n in self.nodes[1:] if n[0] == role][roles[:index].count(role) :]
+            nodes = (free[:1] if role in roles[index + 1 :] else free) if role else ["m1"]
+            if patch.kind not in KINDS or not nodes:
+                reason = "ignored, because the topology has no such node" if role else NO_EQUIVALENT
+                self.result.skip(
+                    patch.source, f"a document of kind {patch.kind or '(none)'}", reason
+                )
+                continue
+            for node in nodes:
+                _Applier(self.result, patch, node, patch.source, self).apply()
 
     def _select_network(self) -> None:
         """Derive the IP family from the CIDRs, and replace those that do not fit a lab."""
@@ -118,51 +136,59 @@ class Cluster:
             except ValidationError as error:
                 problem = problem or error.errors()[0]["msg"].removeprefix("Value error, ")
         for name in sorted(given.keys() - cidrs.keys()):
-            self.skipped[f"networking.{name[:-1]}Subnet"] = f"{rules.REPLACED} ({problem})"
+            source = self.result.sources["network", name]
+            self.result.skip(
+                source, f"networking.{name[:-1]}Subnet", f"{rules.REPLACED} ({problem})"
+            )
         flags = self.result.get("extra_args", "controller_manager") or {}
         for flag in [flag for flag in flags if flag.startswith("node-cidr-mask-size")]:
             # With IPv6, labtool sets the flags for each family, which exclude the plain one.
             if "pods" not in cidrs or (cidrs["family"] != "ipv4" and flag.endswith("size")):
                 del flags[flag]
-                self.skipped[f"controller_manager --{flag}"] = rules.REPLACED
+                source = self.result.sources["extra_args", "controller_manager", flag]
+                self.result.skip(source, f"controller_manager --{flag}", rules.REPLACED)
 
     def _apply_external(self, confirm: Callable[[list[str]], bool]) -> None:
         """Apply the settings that may point outside the lab, if the user confirms them."""
-        blocked = {n: why for n, (_, v) in self.external.items() if (why := self._block(n, v))}
+        blocked = {name: reason for name in self.external if (reason := self._block(name))}
         if reason := next((f"ignored without {n}" for n in blocked if "--oidc-" in n), ""):
             blocked = {n: reason for n in self.external if "--oidc-" in n} | blocked
-        self.skipped |= blocked
-        usable = {name: setting for name, setting in self.external.items() if name not in blocked}
-        asked = {n: f"{n}={value}" for n, (_, value) in usable.items() if "audit-policy" not in n}
-        for name, (_, value) in usable.items():
-            file = self._file(name, value)
-            if file and file.is_symlink():
+        asked = {}
+        for name, (source, _, value) in self.external.items():
+            if name in blocked:
+                self.result.skip(source, name, blocked[name])
+            elif (file := self._file(name)) and file.is_symlink():
                 link = f"{file.name} is a link to {str(file.resolve())!r}"
                 asked[name] = f"{name}={value} ({link})"
-                self.skipped[name] = f"not applied without --allow-external, because {link}"
+                self.result.skip(source, name, f"requires --allow-external, because {link}")
+            elif name != "apiserver --audit-policy-file":
+                asked[name] = f"{name}={_text(value)}"
         confirmed = asked and not self.result.errors and confirm(list(asked.values()))
-        for name, (target, value) in usable.items():
-            if confirmed or name not in asked:
-                del self.skipped[name]
-                file = self._file(name, value)
-                self.result.set((), target, self._mount(name, file) if file else value)
+        for name, (source, target, value) in self.external.items():
+            if name not in blocked and (confirmed or name not in asked):
+                del self.result.skipped[source, name]
+                file = self._file(name)
+                self.result.set(source, target, self._mount(name, file) if file else value)
 
-    def _file(self, name: str, value: str) -> Path | None:
+    def _file(self, name: str) -> Path | None:
         """Return where the user's copy is expected, if a flag's value is a file."""
+        value = str(self.external[name][2])
         is_file = value.startswith("/") or name.endswith(("-file", "config"))
         return self.directory / value.rpartition("/")[2] if is_file else None
 
-    def _block(self, name: str, value: str) -> str:
+    def _block(self, name: str) -> str:
         """Return why a setting cannot be applied even with confirmation, or ""."""
-        text = value
-        if file := self._file(name, value):
-            namesakes = {v for n, (_, v) in self.external.items() if self._file(n, v) == file}
+        text = value = _text(self.external[name][2])
+        if file := self._file(name):
+            namesakes = {str(v) for n, (*_, v) in self.external.items() if self._file(n) == file}
             if not name.startswith(("apiserver", "controller", "scheduler")) or len(namesakes) > 1:
                 return rules.NO_FILES
+            if not os.path.isfile(file):  # noqa: PTH113 - Path.is_file raises for a long name
+                return f"ignored until you copy {file.name} to {self.directory}"
             try:
                 text = yaml_file.read_text(file)
-            except ValueError:
-                return f"ignored until you copy {file.name} to {self.directory}"
+            except ValueError as error:
+                return f"ignored ({file.name}: {error})"
             if re.search(r"(?m)^[^#\n]*[\s\"'/]/(etc|opt|run|srv|var)/", text):
                 return f"ignored, because {file.name} refers to other files of the real nodes"
         real = [h for h in self.hosts & {*_HOST.findall(text.lower())} if not _COMMON.fullmatch(h)]
@@ -186,9 +212,14 @@ class Cluster:
         flags = self.result.get("extra_args", "apiserver") or {}
         for (flag, item), file_flag in rules.NEED_FILES.items():
             if item in (items := str(flags.get(flag)).split(",")) and file_flag not in flags:
-                self.skipped[f"{item} in --{flag}"] = f"ignored without --{file_flag}"
+                source = self.result.sources["extra_args", "apiserver", flag]
+                self.result.skip(source, f"{item} in --{flag}", f"ignored without --{file_flag}")
                 del flags[flag]
                 flags |= {flag: rest} if (rest := ",".join(i for i in items if i != item)) else {}
+
+
+def _text(value: Any) -> str:
+    return ",".join(map(str, value)) if isinstance(value, list) else str(value)
 
 
 @dataclass(frozen=True)
@@ -196,15 +227,16 @@ class _Applier(kind_kubeadm.Applier):
     """Applies one document for one node, without the settings of the real cluster."""
 
     cluster: Cluster
-    positions: Positions
 
     def _field(self, name: str, value: Any) -> None:
-        self.result.positions[self.patch.source] = position_of((*name.split("."),), self.positions)
-        if self._is_default(name, value) or (value == [] and not name.endswith("taints")):
-            return
-        if name == "etcd.external":
+        if name == "etcd.external" and value:
             self._require_etcd_nodes(len(as_list(as_mapping(value).get("endpoints", []))))
-        if self.patch.kind in kind_kubeadm.COMPONENT_CONFIGS or not self._skip(name, value):
+        if self.patch.kind in kind_kubeadm.COMPONENT_CONFIGS:
+            if name == "mode" and self.result.get("proxy_mode") == "none":
+                self._ignore(name, "kube-proxy is disabled")
+            elif value != "" or name == "resolvConf":
+                super()._field(name, value)
+        elif (value not in ("", {}, []) or name.endswith("taints")) and not self._skip(name, value):
             self._translate(name, value)
 
     def _translate(self, name: str, value: Any) -> None:
@@ -213,16 +245,16 @@ class _Applier(kind_kubeadm.Applier):
             if version and "kubernetes" not in self.cluster.given:
                 super()._field(name, f"v{version[0]}")
             else:
-                self.cluster.skipped[name] = rules.REPLACED
+                self.result.skip(self.source, name, rules.REPLACED)
         elif name == "encryptionAlgorithm" and str(value) in _ALGORITHMS:
             self._set(("pki", "algorithm"), _ALGORITHMS[value])
         elif match := re.fullmatch(r"networking\.(pod|service)Subnet", name):
-            self._cidr(f"{match[1]}s", self.result.get("network", f"{match[1]}s") or value)
+            self._cidr(f"{match[1]}s", value, name)
         elif (name, value) in (("skipPhases", ["addon/kube-proxy"]), ("proxy", {"disabled": True})):
             if self.cluster.given.get("cni") == "none":
                 self._set(("proxy_mode",), "none")
             else:
-                self.cluster.skipped[name] = "ignored without --cni none, so kube-proxy runs"
+                self._ignore(name, "kube-proxy runs without --cni none")
         elif name.endswith(".extraVolumes"):
             super()._field(name, list(self._log_volumes(name, value)))
         else:
@@ -230,10 +262,12 @@ class _Applier(kind_kubeadm.Applier):
 
     def _skip(self, name: str, value: Any, target: Field = ()) -> bool:
         """Return whether a rule keeps a setting from being applied, and record it if so."""
-        if reason := rules.reason(name, value):
-            self.cluster.skipped[name] = reason
+        if reason := rules.reason(name, _text(value)):
+            self.result.skip(self.source, name, reason)
         if reason == rules.UNCONFIRMED and target:
-            self.cluster.external[name] = target, str(value)
+            if len(self.cluster.external) == _EXTERNAL_MAX:
+                raise ValueError(f"more than {_EXTERNAL_MAX} settings refer to files or addresses")
+            self.cluster.external[name] = self.source, target, value
         elif re.search(r"Endpoint|SANs|external|discovery|advertise|etcd-servers|node-ip", name):
             self.cluster.hosts.update(_HOST.findall(re.sub(r"'\w+':", "", str(value).lower())))
         return bool(reason)
@@ -242,15 +276,18 @@ class _Applier(kind_kubeadm.Applier):
         masters, workers, etcd = self.cluster.counts
         if not etcd and self.cluster.given.get("provider") != "ssh":
             name = f"{masters}-master" + (f"-{workers}-worker" if workers else "")
-            raise ValueError(
-                "a lab never contacts the real etcd, so it needs its own etcd nodes; "
-                f"use the topology {name}-{min(members | 1, ETCD_MAX)}-etcd"
-            )
+            name += f"-{min(members | 1, ETCD_MAX)}-etcd"
+            problem = "etcd.external: a lab never contacts the real etcd, so it needs etcd nodes"
+            remedy = f"--set=topology={name}" if "topology" in self.cluster.given else name
+            self.result.reject(self.source, f"{problem}; use the topology {name}", remedy)
 
-    def _cidr(self, name: str, value: Any) -> None:
-        """Set a CIDR without its host bits, which kubeadm ignores."""
+    def _cidr(self, name: str, value: Any, field: str = "") -> None:
+        """Set a CIDR without its host bits, which kubeadm ignores. A flag overrides a `field`."""
         cidrs = (str(ip_network(part, strict=False)) for part in networks.parts(str(value)))
-        self._set(("network", name), ",".join(cidrs))
+        if self.result.get("network", name) in (None, text := ",".join(cidrs)) or not field:
+            self._set(("network", name), text)
+        else:
+            self.result.skip(self.source, field, OVERRIDDEN)
 
     def _log_volumes(self, name: str, volumes: Any) -> Iterator[dict[str, Any]]:
         """Yield the writable directories for logs. Other volumes would be empty in a lab."""
@@ -259,39 +296,26 @@ class _Applier(kind_kubeadm.Applier):
             if is_log and not volume.get("readOnly") and "File" not in str(volume.get("pathType")):
                 yield volume | {"pathType": "DirectoryOrCreate"}
             else:
-                self.cluster.skipped[f"{name} {volume.get('name')}"] = rules.NO_FILES
+                self.result.skip(self.source, f"{name} {volume.get('name')}", rules.NO_FILES)
 
-    def _flags(self, value: Any, component: str) -> Iterator[tuple[str, Any]]:
-        for flag, text in super()._flags(value, component):
-            name, target = f"{component} --{flag}", ("extra_args", component, flag)
-            if text == "":
-                self._ignore(name, "it is empty")
-            elif flag in _CIDR_FLAGS:
-                self._cidr(_CIDR_FLAGS[flag], text)
-            elif self._skip(name, text, target):
-                continue
-            elif component == "kubelet" and flag in KUBELET_FLAGS.values():
-                self._set(target, text)  # labtool requires these to be the same on all nodes
-            else:
-                yield flag, text
-
-    def _component_config(self, config: str, name: str, value: Any) -> None:
-        if name == "featureGates" or (name == "mode" and self.result.get("proxy_mode") != "none"):
-            super()._component_config(config, name, value)
+    def _flag(self, component: str, flag: str, value: Any) -> None:
+        target = ("extra_args", component, flag)
+        if value and flag in _CIDR_FLAGS:
+            self._cidr(_CIDR_FLAGS[flag], value)
+        elif value and self._skip(f"{component} --{flag}", value, target):
             return
-        fields = KUBELET if config == "kubelet_config" else KUBE_PROXY
-        for leaf, item in leaves({name: value}, fields):
-            target = (config, *leaf.split("."))
-            if item in ("", {}, []) or self._skip(leaf, item, target):
-                continue
-            if leaf not in fields:
-                self._unsupported(leaf, item)
-            else:  # kubeadm prints one duration as a number
-                is_number = leaf == "logging.flushFrequency" and str(item).isdecimal()
-                self._set(target, f"{item}ns" if is_number else item)
+        elif value and component == "kubelet" and flag in KUBELET_FLAGS.values():
+            self._set(target, value)  # labtool requires these to be the same on all nodes
+        else:
+            super()._flag(component, flag, value)
 
-    def _unsupported(self, name: str, value: Any) -> None:  # noqa: ARG002 - it may be a token
-        self.cluster.skipped[name] = rules.NO_EQUIVALENT
+    def _setting(self, config: str, name: str, value: Any) -> None:
+        # kubeadm prints unset fields as empty strings, and one duration as a number.
+        if (value == "" and "." in name) or self._skip(name, value, (config, name)):
+            return
+        if name in kind_kubeadm.CONFIG_FIELDS[config]:
+            is_number = name == "logging.flushFrequency" and str(value).isdecimal()
+            self._set((config, name), f"{value}ns" if is_number else value)
 
-    def _ignore(self, name: str, reason: str) -> None:
-        self.cluster.skipped[name] = f"ignored ({reason})"
+    def _unsupported(self, name: str, value: Any) -> None:
+        """Leave the field unused, so that it is reported instead of rejected."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 
 REPLACED = "replaced by the lab's own"
-NO_EQUIVALENT = "ignored, because they are unknown, misplaced or unsupported"
 NO_FILES = "ignored, because only the real nodes have their files"
 UNCONFIRMED = "not applied without --allow-external, because they may point outside the lab"
 REAL_CLUSTER = "never applied, because they contain the real cluster's address or a password"
@@ -49,7 +48,7 @@ _REASONS = {
 }
 # A setting that needs confirmation, as `NAME=VALUE`: it has a file, a URL or an address.
 _EXTERNAL = re.compile(
-    r"--oidc-|tracing.*=|(-file|config)=|=/|://(?!kubernetes\.default[\w.]*(,|$))|\d+(\.\d+){3}"
+    r"--oidc-|tracing.*=|(-file|config)=|=/|://(?!kubernetes\.default[\w.]*(,|$))|\d(\.\d+){3}"
 )
 # List items that stop the API server unless the given flag names their configuration file.
 NEED_FILES = {

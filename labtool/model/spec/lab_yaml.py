@@ -11,18 +11,24 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import yaml
 from pydantic import ValidationError
 
-from labtool.errors import SpecError
+from labtool.errors import SpecError, UsageError
 from labtool.model.spec import host_access, names, yaml_file
 from labtool.model.spec.fields import merged
 from labtool.model.spec.kind_translation import LAB_NAME, Field, Translation
 from labtool.model.spec.lab_spec import LabSpec
-from labtool.model.spec.validation_errors import Positions, format_error, record_positions
+from labtool.model.spec.validation_errors import (
+    Positions,
+    format_error,
+    position_of,
+    record_positions,
+)
 
 if TYPE_CHECKING:
     from labtool.console import Console
+
+_EXPORT = "kubectl -n kube-system get configmap kubeadm-config kubelet-config kube-proxy -o yaml"
 
 
 def build(values: dict[str, Any], source: str = "command line") -> LabSpec:
@@ -31,7 +37,7 @@ def build(values: dict[str, Any], source: str = "command line") -> LabSpec:
     Raises:
         SpecError: lists every error, in field order.
     """
-    return _validated(values, source, {"base_dir": Path.cwd()}, _formatter({}))
+    return _validated(values, source, {"base_dir": Path.cwd()}, {})
 
 
 def load(
@@ -51,24 +57,23 @@ def load(
     Raises:
         UsageError: lists every error as `line:column: field: message`.
     """
-    source, given = str(path), overrides or {}
+    source, given, translation = str(path), overrides or {}, Translation()
     try:
-        documents = yaml_file.parse_all(text := yaml_file.read_text(path))
+        documents = yaml_file.parse_all(yaml_file.read_text(path), translation.limit)
         is_kubeadm = any(_is_kubeadm(values) for _, values in documents)
-        root, values = (None, None) if is_kubeadm else yaml_file.parse(text)
+        root, values = (None, None) if is_kubeadm else yaml_file.single(documents)
     except ValueError as error:
         raise SpecError(source, [str(error)]) from error
     if is_kubeadm:
         from labtool.model.spec import kubeadm_config  # noqa: PLC0415 - models are slow to define
 
-        translation = kubeadm_config.Cluster(path, given, routes).translate(documents, confirm)
+        kubeadm_config.Cluster(translation, path, given, routes).translate(documents, confirm)
         return _from_translation(translation, given, source, console)
-    positions: Positions = {}
-    duplicates: list[str] = []
-    if isinstance(root, yaml.MappingNode) and isinstance(values, dict):
-        duplicates = record_positions(root, (), positions)
-    elif values is not None:  # a file with only comments uses the defaults
+    if not isinstance(values, dict | None):
         raise SpecError(source, ["1:1: the file must be a mapping, such as `topology: 3-master`"])
+    duplicates = record_positions(root, (), positions := translation.positions)
+    if console and not values:
+        console.warn(f"{source} contains no configuration, so the defaults apply")
     if values and {"kind", "apiVersion"} & values.keys():
         from labtool.model.spec import k3d_config, kind_config  # noqa: PLC0415 - as above
 
@@ -76,11 +81,13 @@ def load(
             raise k3d_config.error(source, values)
         if str(values.get("apiVersion")).startswith("kubeadm."):
             raise SpecError(source, ["expected a kubeadm ClusterConfiguration, v1beta3 or v1beta4"])
-        translation = kind_config.translate(values, positions, given)
+        if values.get("kind") in ("List", "ConfigMap"):
+            raise UsageError(f"{source} contains no configuration for kubeadm", next_step=_EXPORT)
+        kind_config.translate(translation, values, given)
         translation.errors += duplicates
         return _from_translation(translation, given, source, console)
     values = merged(values or {}, given)
-    spec = _validated(values, source, {"base_dir": path.parent}, _formatter(positions), duplicates)
+    spec = _validated(values, source, {"base_dir": path.parent}, positions, duplicates)
     inventory = spec.ssh.inventory
     if not inventory or Path(inventory).is_absolute():
         return spec
@@ -101,21 +108,22 @@ def _from_translation(
     values = merged(translation.values, overrides)
     # As in kind, paths are relative to the working directory, and missing directories are created.
     context = {"base_dir": Path.cwd(), host_access.ALLOW_MISSING: True}
-    entries = {k: v for k, v in translation.entries.items() if k[0] not in overrides}
-    describe = _formatter(translation.origins, entries)
+    sources = translation.sources.items()
+    entries = {
+        k: v for k, v in sources if k[0] in {"ports", "mounts"} - {*overrides} and k[1:] and v
+    }
+    origins = {target: position_of(field, translation.positions) for target, field in sources}
     try:
-        spec = _validated(values, source, context, describe, translation.errors)
+        spec = _validated(values, source, context, origins, translation.errors, entries)
     except SpecError as error:
         schema = "see docs/reference/kind.md for the supported settings"
         error.next_step = f"fix the file and run the command again ({schema})"
-        if translation.suggested_version:
-            option = ("--kubernetes", translation.suggested_version)
-            command = shlex.join(["labtool", "create", "--config", source, *option])
-            command = console.command_line(*option) if console else command
-            only_versions = all("--kubernetes" in mistake for mistake in error.mistakes)
-            error.next_step = (
-                command if only_versions else f"fix the file ({schema}), then run: {command}"
-            )
+        remedies = dict.fromkeys(translation.remedies.get(line, ()) for line in error.mistakes)
+        if options := [argument for remedy in remedies for argument in remedy]:
+            command = shlex.join(["labtool", "create", "--config", source, *options])
+            command = console.command_line(*options) if console else command
+            first = "" if all(remedies) else f"fix the file ({schema}), then run: "
+            error.next_step = first + command
         raise
     if console:
         for warning in translation.warnings:
@@ -123,24 +131,19 @@ def _from_translation(
     return spec
 
 
-def _formatter(
-    positions: Positions, aliases: Mapping[Field, Field] | None = None
-) -> Callable[[Any], str]:
-    return lambda item: format_error(item, positions, LabSpec, aliases)
-
-
-def _validated(
+def _validated(  # noqa: PLR0913, PLR0917 - the last three describe the file
     values: dict[str, Any],
     source: str,
     context: dict[str, Any],
-    describe: Callable[[Any], str],
+    positions: Positions,
     earlier_errors: Sequence[str] = (),
+    aliases: Mapping[Field, Field] | None = None,
 ) -> LabSpec:
-    errors = list(earlier_errors)
+    errors = list(dict.fromkeys(earlier_errors))
     try:
         spec = LabSpec.model_validate(values, context=context)
     except ValidationError as error:
-        errors += map(describe, error.errors())
+        errors += (format_error(item, positions, LabSpec, aliases) for item in error.errors())
         raise SpecError(source, errors) from None
     if name_error := names.name_error(spec.lab_name):
         errors.append(f"name: {name_error}")

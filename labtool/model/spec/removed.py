@@ -5,7 +5,6 @@ A component does not start with one of them, so a lab omits them. The data is in
 
 from __future__ import annotations
 
-from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
@@ -13,26 +12,41 @@ from labtool.model.spec import versions
 from labtool.model.spec.lab_spec import LabSpec
 
 _WITH_LOGGING_FLAGS = {"apiserver", "controller_manager", "scheduler", "kubelet", "kube_proxy"}
-_ROWS = Path(__file__).with_suffix(".tsv").read_text(encoding="utf-8").splitlines()
+DATA = Path(__file__).with_suffix(".tsv")
+# The rows for this minor version include all earlier ones.
+OLDEST = 29
+_ROWS = [line.split() for line in DATA.read_text(encoding="utf-8").splitlines() if line[0] != "#"]
+RENAMED = dict(pair.split("=") for row in _ROWS if row[0] == "renamed" for pair in row[2:])
 
 
 def since(section: str, name: str, kubernetes: str) -> str:
     """Return the version that removed a name from a section, or "" if `kubernetes` is older."""
     sections = {section, "logging"} if section in _WITH_LOGGING_FLAGS else {section}
-    for row, minor, *patterns in (line.split() for line in _ROWS if not line.startswith("#")):
-        applies = row in sections and int(minor) <= versions.minor(kubernetes)
-        if applies and any(fnmatchcase(name, pattern) for pattern in patterns):
-            return f"Kubernetes v1.{minor}" + (" or earlier" if minor == "29" else "")
+    for _, minor, *names in (row for row in _ROWS if row[0] in sections):
+        listed = name in names or any(n[-1] == "*" and name.startswith(n[:-1]) for n in names)
+        if listed and int(minor) <= versions.minor(kubernetes):
+            return f"Kubernetes v1.{minor}" + (" or earlier" if int(minor) == OLDEST else "")
     return ""
 
 
 def omit(spec: LabSpec, kubernetes: str) -> tuple[LabSpec, list[str]]:
-    """Return the spec without the settings that a version has removed, and a warning for each."""
-    gone: dict[str, str] = {}
+    """Return the spec without the settings that a version rejects, and a warning for each."""
+    reasons: dict[str, str] = {}
 
     def keep(section: str, label: str, values: dict[str, Any]) -> dict[str, Any]:
-        gone.update({label + n: v for n in values if (v := since(section, n, kubernetes))})
-        return {name: value for name, value in values.items() if label + name not in gone}
+        kept = {}
+        for name, value in values.items():
+            version = since(section, name, kubernetes)
+            if version and (new := RENAMED.get(name, name)) not in values:
+                kept[new], reasons[label + name] = value, f"was renamed, so the lab uses --{new}"
+            elif version:
+                reasons[label + name] = f"was removed in {version}, so the lab omits it"
+            elif version := since("locked", f"{name}={str(value).lower()}", kubernetes):
+                state = "disabled" if value else "enabled"
+                reasons[label + name] = f"is locked since {version}, so it stays {state}"
+            else:
+                kept[name] = value
+        return kept
 
     flags = {s: keep(s, f"{s.replace('_', '-')} --", values) for s, values in spec.extra_args}
     for flag in [flag for flag in flags["apiserver"] if flag.endswith("-admission-plugins")]:
@@ -46,5 +60,5 @@ def omit(spec: LabSpec, kubernetes: str) -> tuple[LabSpec, list[str]]:
     gates = keep("feature_gates", "the feature gate ", spec.feature_gates)
     extra_args = spec.extra_args.model_copy(update=flags)
     changes = {"extra_args": extra_args, "nodes": nodes, "feature_gates": gates}
-    warnings = [f"{name} was removed in {v}, so the lab omits it" for name, v in gone.items()]
-    return spec.model_copy(update=changes) if gone else spec, warnings
+    warnings = [f"{name} {reason}" for name, reason in reasons.items()]
+    return spec.model_copy(update=changes) if reasons else spec, warnings

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import re
 import urllib.parse
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Annotated, Any, TypeAlias
@@ -18,12 +18,15 @@ from pydantic import (
     AfterValidator,
     BeforeValidator,
     Field,
+    SerializeAsAny,
     ValidationInfo,
+    WrapValidator,
     field_validator,
     model_validator,
 )
 
 from labtool.errors import LabtoolError
+from labtool.model.flags import REPEATED
 from labtool.model.spec import fixed_ports
 from labtool.model.spec.fields import (
     LoginFile,
@@ -33,6 +36,7 @@ from labtool.model.spec.fields import (
     Strict,
     Url,
     absolute,
+    merged,
     read_login,
 )
 from labtool.model.spec.image_names import REGISTRY_HOST
@@ -147,10 +151,19 @@ def _gate(name: str) -> str:
     return name
 
 
+def _check_each_value(flags: Any, validate: Callable[[Any], dict[str, str]]) -> dict[str, Any]:
+    """Validate flags, of which those that can be repeated may have a list of values."""
+    items = flags.items() if isinstance(flags, dict) else ()
+    lists = {k: v for k, v in items if k in REPEATED and isinstance(v, list) and v}
+    others = validate(flags | {k: v[0] for k, v in lists.items()} if lists else flags)
+    return others | {k: [validate({k: item})[k] for item in v] for k, v in lists.items()}
+
+
 Flags: TypeAlias = dict[
     Annotated[str, AfterValidator(_flag)],
     Annotated[Quotable, BeforeValidator(stringify), AfterValidator(_check_flag_value)],
 ]
+_ControlPlaneFlags: TypeAlias = Annotated[Flags, WrapValidator(_check_each_value), SerializeAsAny()]
 FeatureGates: TypeAlias = Annotated[
     dict[Annotated[str, AfterValidator(_gate)], bool],
     Field(description="feature gates for all Kubernetes components, such as HPAScaleToZero: true"),
@@ -164,9 +177,9 @@ class ExtraArgs(Strict):
     """
 
     etcd: Flags = Field({})
-    apiserver: Flags = Field({})
-    controller_manager: Flags = Field({})
-    scheduler: Flags = Field({})
+    apiserver: _ControlPlaneFlags = Field({})
+    controller_manager: _ControlPlaneFlags = Field({})
+    scheduler: _ControlPlaneFlags = Field({})
     kubelet: Flags = Field({})
     kube_proxy: Annotated[Flags, AfterValidator(_check_kube_proxy_flags)] = Field(
         default={}, description="logging flags; kube-proxy ignores others"
@@ -249,12 +262,7 @@ def flatten(spec: dict[str, Any]) -> dict[str, Any]:
 
 def with_defaults(stored: dict[str, Any], defaults: dict[str, Any]) -> dict[str, Any]:
     """Recursively fill in defaults for the fields that an older stored spec lacks."""
-    return {
-        name: with_defaults(stored[name], default)
-        if isinstance(default, dict) and isinstance(stored.get(name), dict)
-        else stored.get(name, default)
-        for name, default in {**stored, **defaults}.items()
-    }
+    return stored | merged(defaults, stored)
 
 
 def registry_secrets(registries: dict[str, Any]) -> dict[str, dict[str, str]]:

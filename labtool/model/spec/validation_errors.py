@@ -13,33 +13,22 @@ from pydantic import BaseModel, ValidationError
 Positions: TypeAlias = dict[tuple[str, ...], str]
 
 
-def record_positions(
-    node: yaml.MappingNode, parent: tuple[str, ...], positions: Positions
-) -> list[str]:
-    """Record the position of every key, and return an error for each duplicate key."""
+def record_positions(node: object, parent: tuple[str, ...], positions: Positions) -> list[str]:
+    """Record the position of every key and list item, and return an error for each duplicate."""
     duplicates: list[str] = []
-    for key, value in node.value:
-        path = (*parent, str(key.value))
+    for index, item in enumerate(node.value if isinstance(node, yaml.CollectionNode) else ()):
+        key, value = item if isinstance(item, tuple) else (item, item)
+        path = (*parent, str(index if key is item else key.value))
         position = f"{key.start_mark.line + 1}:{key.start_mark.column + 1}"
-        if path in positions:
+        if path in positions and key is not item:
             duplicates.append(
                 f"{position}: {'.'.join(path)}: duplicate key; first at {positions[path]}"
             )
         else:
             positions[path] = position
-        duplicates += _record_nested(value, path, positions)
-    return duplicates
-
-
-def _record_nested(value: yaml.Node, path: tuple[str, ...], positions: Positions) -> list[str]:
-    if isinstance(value, yaml.MappingNode):
-        return record_positions(value, path, positions)
-    if not isinstance(value, yaml.SequenceNode):
-        return []
-    duplicates: list[str] = []
-    for index, item in enumerate(value.value):
-        positions[*path, str(index)] = f"{item.start_mark.line + 1}:{item.start_mark.column + 1}"
-        duplicates += _record_nested(item, (*path, str(index)), positions)
+        if getattr(value, "style", None) == "|":  # marks a literal block
+            positions[*path, "|"] = position
+        duplicates += record_positions(value, path, positions)
     return duplicates
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any, TypeAlias
 
@@ -13,9 +14,25 @@ import yaml
 from labtool.model.spec.text_file import TextFile
 
 _MAX_KIB = 256
-_MAX_VALUES = 50_000
+_MAX_DEPTH = 50
+_CHARACTERS_PER_VALUE = 64
 # A document's node tree, which has positions, and its values.
 Document: TypeAlias = tuple[Any, Any]
+
+
+@dataclass
+class Limit:
+    """The size limit that a file shares with the documents that are embedded in it."""
+
+    values: int = 100_000
+    line_length: int = _MAX_KIB * 1024
+    used: int = 0
+
+    def add(self, count: int) -> None:
+        """Count keys and values. Raises ValueError at the limit."""
+        self.used += count
+        if self.used > self.values:
+            raise ValueError(f"the file expands to more than {self.values} keys and values")
 
 
 class _Loader(yaml.SafeLoader):
@@ -59,21 +76,27 @@ def read_text(path: Path) -> str:
         raise ValueError(f"cannot read the file: {error.strerror}") from error
 
 
-def parse(text: str) -> tuple[yaml.Node | None, Any]:
+def parse(text: str) -> Document:
     """Parse text like `read` parses a file."""
-    first, *others = parse_all(text) or [(None, None)]
+    return single(parse_all(text))
+
+
+def single(documents: list[Document]) -> Document:
+    """Return the only document. Raises ValueError if there are several."""
+    first, *others = documents or [(None, None)]
     if others:
         line = others[0][0].start_mark.line + 1
         raise ValueError(f"{line}:1: expected one YAML document, but found another document")
     return first
 
 
-def parse_all(text: str, loader: type[yaml.SafeLoader] = _Loader) -> list[Document]:
+def parse_all(
+    text: str, limit: Limit | None = None, loader: type[yaml.SafeLoader] = _Loader
+) -> list[Document]:
     """Return the documents that are not empty. Raises ValueError, like `read`."""
     with _translate_errors(text):
-        roots, total = list(yaml.compose_all(text, loader)), 0
-        for root in roots:
-            total = _count(root, total)
+        composer = _Composer(text, limit or Limit())
+        roots = [composer.get_node() for _ in iter(composer.check_node, False)]  # noqa: FBT003
         # Parse the text a second time, because constructing values modifies the nodes.
         documents = zip(roots, yaml.load_all(text, loader), strict=True)
         return [(root, values) for root, values in documents if values is not None]
@@ -88,7 +111,7 @@ def read_manifests(file: IO[bytes]) -> list[Any]:
     text = _text(file)
     with _translate_errors(text), suppress(ValueError):
         return [json.loads(text)]  # JSON may be indented with tabs, which YAML rejects
-    return [values for _, values in parse_all(text, _ManifestLoader)]
+    return [values for _, values in parse_all(text, loader=_ManifestLoader)]
 
 
 def _text(file: IO[bytes]) -> str:
@@ -108,14 +131,28 @@ def _translate_errors(text: str) -> Iterator[None]:
         raise ValueError("the YAML is nested too deeply, or an alias refers to itself") from error
 
 
-def _count(node: yaml.Node | None, total: int = 0) -> int:
-    """Count values with aliases expanded, and stop at the limit."""
-    if total > _MAX_VALUES:
-        raise ValueError(f"the file expands to more than {_MAX_VALUES} values")
-    if isinstance(node, yaml.CollectionNode):
-        for item in node.value:
-            total = _count(item[1] if isinstance(item, tuple) else item, total)
-    return total + 1
+class _Composer(yaml.SafeLoader):
+    """Builds node trees, and stops at the limit. An alias counts as what it refers to."""
+
+    def __init__(self, text: str, limit: Limit) -> None:
+        super().__init__(text)
+        self.limit = limit
+        self.sizes: dict[yaml.Node, int] = {}
+
+    def compose_node(self, parent: yaml.Node | None, index: int) -> Any:
+        if self.flow_level > _MAX_DEPTH:
+            raise RecursionError
+        before = self.limit.used
+        node: Any = super().compose_node(parent, index)
+        if node.end_mark is None:  # an alias within its own anchor
+            raise RecursionError
+        text = node.value if isinstance(node, yaml.ScalarNode) else ""
+        if max(map(len, text.split("\n"))) > self.limit.line_length:
+            problem = f"the value is longer than {self.limit.line_length} characters"
+            raise yaml.MarkedYAMLError(problem=problem, problem_mark=node.start_mark)
+        self.limit.add(self.sizes.get(node, 1 + len(text) // _CHARACTERS_PER_VALUE))
+        self.sizes[node] = self.limit.used - before
+        return node
 
 
 def _format_error(error: yaml.YAMLError, text: str) -> str:

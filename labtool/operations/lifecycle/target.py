@@ -275,7 +275,7 @@ def describe_changes(field: str, old: object, new: object) -> Iterator[str]:
     if isinstance(before, dict) and isinstance(after, dict) and (before or after):
         for key in {**before, **after}:
             yield from describe_changes(f"{field}.{key}", before.get(key), after.get(key))
-    elif before != after:
+    elif before != after or (old != new and field.startswith("kubelet_config.")):
         yield f"{field}: {_format_value(old)} -> {_format_value(new)}"
 
 

@@ -9,11 +9,11 @@ from __future__ import annotations
 import ipaddress
 from contextlib import closing
 from dataclasses import replace
-from typing import Any
 
 import yaml
 
 from labtool.model import Json
+from labtool.model.flags import parse_flags
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import networks
 from labtool.verify.cluster.api import CheckApi
@@ -84,5 +84,7 @@ def _document(api: CheckApi, name: str, key: str) -> Json:
     return dict(yaml.safe_load(data.get(key, "")) or {})
 
 
-def _flags(section: Json | None) -> dict[str, Any]:
-    return {arg["name"]: arg["value"] for arg in (section or {}).get("extraArgs") or ()}
+def _flags(section: Json | None) -> dict[str, str]:
+    return parse_flags(
+        f"--{a['name']}={a['value']}" for a in (section or {}).get("extraArgs") or ()
+    )

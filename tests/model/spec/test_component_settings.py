@@ -19,6 +19,7 @@ from labtool.model.spec.node_settings import (
     taint_object,
     taint_text,
 )
+from labtool.operations.lifecycle import target
 from labtool.operations.nodes import labels_and_taints
 from labtool.paths import asset
 from labtool.provision.ansible import inventory
@@ -134,3 +135,11 @@ def test_node_labels_and_taints_are_applied_as_changes_and_manual_edits_are_repo
     item, changes = configured(item, {})
     assert item["metadata"] == {"labels": {CONTROL_PLANE: "", "mine": "x"}, "annotations": {}}
     assert changes == ["taint mine added"]
+
+
+def test_empty_map_clears_the_default_eviction_thresholds(tmp_path):
+    config = {"evictionHard": {}}
+    text = rendered(lab(kubelet_config=config), tmp_path, "kubelet", "kubelet/config.yaml")
+    assert yaml.safe_load(text)["evictionHard"] == {}
+    changes = target.describe_changes("kubelet_config", {}, config)
+    assert list(changes) == ["kubelet_config.evictionHard: (unset) -> {}"]

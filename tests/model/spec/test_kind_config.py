@@ -12,6 +12,7 @@ from plans import plan
 from labtool.console import Console
 from labtool.errors import SpecError
 from labtool.model.spec import host_access, kind_config, lab_yaml, versions
+from labtool.model.spec.kind_translation import Translation
 from labtool.model.state import lab
 from labtool.operations.lifecycle import free_ports
 
@@ -76,7 +77,7 @@ def translated(directory, config, **overrides):
 
 
 def warnings(config):
-    return kind_config.translate(yaml.safe_load(HEAD) | config, {}, ()).warnings
+    return kind_config.translate(Translation(), yaml.safe_load(HEAD) | config, ()).warnings
 
 
 def registration(kind, **fields):
@@ -102,7 +103,7 @@ nodes:
         ["11:5", "nodes.0.kubeadmConfigPatches.0"],
         ["12:5", "kubelet_config"],
         ["3:27", "containerdConfigPatches.0"],
-        ["4:14", "proxy_mode"],
+        ["4:14", "networking.kubeProxyMode"],
         ["6:12", "nodes.m1.labels.a"],
         ["7:3", "nodes.0.image"],
         ["8:3", "nodes.0.extraMount"],
@@ -218,7 +219,7 @@ def test_kind_registry_passwords_are_rejected_without_being_shown(tmp_path):
         ({"networking": {"apiServerAddress": "::"}}, "only on 127.0.0.1"),
         ({"nodes": [{"extraPortMappings": [{"containerPort": 80}]}]}, "only on 127.0.0.1"),
         (patched({"kind": "KubeletConfiguration", "serverTLSBootstrap": True}), "already have"),
-        (patched({"kind": "InitConfiguration", "extraMounts": [1]}), "no such field"),
+        (patched({"kind": "InitConfiguration", "extraMounts": [1]}), "unsupported: extraMounts"),
         (patched({"kind": "Pod"}), "its kind is not one of"),
     ],
 )
@@ -312,7 +313,7 @@ def test_kind_port_mappings_stay_with_their_nodes_in_any_node_order(roles):
         {"role": role, "extraPortMappings": [{"containerPort": 80, "hostPort": port}]}
         for port, role in enumerate(roles, 1)
     ]
-    translation = kind_config.translate(yaml.safe_load(HEAD) | {"nodes": nodes}, {}, ())
+    translation = kind_config.translate(Translation(), yaml.safe_load(HEAD) | {"nodes": nodes}, ())
     ports = lab_yaml.build(translation.values).ports
     assert sorted(port.node for port in ports) == ["m1", "m2", "m3", "w1", "w2"]
     assert all((roles[p.host_port - 1] == "worker") == p.node.startswith("w") for p in ports)

@@ -233,7 +233,7 @@ def test_existing_lab_keeps_the_gates_of_its_own_version():
 def test_removed_flags_and_admission_plugins_are_omitted_by_component():
     flags = {
         "apiserver": {"logtostderr": True, "enable-admission-plugins": "PodSecurityPolicy,A"},
-        "etcd": {"experimental-memory-mlock": True},
+        "etcd": {"experimental-enable-lease-checkpoint": True},
         "scheduler": {"port": 0},
         "kubelet": {"port": 10250},
     }
