@@ -5,6 +5,8 @@ A name is only ever displayed and compared. Labs, files and commands use the stu
 
 from __future__ import annotations
 
+import csv
+import io
 import itertools
 import re
 import unicodedata
@@ -20,6 +22,9 @@ _MAX_BYTES = 1 << 18
 # Control characters, those that change the direction of the text after the name, and surrogates,
 # which stand for the bytes of an argument that is not UTF-8.
 _CONTROLS = re.compile("[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
+# Column titles, in lowercase and with only their letters.
+_FULL_NAME = re.compile("(full|student|display)name|students?|names|фио|студент")
+_NAME_PART = re.compile("(first|given|middle|last|family|sur|vor|nach)name|имя|фамилия|отчество")
 
 
 def key(name: str) -> str:
@@ -53,7 +58,7 @@ def clean(name: str) -> str:
 
 
 def parse(count_or_file: str, existing: Sequence[str] = ()) -> list[str]:
-    """Return the names in a file with one name per line, or as many names as a count specifies.
+    """Return the names in a list or a CSV file, or as many names as a count specifies.
 
     A count includes the existing students, and any further ones get numbered names.
 
@@ -67,14 +72,13 @@ def parse(count_or_file: str, existing: Sequence[str] = ()) -> list[str]:
         unused = (name for name in numbered if key(name) not in taken)
         return list(itertools.islice(itertools.chain(existing, unused), int(count_or_file)))
     path = Path(count_or_file)
-    lines = enumerate(re.split(r"\r\n?|\n", _read(path)), start=1)
-    names = {number: " ".join(line.split()) for number, line in lines if line.strip()}
+    names = {number: " ".join(name.split()) for number, name in _read(path).items()}
     if not names:
         raise UsageError(f"{path} lists no students", next_step="write one name per line")
     require_size(len(names))
     problems, first_lines = [], dict[str, int]()
     for number, name in names.items():
-        if problem := name_error(name):
+        if problem := name_error(name) if name else "the name is empty":
             problems.append(f"line {number}: {problem}")
         elif (first := first_lines.setdefault(key(name), number)) != number:
             problems.append(f"line {number}: {name} is also on line {first}")
@@ -87,16 +91,48 @@ def parse(count_or_file: str, existing: Sequence[str] = ()) -> list[str]:
     return list(names.values())
 
 
-def _read(path: Path) -> str:
+def _name_columns(header: list[str]) -> list[int]:
+    titles = ["".join(filter(str.isalpha, key(cell))) for cell in header]
+    full = [n for n, title in enumerate(titles) if _FULL_NAME.fullmatch(title)]
+    parts = [n for n, title in enumerate(titles) if _NAME_PART.fullmatch(title)]
+    # In GitHub Classroom, `name` is optional. Beside one part of a name, it is the other part.
+    plain = "identifier" if titles[:2] == ["identifier", "githubusername"] else "name"
+    if plain in titles and len(parts) <= 1:
+        parts.append(titles.index(plain))
+    return full[:1] or sorted(parts)
+
+
+def _names_by_line(text: str, *, is_table: bool) -> dict[int, str]:
+    text = re.sub(r"\Asep=.", "", re.sub(r"\r\n?", "\n", text))  # Excel's hint at the delimiter
+    first = re.sub('"[^"]*"', "", text).strip().partition("\n")[0]
+    delimiter = max("\t;,", key=first.count)
+    reader = csv.reader(io.StringIO(text), delimiter=delimiter, skipinitialspace=True)
+    rows = {reader.line_num: row for row in reader if "".join(row).strip()}  # noqa: B035 - it advances
+    if columns := _name_columns(next(iter(rows.values()), [])):
+        del rows[min(rows)]
+    elif not is_table:
+        return {n: line for n, line in enumerate(text.split("\n"), start=1) if line.strip()}
+    elif any("".join(row[1:]).strip() for row in rows.values()):
+        raise ValueError("it has several columns, but none is titled Name")
+    names = {n: " ".join(r[c] for c in columns or [0] if c < len(r)) for n, r in rows.items()}
+    if text.count('"') % 2:
+        raise ValueError("a quotation mark is not closed")
+    # In a Canvas gradebook, this row ends the header, and a test student is added.
+    start = next((n for n, name in names.items() if name == "Points Possible"), 0)
+    return {n: name for n, name in names.items() if n > start and name != "Student, Test"}
+
+
+def _read(path: Path) -> dict[int, str]:
     try:
         with path.open("rb") as file:
             data = file.read(_MAX_BYTES + 1)
         if len(data) > _MAX_BYTES:
             raise UsageError(f"{path} is too large for a list of students")
-        return TextFile.decode(data).text
-    except (OSError, ValueError) as error:
+        is_table = path.suffix.lower() in {".csv", ".tsv"}
+        return _names_by_line(TextFile.decode(data).text, is_table=is_table)
+    except (OSError, ValueError, csv.Error) as error:
         reason = error.strerror if isinstance(error, OSError) else error
         raise UsageError(
             f"cannot read the students from {path}: {reason}",
-            next_step="pass --students a number, or a text file with one name per line",
+            next_step="pass --students a number, a .txt file of names, or a CSV file with a header",
         ) from error

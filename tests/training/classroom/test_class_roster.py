@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import codecs
+import csv
+import io
 import random
 from dataclasses import replace
 from unittest.mock import Mock
@@ -72,6 +74,65 @@ def test_random_student_list_is_rejected_or_keeps_every_line(tmp_path):
         assert len(set(map(roster.key, names))) == len(names)
         assert all(name.isprintable() for name in names)
     assert accepted > 100
+
+
+EXPORTS = {
+    "spreadsheet": "Name,Email\nAda Kim,a@example.test\n,\n",
+    "one column": "Student name\nAda Kim\n",
+    "no header": '"Ada Kim"\n',
+    "Excel with a hint": "sep=;\r\nNo.;Full name\r\n1;Ada Kim\r\n",
+    "Moodle": '"First name",Surname,"Email address",Groups\nAda,Kim,a@example.test,"A, B"\n',
+    "Blackboard": '"Last Name"\t"First Name"\t"Username"\n"Ada"\t"Kim"\t"ak"\n',
+    "Canvas": "Student,ID,Quiz\n,,Manual Posting\n    Points Possible,,5\nAda Kim,1,\n"
+    '"Student, Test",2,\n',
+    "GitHub Classroom": '"identifier","github_username","github_id","name"\n"Ada Kim","","",""\n',
+    "Russian": "№;Фамилия;Имя;Отчество;Балл, %\n1;Ada;Kim;;4,5\n",
+    "German": "Name;Vorname\nAda;Kim\n",
+}
+
+
+@pytest.mark.parametrize("shape", EXPORTS)
+def test_exported_roster_gives_only_the_names(tmp_path, shape):
+    (file := tmp_path / "roster.csv").write_bytes(EXPORTS[shape].encode())
+    assert roster.parse(str(file)) == ["Ada Kim"]
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("Nom,Courriel\nAda,a@example.test", "none is titled Name"),
+        ("Ada,a@example.test", "none is titled Name"),
+        ("Email,Name\na@example.test", "line 2: the name is empty"),
+        ('Name,Note\nAda,"late\nKim,', "quotation mark"),
+        ("Name,Email", "lists no students"),
+        ("Name\n" + "x" * 200_000, "cannot read"),
+    ],
+    ids=lambda value: value[:20],
+)
+def test_ambiguous_roster_is_rejected(tmp_path, text, message):
+    (file := tmp_path / "roster.csv").write_text(text)
+    with pytest.raises(UsageError, match=message):
+        roster.parse(str(file))
+
+
+def test_any_exported_roster_gives_the_same_class_as_a_list(tmp_path):
+    rng, table, plain = random.Random(93), tmp_path / "a.csv", tmp_path / "a.txt"  # noqa: S311
+    for _ in range(300):
+        names = rng.sample([*NAMES, "Kim, Ada", 'Al "Bo" Wu'], rng.randint(1, 6))
+        titles = ["Name", *rng.sample(["Email", "Quiz 1, a; b", "Username"], rng.randrange(4))]
+        rng.shuffle(titles)
+        writer = csv.DictWriter(
+            text := io.StringIO(),
+            titles,
+            restval=rng.choice(["", "4,5", "two\r\nlines"]),
+            delimiter=rng.choice(",;\t"),
+            quoting=rng.choice([csv.QUOTE_ALL, csv.QUOTE_MINIMAL]),
+        )
+        writer.writeheader()
+        writer.writerows({"Name": name} for name in names)
+        table.write_bytes(text.getvalue().encode(rng.choice(["utf-8", "utf-8-sig", "utf-16"])))
+        plain.write_bytes("\n".join(names).encode())
+        assert roster.parse(str(table)) == roster.parse(str(plain)) == names
 
 
 def test_class_memory_check_counts_every_lab_and_says_how_many_fit():
