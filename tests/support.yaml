@@ -216,6 +216,8 @@ Teaching:
   "A week of a class: lessons, restarts, new students and links, and an exam":
     tests: [test_real_class_week]
     limits: "A restart of the Docker daemon stands in for a reboot. Not covered: the systemd unit"
+  Grading a class while an API server is down:
+    tests: [test_real_grades]
   The commands of the class tutorial:
     tests: [test_class_tutorial]
 kubeadm:

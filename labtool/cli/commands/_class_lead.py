@@ -18,7 +18,7 @@ from labtool.model.state import lab
 from labtool.provision.providers.docker import DockerProvider
 from labtool.training.classroom import batch, exams, record, scores, tasks
 from labtool.training.classroom.record import Student
-from labtool.training.scenarios import exam as lab_exams
+from labtool.training.scenarios.exam import Examiner, compose
 
 _DRAW_OPTIONS = [p for p in exam_command.start.params if p.name not in {"lab", "lang"}]
 
@@ -113,12 +113,12 @@ def start(
         if class_exam and options["seed"] is None:
             options["seed"] = class_exam.seed
         first = lab.find(students[0].lab)
-        drawn = lab_exams.compose(first, provider, scenarios, console, **options)
+        drawn = compose(first, provider, scenarios, console, **options)
         # The options of the open exam resume an interrupted start.
         if class_exam and (drawn.tasks, drawn.minutes) != (class_exam.tasks, class_exam.minutes):
             exams.require_none_open(classroom)
     if class_exam:
-        done = {"in progress"} if who else {"in progress", "finished"}
+        done = {"in progress", "not graded"} | (set() if who else {"finished"})
         skipped = {score.lab for score in scores.read(classroom).scores if score.state in done}
         students = [student for student in students if student.lab not in skipped]
     _confirm_reset(students, tasks.has_unsolved, console, yes=yes)
@@ -146,8 +146,11 @@ start.params += _DRAW_OPTIONS
 @_class.argument
 @_class.student_option
 @_class.yes_option
+@exam_command.accept_zero_option
 @click.pass_obj
-def end(console: Console, name: str | None, who: tuple[str, ...], *, yes: bool) -> None:
+def end(
+    console: Console, name: str | None, who: tuple[str, ...], *, yes: bool, accept_zero: bool
+) -> None:
     """Grade everyone who has not finished, and show the scores."""
     classroom, provider = record.read(name := record.select(name)), DockerProvider()
     if (class_exam := classroom.open_exam) is None:
@@ -160,8 +163,8 @@ def end(console: Console, name: str | None, who: tuple[str, ...], *, yes: bool) 
         console.confirm(f"End the exam of {_class.names(students)}?", yes=yes)
         operation = batch.Operation(
             "Grade the exam",
-            lambda student: exams.end(lab.find(student.lab), provider, console),
-            ["class", "exam", "end", name, "--yes", "--student"],
+            lambda s: exams.end(Examiner(lab.find(s.lab), provider, console, accept_zero)),
+            ["class", "exam", "end", name, "--yes", *["--accept-zero"] * accept_zero, "--student"],
             retry=f"labtool class exam end {name}",
         )
         batch.run(operation, students, console)
@@ -199,6 +202,8 @@ def scores_(
                 f"cannot write {csv_file}: {error.strerror}", next_step="choose another --csv FILE"
             ) from error
         console.info(f"Wrote {csv_file}")
+    for score in (score for score in results.scores if score.problem):
+        console.warn(f"{score.student} is not graded: {score.problem}")
     if as_json:
         console.data(asdict(results))
     elif not csv_file:

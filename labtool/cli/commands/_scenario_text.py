@@ -21,7 +21,7 @@ from labtool.model.plan.topology import Topology
 from labtool.training.scenarios import pages, solution_text
 from labtool.training.scenarios.attempts import Attempt
 from labtool.training.scenarios.curriculum import DEFAULT
-from labtool.training.scenarios.grading import PROTECTED_OBJECTS_CLAIM, CheckResult, CheckState
+from labtool.training.scenarios.grading import CheckResult, CheckState
 from labtool.training.scenarios.model import FILE, LocalizedText, Scenario
 from labtool.training.scenarios.phrases import say
 
@@ -49,14 +49,10 @@ def task(scenario: Scenario, topology: Topology, language: str, exam: str = DEFA
 
 def check_results(scenario: Scenario, results: Sequence[CheckResult], language: str) -> Text:
     """Format the result of each check and the score."""
-    text = Text()
+    text, protected = Text(), say("No protected object was deleted", language)
     for result in results:
         mark, style = _MARKS[result.state]
-        claim = (
-            result.check.claim.in_language(language)
-            if result.check
-            else say("No protected object was deleted", language)
-        )
+        claim = result.claim_in(language) if result.check else protected
         text.append(f" {mark} ", style=style).append(f"{claim}\n")
         if result.state is CheckState.PASSED:
             continue
@@ -65,11 +61,7 @@ def check_results(scenario: Scenario, results: Sequence[CheckResult], language: 
         if result.check and result.state is CheckState.FAILED:
             advice = result.check.advice.in_language(language)
             text.append(f"     {say('inspect', language)}: {advice}\n")
-    earned = sum(
-        outcome.check.points
-        for outcome in results
-        if outcome.check and outcome.state is CheckState.PASSED
-    )
+    earned = sum(result.points for result in results)
     text.append(f"{say('points', language)}: {earned} / {scenario.points}")
     if all(result.state is CheckState.PASSED for result in results):
         text.append(f"   {say('all checks passed', language)}", style="bold green")
@@ -81,16 +73,10 @@ def as_dict(scenario: Scenario, results: Sequence[CheckResult], language: str) -
     return {
         "scenario": scenario.id,
         "points": scenario.points,
-        "reached": sum(
-            outcome.check.points
-            for outcome in results
-            if outcome.check and outcome.state is CheckState.PASSED
-        ),
+        "reached": sum(result.points for result in results),
         "checks": [
             {
-                "claim": outcome.check.claim.in_language(language)
-                if outcome.check
-                else PROTECTED_OBJECTS_CLAIM,
+                "claim": outcome.claim_in(language),
                 "points": outcome.check.points if outcome.check else 0,
                 "state": outcome.state.value,
                 "found": outcome.detail,

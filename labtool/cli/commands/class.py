@@ -80,7 +80,7 @@ Examples:
 )
 @click.argument("class_name", metavar="CLASS")
 @click.option(
-    "--students", metavar="N|FILE", help="A number of students, or a file with one name per line."
+    "--students", metavar="N|FILE", help="A number of students, or a list or CSV file of names."
 )
 @click.option("--save", metavar="[LAB/]NAME", help="Start each lab with the data of a save.")
 @click.option(
@@ -158,8 +158,12 @@ def _given_lab_options(*ignored: str) -> list[str]:
 
 
 def _confirm_creation(planned: Classroom, console: Console, *, yes: bool) -> None:
-    """Check the host, and print how many labs are to be created. Prompt only in a terminal."""
+    """Check the host, and print how many labs are to be created and which are discarded."""
     if missing := labs.check(planned, console):
+        intact = {topology.name for topology in lab.known() if lab.is_ready(topology)}
+        if used := [f"{s.lab} of {s.name}" for s in missing if s.builds and s.lab in intact]:
+            console.warn(f"the deletion or reset of these labs was interrupted: {', '.join(used)}")
+            console.confirm("Discard them, and create new ones?", yes=yes)
         what = f"{counted(len(missing), 'lab')}, for {_class.names(missing)}"
         if console.interactive and not yes:
             console.confirm(f"Create {what}?")

@@ -24,11 +24,14 @@ from labtool.training.scenarios import (
     score_history,
 )
 from labtool.training.scenarios import exam as exams
-from labtool.training.scenarios.exam import Exam
+from labtool.training.scenarios.exam import Exam, Examiner
 from labtool.training.scenarios.model import Scenario, read
 
 _LAB = click.argument("lab", required=False)
 _TASK = click.argument("args", nargs=-1, metavar="[LAB] [NUMBER]")
+accept_zero_option = click.option(
+    "--accept-zero", is_flag=True, help="Give no points for checks that cannot run, and continue."
+)
 
 
 @click.group(
@@ -101,7 +104,7 @@ def start(  # noqa: PLR0913 - one per option
         seed=seed,
         certification=certification,
     )
-    _show_task(console, topology, exams.start(topology, provider, exam, console), lang)
+    _show_task(console, topology, Examiner(topology, provider, console).start(exam), lang)
 
 
 @command.command()
@@ -131,38 +134,43 @@ def status(console: Console, lab: str | None, lang: str | None, *, as_json: bool
     console.show(table(("task", "state", "scope", "points", "title"), rows))
     if exam.caveat:
         console.warn(exam.caveat)
+    if exam.ungraded:
+        console.warn(f"a task is not graded: {exam.ungraded}")
 
 
 @command.command("next")
 @_LAB
 @language_option
+@accept_zero_option
 @click.pass_obj
-def next_(console: Console, lab: str | None, lang: str | None) -> None:
+def next_(console: Console, lab: str | None, lang: str | None, *, accept_zero: bool) -> None:
     """Go to the next task that you have not started.
 
     After the last one, review the tasks in progress, flagged tasks first.
     """
     topology, provider = _labs.find(lab)
-    exam = exams.next_task(topology, provider, console)
+    exam = Examiner(topology, provider, console, accept_zero).next_task()
     if exam.began:
         _show_task(console, topology, exam, lang)
-    if len(exam.results) == len(exam.tasks) or exam.left <= 0:
-        reason = "You have seen all tasks" if exam.left > 0 else "Time is up"
+    if len(exam.results) == len(exam.tasks) or exam.is_over:
+        reason = "Time is up" if exam.is_over else "You have seen all tasks"
         console.info(f"{reason}. next: labtool exam end {topology.name}")
 
 
 @command.command("open")
 @_TASK
 @language_option
+@accept_zero_option
 @click.pass_obj
-def open_(console: Console, args: tuple[str, ...], lang: str | None) -> None:
+def open_(console: Console, args: tuple[str, ...], lang: str | None, *, accept_zero: bool) -> None:
     """Go to a task, or show the current task again.
 
     A namespaced task keeps your work when you leave it. A cluster-wide task is graded and reset,
     and starts over if you return. The best result of each task counts.
     """
     topology, provider, number = _parse_task(args)
-    _show_task(console, topology, exams.open_task(topology, provider, number, console), lang)
+    exam = Examiner(topology, provider, console, accept_zero).open_task(number)
+    _show_task(console, topology, exam, lang)
 
 
 @command.command()
@@ -187,13 +195,21 @@ def flag(console: Console, args: tuple[str, ...], *, remove: bool) -> None:
     help="Write exam.json and exam.html into DIR.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the score report as JSON.")
+@accept_zero_option
 @click.pass_obj
-def end(
-    console: Console, lab: str | None, lang: str | None, report_dir: Path | None, *, as_json: bool
+def end(  # noqa: PLR0913 - one per option
+    console: Console,
+    lab: str | None,
+    lang: str | None,
+    report_dir: Path | None,
+    *,
+    as_json: bool,
+    accept_zero: bool,
 ) -> int:
     """End the exam, and show and store the score. Exits with code 1 if you did not pass."""
     topology, provider = _labs.find(lab)
-    exam, language = exams.finish(topology, provider, console), phrases.language(lang)
+    exam = Examiner(topology, provider, console, accept_zero).finish()
+    language = phrases.language(lang)
     stored = score_history.store(exam, topology.name, language)
     console.info(f"Stored the score in {stored}. To list your scores: labtool exam scores")
     if report_dir:
@@ -319,5 +335,5 @@ def _show_task(console: Console, topology: Topology, exam: Exam, lang: str | Non
 
 
 def _show_clock(console: Console, exam: Exam) -> None:
-    time_left = f"{int(exam.left) // 60} min left" if exam.left > 0 else "time is up"
+    time_left = "time is up" if exam.is_over else f"{int(exam.left) // 60} min left"
     console.show(Text(f"task {exam.number} of {len(exam.tasks)}, {time_left}"))

@@ -67,6 +67,7 @@ def unpack(save: Save) -> None:
             next_step=f"choose another save: labtool saves list {save.lab}",
         ) from error
     (staging / "ready").unlink(missing_ok=True)
+    (staging / "exam.json").unlink(missing_ok=True)  # a load must not reopen or rewind an exam
     # The record lets an interrupted load be resumed. It is renamed into place with the directory.
     operations.record(staging.name, OperationKind.LOAD, save.name)
     if (target / "logs").is_dir():

@@ -30,8 +30,8 @@ def resume(name: str, lab: str, paused: float) -> None:
         return began and began + max(now - max(paused, began), 0)
 
     with exam.lock(lab, seconds=0):
-        if running := exam.current(lab):
-            exam.save(lab, replace(running, began=later(running.began)))
+        if (running := exam.current(lab)) and not running.ended:
+            exam.save(lab, replace(running, began=later(running.began), idle=later(running.idle)))
         _heartbeat(name, lab).touch(0o600)
     if attempt := attempts.current(lab):
         replace(attempt, began=later(attempt.began)).save(lab)
@@ -44,11 +44,12 @@ def resume(name: str, lab: str, paused: float) -> None:
 def note_served(name: str, lab: str) -> None:
     """Record that a lab's exam is being served, and give back any time in which it was not."""
     file = _heartbeat(name, lab)
-    if file.exists() and time.time() - (last := file.stat().st_mtime) > _OUTAGE_SECONDS:
+    last = file.stat().st_mtime if file.exists() else 0.0
+    if time.time() - last > _OUTAGE_SECONDS:
         resume(name, lab, last)
     file.touch(0o600)
 
 
 def forget(name: str, lab: str) -> None:
-    """Start counting outages afresh, because a new exam begins."""
+    """Delete the record of when a lab was last served."""
     _heartbeat(name, lab).unlink(missing_ok=True)

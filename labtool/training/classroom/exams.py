@@ -6,15 +6,16 @@ Its tasks are drawn once and stored with the class, so a student who starts late
 from __future__ import annotations
 
 import time
+from dataclasses import asdict
 
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
 from labtool.provision.providers import Provider
-from labtool.training.classroom import clocks, record, tasks
+from labtool.training.classroom import record, tasks
 from labtool.training.classroom.record import ClassExam, Classroom
 from labtool.training.scenarios import exam, phrases, score_history
-from labtool.training.scenarios.exam import Exam
+from labtool.training.scenarios.exam import Exam, Examiner
 
 
 def announce(name: str, drawn: Exam) -> None:
@@ -23,21 +24,14 @@ def announce(name: str, drawn: Exam) -> None:
     Raises:
         UsageError: another process has just done so.
     """
-    class_exam = ClassExam(
-        certification=drawn.certification,
-        seed=drawn.seed,
-        minutes=drawn.minutes,
-        tasks=drawn.tasks,
-        missing=drawn.missing,
-        started=time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
-    )
+    started = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+    class_exam = ClassExam.model_validate(asdict(drawn) | {"started": started, "ended": False})
 
     def add(classroom: Classroom) -> Classroom:
         require_none_open(classroom)
         return classroom.model_copy(update={"exams": (*classroom.exams, class_exam)})
 
-    for student in record.update(name, add).students:
-        clocks.forget(name, student.lab)
+    record.update(name, add)
 
 
 def require_none_open(classroom: Classroom) -> None:
@@ -53,7 +47,7 @@ def require_none_open(classroom: Classroom) -> None:
 def running(lab: str, class_exam: ClassExam) -> Exam | None:
     """Return the lab's exam if it is this one, and its first task was set up."""
     own = exam.current(lab)
-    return own if own and own.seed == class_exam.seed and own.started else None
+    return own if own and own.supervised and own.seed == class_exam.seed and own.started else None
 
 
 def start(topology: Topology, provider: Provider, class_exam: ClassExam, console: Console) -> None:
@@ -61,17 +55,16 @@ def start(topology: Topology, provider: Provider, class_exam: ClassExam, console
     if running(topology.name, class_exam):
         return
     if (own := exam.current(topology.name)) and own.started:
-        end(topology, provider, console)
+        end(Examiner(topology, provider, console))
     topology = tasks.end(topology, provider, console)
     fields = class_exam.model_dump(exclude={"started", "ended"})
-    exam.start(topology, provider, Exam(**fields, supervised=True), console)
+    Examiner(topology, provider, console).start(Exam(**fields, supervised=True))
 
 
-def end(topology: Topology, provider: Provider, console: Console) -> None:
+def end(examiner: Examiner) -> None:
     """Grade a lab's exam, and store the score."""
-    finished = exam.finish(topology, provider, console)
-    score_history.store(finished, topology.name, phrases.language(None))
-    exam.end(topology.name)
+    score_history.store(examiner.finish(), examiner.lab, phrases.language(None))
+    exam.end(examiner.lab)
 
 
 def set_ended(name: str, *, ended: bool) -> Classroom:

@@ -1,7 +1,7 @@
 """Creates, resets and deletes the labs of a class.
 
 Every lab is created separately, so it has its own CAs, keys, subnet and host ports. A lab that is
-not recorded as ready holds no student's work, so resuming deletes it and starts it again.
+not recorded as ready was being created or deleted, so resuming deletes it and starts it again.
 """
 
 from __future__ import annotations
@@ -136,7 +136,6 @@ def saves_and_scores(name: str, students: Sequence[Student]) -> list[str]:
 def remove(name: str, student: Student, console: Console) -> None:
     """Delete a student with their lab, link, saves, scores and progress."""
     with _class_lock(name), lock(name, student):
-        record.update_student(name, student.lab, ready=False)
         _delete_data(name, student, console)
         record.update(name, lambda classroom: classroom.without(student.lab))
 
@@ -148,13 +147,12 @@ def delete(name: str, console: Console) -> None:
         for student in students:
             locks.enter_context(lock(name, student))
         for student in students:
-            record.update_student(name, student.lab, ready=False)
-        for student in students:
             _delete_data(name, student, console)
         shutil.rmtree(record.directory(name))
 
 
 def _delete_data(name: str, student: Student, console: Console) -> None:
+    record.update_student(name, student.lab, ready=False)
     if record.has_lab(name, student.lab):
         _delete_lab(student.lab, DockerProvider(), console, keep_score=False)
         catalog.remove_all(student.lab)

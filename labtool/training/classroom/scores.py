@@ -6,13 +6,14 @@ import csv
 import io
 import re
 from dataclasses import dataclass, field
-from pathlib import Path
 
 from labtool.errors import LabtoolError, UsageError
 from labtool.training.classroom import exams
 from labtool.training.classroom.record import ClassExam, Classroom, Student
+from labtool.training.courses.files import printable
 from labtool.training.scenarios import results, score_history
 from labtool.training.scenarios.aliases import current_id
+from labtool.training.scenarios.exam import task_id
 
 # These start with a letter, but a spreadsheet in English reads them as a boolean or a date.
 _VALUE = re.compile(
@@ -25,8 +26,9 @@ class Score:
     """One student's result. The field names are keys of `labtool class exam scores --json`.
 
     Attributes:
-        state: `not started`, `in progress`, `finished` or `unreadable`.
+        state: `not started`, `in progress`, `not graded`, `finished` or `unreadable`.
         points: the points earned for each task that the student opened, by its ID.
+        problem: why the latest grading failed, if it did.
     """
 
     student: str
@@ -37,6 +39,7 @@ class Score:
     minutes: int | None = None
     ended: str = ""
     points: dict[str, int] = field(default_factory=dict)
+    problem: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +69,7 @@ def read(classroom: Classroom, number: int = 0) -> Results:
         )
     class_exam, *later = classroom.exams[number - 1 :]
     scores = tuple(_score(s, class_exam, later[0] if later else None) for s in classroom.students)
-    tasks = tuple(current_id(Path(directory).name) for directory in class_exam.tasks)
+    tasks = tuple(map(task_id, class_exam.tasks))
     return Results(
         number, class_exam.certification, class_exam.seed, not class_exam.ended, tasks, scores
     )
@@ -76,13 +79,14 @@ def _score(student: Student, class_exam: ClassExam, following: ClassExam | None)
     """Return the student's latest result from before the following exam, which may repeat it."""
     name, lab = student.name, student.lab
     try:
-        if not class_exam.ended and exams.running(lab, class_exam):
-            return Score(name, lab, "in progress")
+        if not class_exam.ended and (own := exams.running(lab, class_exam)):
+            state = "not graded" if own.ended and not own.final else "in progress"
+            return Score(name, lab, state, problem=printable(own.ungraded))
         for file in reversed(score_history.files(lab)):
             ended = score_history.ended(file)
             if ended < class_exam.started or (following and ended > following.started):
                 continue
-            if (report := results.read([file])[0]).seed == class_exam.seed:
+            if (report := results.read([file])[0]).seed == class_exam.seed and report.supervised:
                 points = {current_id(task.scenario): task.reached for task in report.tasks}
                 summary = report.per_cent, report.passed, round(report.minutes)
                 return Score(name, lab, "finished", *summary, ended, points)

@@ -100,6 +100,8 @@ class ClassServer(Router):
                     self._seats[student.lab] = _Seat(student, session, pages)
                 seat, course = self._seats[student.lab], self._classroom.course
                 seat.session.course = Path(course) if course else None
+                class_exam = self._classroom.open_exam
+                seat.session.exam_tasks = class_exam.tasks if class_exam else ()
                 return seat.application
         prefix = path_prefix(student.token)
         routes = [(f"{prefix}/(?:api/.+|terminal)", _Unavailable), *server.shared_files(prefix)]

@@ -12,8 +12,9 @@ from labtool.errors import LabtoolError, UsageError
 from labtool.model import Json
 from labtool.model.state import lab
 from labtool.provision.providers import Provider
-from labtool.training.classroom import clocks, exams, labs, overview, scores, tasks
+from labtool.training.classroom import batch, clocks, exams, labs, overview, scores, tasks
 from labtool.training.classroom.record import Classroom, Student
+from labtool.training.scenarios import exam
 from labtool.training.scenarios.model import Scenario
 from labtool.training.ui import practice, server
 from labtool.training.ui.jobs import Jobs
@@ -56,8 +57,8 @@ class Trainer:
             seen = self.last_seen.get(row["lab"])
             row["online"] = seen is not None and now - seen < _ONLINE_SECONDS
             row["job"] = self._job(row["lab"])
-        exam = asdict(scores.read(classroom)) if classroom.exams else None
-        return result | {"language": self._language, "exam": exam, "job": self._job(_EVERYONE)}
+        latest = asdict(scores.read(classroom)) if classroom.exams else None
+        return result | {"language": self._language, "exam": latest, "job": self._job(_EVERYONE)}
 
     def _job(self, key: str) -> Json | None:
         job = self._jobs.latest.get(key)
@@ -109,9 +110,10 @@ class Trainer:
         new = [f"--exam={practice.selected_exam(parameters)}", f"--tasks={parameters['tasks']}"]
         return self._run(_EVERYONE, "exam start", "--yes", *(new if parameters["tasks"] else []))
 
-    def end_exam(self, _: Parameters) -> Json:
-        """End the exam for everyone."""
-        return self._run(_EVERYONE, "exam end", "--yes")
+    def end_exam(self, parameters: Parameters) -> Json:
+        """End the exam for one student, or else for everyone."""
+        who = [f"--student={self._student(parameters).lab}"] if parameters["lab"] else []
+        return self._run(_EVERYONE, "exam end", "--yes", *who, *practice.accept_zero(parameters))
 
     def _run(self, key: str, verb: str, *arguments: str) -> Json:
         command = ["class", *verb.split(), self._classroom.name, *arguments]
@@ -127,9 +129,16 @@ class Trainer:
             return
         for student in (s for s in self._classroom.students if s.ready and not s.stopped):
             with suppress(LabtoolError, OSError):  # the lab is busy, or its state is damaged
-                clocks.note_served(self._classroom.name, student.lab)
                 own = exams.running(student.lab, class_exam)
-                if own and own.left <= 0 and time.monotonic() > self._retry_at.get(student.lab, 0):
+                if not own or (own.ended and not own.final):  # the trainer decides
+                    continue
+                clocks.note_served(self._classroom.name, student.lab)
+                with exam.lock(student.lab, seconds=0):  # a running command may give time back
+                    is_due = exam.require(student.lab).is_over
+                # Grading everyone at once could overload the host, so that checks time out.
+                grading = sum(job.running for job in self._exam_ends.latest.values())
+                is_due &= time.monotonic() > self._retry_at.get(student.lab, 0)
+                if is_due and grading < batch.default_workers():
                     self._retry_at[student.lab] = time.monotonic() + _RETRY_SECONDS
                     self._exam_ends.start(student.lab, "exam end", ["exam", "end", student.lab])
 

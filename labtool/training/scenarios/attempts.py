@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import time
 from dataclasses import asdict, dataclass, field
-from typing import Any
 
 from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
@@ -33,12 +32,13 @@ class Attempt:
     Attributes:
         folder: the scenario's directory.
         namespace: the namespace that was reserved for it.
-        began: the Unix time at which setup finished, or 0 during setup.
+        began: the Unix time at which setup finished, or 0 during setup and reset.
         kept: for each fault or cleanup entry, a backup of its files by node name.
         uids: the UIDs of the protected objects.
         held: the indexes of the checks that passed before any fault was injected.
         hints: the number of hints revealed.
         solved: the seconds until all checks passed, or 0 if they have not yet.
+        api_servers: in an exam, the nodes whose API server must be ready for a failure to count.
     """
 
     folder: str
@@ -49,6 +49,7 @@ class Attempt:
     held: tuple[int, ...] = ()
     hints: int = 0
     solved: float = 0.0
+    api_servers: tuple[str, ...] = ()
 
     @property
     def scenario(self) -> Scenario:
@@ -66,14 +67,9 @@ def current(lab: str) -> Attempt | None:
     operation = operations.find(lab, OperationKind.SCENARIO)
     if operation is None or operation.data.get("format") == COURSE_FORMAT:
         return None
-    return from_dict(operation.data)
-
-
-def from_dict(data: dict[str, Any]) -> Attempt:
-    """Restore an attempt from its stored form."""
-    return Attempt(
-        **{**data, "kept": tuple(data.get("kept", ())), "held": tuple(data.get("held", ()))}
-    )
+    data = operation.data
+    lists = {key: tuple(data.get(key, ())) for key in ("kept", "held", "api_servers")}
+    return Attempt(**{**data, **lists})
 
 
 def require_ready(topology: Topology) -> Attempt:
@@ -85,7 +81,7 @@ def require_ready(topology: Topology) -> Attempt:
     attempt = require_started(topology)
     if not attempt.began:
         raise UsageError(
-            f"the setup of {attempt.scenario.id} on lab {topology.name} was interrupted",
+            f"the setup or reset of {attempt.scenario.id} on lab {topology.name} was interrupted",
             next_step=f"labtool scenario reset {topology.name}",
         )
     return attempt

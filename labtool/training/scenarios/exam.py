@@ -12,10 +12,12 @@ import random
 import time
 from collections import Counter
 from collections.abc import Sequence
-from contextlib import AbstractContextManager
-from dataclasses import asdict, dataclass, field, replace
+from contextlib import AbstractContextManager, suppress
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
+
+from pydantic import TypeAdapter
 
 from labtool import paths
 from labtool.console import Console, counted
@@ -24,7 +26,7 @@ from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
 from labtool.model.state.operations import OperationKind
 from labtool.provision.providers import Provider, require_running
-from labtool.training.scenarios import attempts, curriculum, library, play
+from labtool.training.scenarios import attempts, curriculum, grading, library, play
 from labtool.training.scenarios.aliases import current_id
 from labtool.training.scenarios.attempts import Attempt
 from labtool.training.scenarios.grading import CheckResult, CheckState
@@ -35,6 +37,7 @@ from labtool.training.scenarios.script_runner import ScriptRunner
 FULL_LENGTH = 16
 _FILE = "exam.json"
 _SEED_LIMIT = 1_000_000
+_CHECK_DELAYS = (0, 5, 10)  # the seconds before each attempt to run a task's checks
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,6 +98,10 @@ class Exam:
         certification: the exam that it simulates, one of `curriculum.EXAMS`.
         missing: by domain, how many more tasks its weight called for than were available.
         supervised: whether a class's server ends it when the time is up, so no task is late.
+        idle: the Unix time since which the clock has run without an open task, or 0.
+        ended: the Unix time at which it was handed in, which stops the clock, or 0.
+        ungraded: why the latest grading failed, if it did.
+        final: whether grading is complete, so that only the cleanup remains.
     """
 
     seed: int
@@ -110,15 +117,19 @@ class Exam:
     certification: str = curriculum.DEFAULT
     missing: dict[str, int] = field(default_factory=dict)
     supervised: bool = False
+    idle: float = 0.0
+    ended: float = 0.0
+    ungraded: str = ""
+    final: bool = False
 
     def result(self, number: int) -> TaskGrade | None:
         """Return the best result of a task so far."""
-        task_id = _task_id(self.tasks[number - 1])
-        return next((result for result in self.results if _task_id(result.folder) == task_id), None)
+        wanted = task_id(self.tasks[number - 1])
+        return next((result for result in self.results if task_id(result.folder) == wanted), None)
 
     def is_current(self, attempt: Attempt) -> bool:
         """Return whether the attempt runs the current task's scenario."""
-        return _task_id(attempt.folder) == _task_id(self.tasks[self.number - 1])
+        return task_id(attempt.folder) == task_id(self.tasks[self.number - 1])
 
     @property
     def following(self) -> list[int]:
@@ -133,7 +144,8 @@ class Exam:
     @property
     def points(self) -> int:
         """The maximum score."""
-        return sum(library.read_started(directory).points for directory in self.tasks)
+        tasks = enumerate(self.tasks, start=1)
+        return sum((self.result(n) or library.read_started(task)).points for n, task in tasks)
 
     @property
     def per_cent(self) -> int:
@@ -159,8 +171,9 @@ class Exam:
 
     @property
     def seconds(self) -> float:
-        """The seconds since the current task was opened."""
-        return attempts.seconds_since(self.began)
+        """The seconds since the current task was opened or left."""
+        since = self.began or self.idle
+        return since and max((self.ended or time.time()) - since, 0.0)
 
     @property
     def left(self) -> float:
@@ -170,7 +183,12 @@ class Exam:
     @property
     def started(self) -> bool:
         """Whether its first task was set up. Otherwise its start was interrupted, or is running."""
-        return bool(self.began or self.results)
+        return bool(self.began or self.spent or self.results)
+
+    @property
+    def is_over(self) -> bool:
+        """Whether no more tasks can be opened."""
+        return bool(self.ended) or self.left <= 0
 
     @property
     def late(self) -> bool:
@@ -178,7 +196,10 @@ class Exam:
         return self.left < 0 and not self.supervised
 
 
-def _task_id(directory: str) -> str:
+_EXAM = TypeAdapter(Exam)
+
+
+def task_id(directory: str) -> str:
     """Return the ID of a stored task, whose directory may since have been moved or renamed."""
     return current_id(Path(directory).name)
 
@@ -220,20 +241,13 @@ def current(lab: str) -> Exam | None:
 
 
 def _from_dict(lab: str, data: dict[str, Any]) -> Exam:
-    results = tuple(
-        TaskGrade(**{**entry, "wrong": tuple(entry["wrong"])}) for entry in data["results"]
-    )
-    lists = {key: tuple(data.get(key, ())) for key in ("tasks", "given", "flagged")}
+    graded = [entry["folder"] for entry in data["results"]]
     # Exams from releases with a fixed task order have no number.
-    data.setdefault("number", min(len(results) + 1, len(data["tasks"])))
-    data["parked"] = {
-        int(number): Parked(attempts.from_dict(entry["game"]), tuple(entry["given"]))
-        for number, entry in data.get("parked", {}).items()
-    }
+    data.setdefault("number", min(len(graded) + 1, len(data["tasks"])))
     if "began" not in data:  # started by an older labtool
-        attempt, graded = attempts.current(lab), {entry.folder for entry in results}
+        attempt = attempts.current(lab)
         data["began"] = attempt.began if attempt and attempt.folder not in graded else 0.0
-    return Exam(**{**data, **lists, "results": results})
+    return _EXAM.validate_python(data)
 
 
 def is_running(lab: str) -> bool:
@@ -254,8 +268,7 @@ def require(lab: str) -> Exam:
 
 def save(lab: str, exam: Exam) -> Exam:
     """Store the exam in the lab's state directory, and return it."""
-    content = json.dumps(asdict(exam), indent=1).encode()
-    paths.write_private(paths.lab_dir(lab) / _FILE, content, durable=True)
+    paths.write_private(paths.lab_dir(lab) / _FILE, _EXAM.dump_json(exam, indent=1), durable=True)
     return exam
 
 
@@ -265,8 +278,10 @@ def end(lab: str) -> None:
 
 
 def reject_help(topology: Topology) -> None:
-    """Raise UsageError if an exam task is open, which disables checks, hints and solutions."""
-    if (exam := current(topology.name)) and _open_attempt(topology.name, exam):
+    """Raise UsageError during an exam, unless the learner has started an unrelated scenario."""
+    exam, attempt = current(topology.name), attempts.current(topology.name)
+    tasks = set(map(task_id, exam.tasks)) if exam and exam.started else set()
+    if tasks and (not attempt or task_id(attempt.folder) in tasks):
         raise UsageError(
             "checks, hints and solutions are not available during an exam",
             next_step=f"labtool exam end {topology.name}",
@@ -293,20 +308,13 @@ def compose(  # noqa: PLR0913 - the options of `exam start`
     exam = Exam(
         seed,
         minutes or outline.minutes * len(drawn) / FULL_LENGTH,
-        tuple(str(scenario.directory) for scenario in drawn),
+        tuple(str(library.freeze(scenario.directory)) for scenario in drawn),
         certification=certification,
         missing=dict(Counter(outline.apportion(tasks)) - domains),
     )
     if exam.caveat:
         console.warn(exam.caveat)
     return exam
-
-
-def start(topology: Topology, provider: Provider, exam: Exam, console: Console) -> Exam:
-    """Open the first task of a new exam."""
-    with lock(topology.name):
-        clear_interrupted_start(topology, provider, console)
-        return begin(topology, provider, exam, console)
 
 
 def _supported(
@@ -346,34 +354,185 @@ def _supported(
     return supported
 
 
-def open_task(topology: Topology, provider: Provider, number: int, console: Console) -> Exam:
-    """Leave the current task and open another one."""
-    with lock(topology.name):
-        exam = _require_task(topology.name, number)
-        if number == exam.number and _open_attempt(topology.name, exam):
-            return exam
-        if exam.left <= 0:
-            raise UsageError("time is up", next_step=f"labtool exam end {topology.name}")
-        exam = submit(topology, provider, exam, console)
-        return begin_task(topology, provider, replace(exam, number=number), console)
+@dataclass(frozen=True, slots=True)
+class Examiner:
+    """Sets up, grades and resets the tasks of a lab's exam.
 
-
-def next_task(topology: Topology, provider: Provider, console: Console) -> Exam:
-    """Open the next new task, or else review one that is still set up, flagged tasks first.
-
-    If there is no such task or time is up, `began` of the returned exam is 0.
+    If a check cannot run, the task stays as it is. With `accept_zero`, that check earns no points.
     """
-    with lock(topology.name):
-        exam = submit(topology, provider, require(topology.name), console)
-        if exam.left <= 0:
-            return exam
-        if len(exam.results) == len(exam.tasks):
-            review = [number for number in exam.following if number in exam.parked]
-            if not review:
+
+    topology: Topology
+    provider: Provider
+    console: Console
+    accept_zero: bool = False
+
+    @property
+    def lab(self) -> str:
+        return self.topology.name
+
+    def start(self, exam: Exam) -> Exam:
+        """Open the first task. The exam is stored first, so that an interruption can be undone.
+
+        Raises:
+            UsageError: an exam is running.
+        """
+        with lock(self.lab):
+            if earlier := current(self.lab):
+                if earlier.started:
+                    raise UsageError(
+                        f"an exam is already running on lab {self.lab}",
+                        next_step=f"labtool exam end {self.lab}",
+                    )
+                self._leave_task(earlier)
+            before = attempts.current(self.lab)
+            try:
+                return self.begin_task(save(self.lab, exam))
+            except BaseException:
+                # Without a task to reset, the exam would adopt the learner's next scenario.
+                if attempts.current(self.lab) == before:
+                    end(self.lab)
+                raise
+
+    def open_task(self, number: int) -> Exam:
+        """Leave the current task and open another one."""
+        with lock(self.lab):
+            exam = _require_task(self.lab, number)
+            if number == exam.number and _open_attempt(self.lab, exam):
                 return exam
-            flagged = [n for n in review if n in exam.flagged and n != exam.number]
-            exam = replace(exam, number=(flagged or review)[0])
-        return begin_task(topology, provider, exam, console)
+            if exam.is_over:
+                raise UsageError("time is up", next_step=f"labtool exam end {self.lab}")
+            return self.begin_task(replace(self.submit(exam), number=number))
+
+    def next_task(self) -> Exam:
+        """Open the next new task, or else review one that is still set up, flagged tasks first.
+
+        If there is no such task or time is up, `began` of the returned exam is 0.
+        """
+        with lock(self.lab):
+            exam = self.submit(require(self.lab))
+            if exam.is_over:
+                return exam
+            if len(exam.results) == len(exam.tasks):
+                review = [number for number in exam.following if number in exam.parked]
+                if not review:
+                    return exam
+                flagged = [n for n in review if n in exam.flagged and n != exam.number]
+                exam = replace(exam, number=(flagged or review)[0])
+            return self.begin_task(exam)
+
+    def finish(self) -> Exam:
+        """Grade and reset all tasks. Call `end` once the score has been delivered."""
+        with lock(self.lab):
+            exam = require(self.lab)
+            ended = exam.ended or time.time()
+            try:
+                exam = self._grade_current(exam)
+                if exam.parked and not exam.final:
+                    with suppress(LabtoolError):  # the cleanup repeats this reset, and reports it
+                        self._leave_task(exam)
+                    exam = self._grade_parked(exam)
+            except LabtoolError:
+                save(self.lab, replace(require(self.lab), ended=ended))
+                raise
+            exam = save(self.lab, replace(exam, ended=ended, final=True))
+            try:
+                self._leave_task(exam)
+                for number in list(exam.parked):
+                    exam, attempt = _resume(self.lab, replace(exam, number=number), began=0.0)
+                    play.reset(self.topology, self.provider, attempt, self.console)
+            except LabtoolError as error:
+                if not exam.started:
+                    raise
+                self.console.warn(f"failed to reset a task: {error}")
+                if namespaces := [task.game.namespace for task in exam.parked.values()]:
+                    self.console.warn(f"these namespaces were not deleted: {' '.join(namespaces)}")
+            return exam
+
+    def begin_task(self, exam: Exam) -> Exam:
+        """Set up or resume the current task, then start the clock."""
+        if exam.number in exam.parked:
+            return _resume(self.lab, exam, began=time.time())[0]
+        if not exam.task.isolated:  # it may disrupt the tasks that are set up
+            exam = self._grade_parked(exam)
+        task, masters = exam.task, [node.name for node in self.topology.masters]
+        attempt, unready = play.start(self.topology, self.provider, task, self.console), []
+        if task.blank or (task.faults and not task.isolated):  # it may begin without an API server
+            runner = ScriptRunner(self.topology, self.provider, "")
+            unready = grading.unready_api_servers(runner, masters)
+        attempt = replace(attempt, api_servers=tuple(n for n in masters if n not in unready))
+        results = self._check(attempt)
+        initially_passing = tuple(n for n, result in enumerate(results) if result.points)
+        began = replace(attempt, began=time.time()).save(self.lab).began
+        return save(self.lab, replace(exam, given=initially_passing, began=began))
+
+    def submit(self, exam: Exam) -> Exam:
+        """Stop the clock, grade the current task, and park or reset it."""
+        graded = self._grade_current(exam)
+        self._leave_task(graded)
+        return graded
+
+    def _grade_current(self, exam: Exam) -> Exam:
+        """Grade the open task. One that was reset or not fully set up remains the current one."""
+        attempt, given, seconds = _open_attempt(self.lab, exam), exam.given, exam.seconds
+        exam = replace(exam, spent=exam.spent + seconds, given=(), began=0.0, idle=0.0, ungraded="")
+        if attempt:
+            task = Parked(replace(attempt, folder=exam.tasks[exam.number - 1]), given)
+            with self.console.step(f"Grade task {exam.number}"):
+                grade = self._grade(task, late=exam.late)
+            exam = _record(exam, exam.number, grade, seconds)
+            if exam.task.isolated:
+                exam = replace(exam, parked={**exam.parked, exam.number: task})
+            unstarted = (number for number in exam.following if exam.result(number) is None)
+            exam = replace(exam, number=next(unstarted, exam.number))
+        return _save_between_tasks(self.lab, exam)
+
+    def _leave_task(self, exam: Exam) -> None:
+        """Reset the lab's running scenario, unless it is parked."""
+        if attempt := attempts.current(self.lab):
+            parked = {(task_id(t.game.folder), t.game.namespace) for t in exam.parked.values()}
+            if (task_id(attempt.folder), attempt.namespace) in parked:
+                operations.finish(self.lab, OperationKind.SCENARIO)
+            # After an interrupted start, the learner may have started an unrelated scenario.
+            elif exam.started or exam.is_current(attempt):
+                play.reset(self.topology, self.provider, attempt, self.console)
+
+    def _grade_parked(self, exam: Exam) -> Exam:
+        """Credit work that took effect, or was done, after the learner left a task."""
+        if not exam.parked or exam.late:
+            return exam
+        with self.console.step("Grade the tasks in progress"):
+            for number, task in exam.parked.items():
+                if (best := exam.result(number)) and best.counted < best.points:
+                    exam = _record(exam, number, self._grade(task), 0.0)
+        return _save_between_tasks(self.lab, exam)
+
+    def _check(self, attempt: Attempt, *, conclusive: bool = True) -> list[CheckResult]:
+        """Run a task's checks. For a `conclusive` result, repeat them until all have run."""
+        if conclusive:
+            require_running(self.topology, self.provider, [n.name for n in self.topology.nodes])
+        for delay in _CHECK_DELAYS:
+            time.sleep(delay * self.topology.patience)
+            results = play.check(self.topology, self.provider, attempt)
+            unknown = [result for result in results if result.state is CheckState.UNKNOWN]
+            if not (unknown and conclusive):
+                return results
+        raise LabtoolError(
+            f"a check of {attempt.scenario.id} could not run on lab {self.lab}",
+            cause=unknown[0].detail,
+            next_step=f"labtool status {self.lab}; fix the cause, and retry this command",
+        )
+
+    def _grade(self, task: Parked, *, late: bool = False) -> TaskGrade:
+        try:
+            results = self._check(task.game, conclusive=not (self.accept_zero or late))
+        except LabtoolError as error:
+            save(self.lab, replace(require(self.lab), ungraded=error.cause or error.what))
+            error.next_step += ". The work is kept. With --accept-zero, such checks earn no points"
+            raise
+        labels = {CheckState.FAILED: "", CheckState.UNKNOWN: "could not check: "}
+        wrong = (f"{r.claim}: {labels[r.state]}{r.detail}" for r in results if r.state in labels)
+        reached = _earned_points(results, task.given)
+        return TaskGrade(task.game.folder, reached, task.game.scenario.points, 0.0, tuple(wrong))
 
 
 def flag(lab: str, number: int, *, flagged: bool = True) -> Exam:
@@ -382,26 +541,6 @@ def flag(lab: str, number: int, *, flagged: bool = True) -> Exam:
         exam = _require_task(lab, number)
         numbers = {*exam.flagged, number} if flagged else {*exam.flagged} - {number}
         return save(lab, replace(exam, flagged=tuple(sorted(numbers))))
-
-
-def finish(topology: Topology, provider: Provider, console: Console) -> Exam:
-    """Grade and reset all tasks. Call `end` once the score has been delivered."""
-    lab = topology.name
-    with lock(lab):
-        try:
-            exam = submit(topology, provider, require(lab), console)
-            exam = _grade_parked(topology, provider, exam, console)
-            for number in list(exam.parked):
-                exam, attempt = _resume(lab, replace(exam, number=number), began=0.0)
-                play.reset(topology, provider, attempt, console)
-        except LabtoolError as error:
-            exam = require(lab)
-            if exam.began or not exam.results:  # nothing was graded
-                raise
-            console.warn(f"failed to reset a task: {error}")
-            if namespaces := [task.game.namespace for task in exam.parked.values()]:
-                console.warn(f"these exam namespaces were not deleted: {' '.join(namespaces)}")
-        return exam
 
 
 def overview(exam: Exam, language: str) -> dict[str, Any]:
@@ -431,6 +570,9 @@ def overview(exam: Exam, language: str) -> dict[str, Any]:
         "seconds_left": max(int(exam.left), 0),
         "tasks": tasks,
         "missing": exam.missing,
+        "ended": bool(exam.ended),
+        "supervised": exam.supervised,
+        "ungraded": exam.ungraded,
     }
 
 
@@ -455,54 +597,9 @@ def _require_task(lab: str, number: int) -> Exam:
 def _open_attempt(lab: str, exam: Exam) -> Attempt | None:
     """Return the open task's attempt, unless the learner reset it or started another scenario."""
     attempt = attempts.current(lab)
-    return attempt if exam.began and attempt and exam.is_current(attempt) else None
-
-
-def clear_interrupted_start(topology: Topology, provider: Provider, console: Console) -> None:
-    """Reset the task of an exam whose start was interrupted.
-
-    Raises:
-        UsageError: an exam is running.
-    """
-    if (exam := current(topology.name)) is None:
-        return
-    if exam.started:
-        raise UsageError(
-            f"an exam is already running on lab {topology.name}",
-            next_step=f"labtool exam end {topology.name}",
-        )
-    attempt = attempts.current(topology.name)
-    if attempt and exam.is_current(attempt):  # otherwise the learner started it
-        play.reset(topology, provider, attempt, console)
-
-
-def begin(topology: Topology, provider: Provider, exam: Exam, console: Console) -> Exam:
-    """Set up the first task. The exam is stored first, so that an interruption can be undone."""
-    for directory in exam.tasks:
-        library.copy_to_lab(topology.name, Path(directory))
-    try:
-        return begin_task(topology, provider, save(topology.name, exam), console)
-    except BaseException as error:
-        # Also delete the exam after Ctrl-C. Otherwise the next scenario that the learner starts
-        # would be mistaken for the exam's task.
-        if isinstance(error, LabtoolError) or attempts.current(topology.name) is None:
-            end(topology.name)
-        raise
-
-
-def begin_task(topology: Topology, provider: Provider, exam: Exam, console: Console) -> Exam:
-    """Set up or resume the current task, then start the clock."""
-    if exam.number in exam.parked:
-        return _resume(topology.name, exam, began=time.time())[0]
-    if not exam.task.isolated:  # it may disrupt the tasks that are set up
-        exam = _grade_parked(topology, provider, exam, console)
-    attempt = play.start(topology, provider, exam.task, console)
-    check_results = play.check(topology, provider, attempt)
-    initially_passing = tuple(
-        n for n, check_result in enumerate(check_results) if check_result.state is CheckState.PASSED
+    return (
+        attempt if exam.began and attempt and attempt.began and exam.is_current(attempt) else None
     )
-    began = replace(attempt, began=time.time()).save(topology.name).began
-    return save(topology.name, replace(exam, given=initially_passing, began=began))
 
 
 def _resume(lab: str, exam: Exam, began: float) -> tuple[Exam, Attempt]:
@@ -514,44 +611,10 @@ def _resume(lab: str, exam: Exam, began: float) -> tuple[Exam, Attempt]:
     return save(lab, replace(exam, parked=still_parked, given=task.given, began=began)), attempt
 
 
-def submit(topology: Topology, provider: Provider, exam: Exam, console: Console) -> Exam:
-    """Stop the clock, grade the current task, and park or reset it.
-
-    A task whose setup was interrupted, or that the learner has reset, is not graded and remains
-    the current one.
-    """
-    lab, was_open = topology.name, bool(exam.began)
-    if was_open:
-        attempt, initially_passing, seconds = _open_attempt(lab, exam), exam.given, exam.seconds
-        exam = replace(exam, spent=exam.spent + seconds, given=(), began=0.0)
-        if attempt:
-            task = Parked(attempt, initially_passing)
-            with console.step(f"Grade task {exam.number}"):
-                exam = _record(exam, exam.number, _grade(topology, provider, task), seconds)
-            if exam.task.isolated:
-                exam = replace(exam, parked={**exam.parked, exam.number: task})
-            unstarted = (number for number in exam.following if exam.result(number) is None)
-            exam = replace(exam, number=next(unstarted, exam.number))
-        save(lab, exam)
-    if attempt := attempts.current(lab):
-        parked = {(entry.game.folder, entry.game.namespace) for entry in exam.parked.values()}
-        if (attempt.folder, attempt.namespace) in parked:
-            operations.finish(lab, OperationKind.SCENARIO)
-        # After an interrupted start, the learner may have started an unrelated scenario.
-        elif was_open or _task_id(attempt.folder) in map(_task_id, exam.tasks):
-            play.reset(topology, provider, attempt, console)
+def _save_between_tasks(lab: str, exam: Exam) -> Exam:
+    """Store the exam with a running clock. Only a command that completes gives that time back."""
+    save(lab, replace(exam, idle=time.time() if exam.started else 0.0))
     return exam
-
-
-def _grade_parked(topology: Topology, provider: Provider, exam: Exam, console: Console) -> Exam:
-    """Credit work that took effect, or was done, after the learner left a task."""
-    if not exam.parked or exam.late:
-        return exam
-    with console.step("Grade the tasks in progress"):
-        for number, task in exam.parked.items():
-            if (best := exam.result(number)) and best.counted < best.points:
-                exam = _record(exam, number, _grade(topology, provider, task), 0.0)
-    return save(topology.name, exam)
 
 
 def _record(exam: Exam, number: int, result: TaskGrade, seconds: float) -> Exam:
@@ -566,44 +629,9 @@ def _record(exam: Exam, number: int, result: TaskGrade, seconds: float) -> Exam:
     return replace(exam, results=tuple(entry for entry in results.values() if entry))
 
 
-def _grade(topology: Topology, provider: Provider, task: Parked) -> TaskGrade:
-    require_running(topology, provider, [node.name for node in topology.nodes])
-    check_results = play.check(topology, provider, task.game)
-    return TaskGrade(
-        folder=task.game.folder,
-        reached=_earned_points(check_results, task.given),
-        points=task.game.scenario.points,
-        seconds=0.0,
-        wrong=tuple(
-            f"{check_result.claim}: {check_result.detail}"
-            for check_result in check_results
-            if check_result.state is not CheckState.PASSED
-        ),
-    )
-
-
-def _earned_points(check_results: Sequence[CheckResult], initially_passing: Sequence[int]) -> int:
-    """Return the points earned.
-
-    The task earns none if a protected object was deleted, or if only the initially passing checks
-    pass.
-    """
-    passing = {
-        index: result.check.points
-        for index, result in enumerate(check_results)
-        if result.check and result.state is CheckState.PASSED
-    }
-    return (
-        sum(passing.values())
-        if _protected_objects_intact(check_results) and set(passing) - set(initially_passing)
-        else 0
-    )
-
-
-def _protected_objects_intact(check_results: Sequence[CheckResult]) -> bool:
-    """Return whether all protected objects still exist. Recreating one is not a repair."""
+def _earned_points(results: Sequence[CheckResult], initially_passing: Sequence[int]) -> int:
+    """Return the points earned: none without progress, or if a protected object was deleted."""
     # The result for the protected objects is the one without a `check`.
-    return not any(
-        check_result.check is None and check_result.state is CheckState.FAILED
-        for check_result in check_results
-    )
+    intact = all(result.check or result.state is CheckState.PASSED for result in results)
+    improved = any(result.points for n, result in enumerate(results) if n not in initially_passing)
+    return sum(result.points for result in results) if intact and improved else 0

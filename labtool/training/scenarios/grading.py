@@ -7,6 +7,7 @@ selects, or a list of `labtool verify` checks. A `ScriptRunner` runs the scripts
 from __future__ import annotations
 
 import threading
+from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
@@ -53,6 +54,11 @@ class CheckResult:
         """The statement that was checked, in English."""
         return self.claim_in("en")
 
+    @property
+    def points(self) -> int:
+        """The points earned."""
+        return self.check.points if self.check and self.state is CheckState.PASSED else 0
+
     def claim_in(self, language: str) -> str:
         """Return the statement that was checked."""
         return self.check.claim.in_language(language) if self.check else PROTECTED_OBJECTS_CLAIM
@@ -66,6 +72,14 @@ def run_check(runner: ScriptRunner, check: TaskCheck) -> CheckResult:
         return CheckResult(check, CheckState.UNKNOWN, error.what)
 
 
+def unready_api_servers(runner: ScriptRunner, nodes: Sequence[str]) -> list[str]:
+    """Return those of these control-plane nodes whose API server is not ready."""
+    try:
+        return [n for n in nodes if runner.run(runner.topology.node(n), "api_ready 0").code]
+    except ProviderError:
+        return list(nodes)
+
+
 def _run_script(runner: ScriptRunner, check: TaskCheck) -> CheckResult:
     for node in runner.nodes(check.where):
         result = runner.run(node, check.look, CHECK_SECONDS)
@@ -75,7 +89,8 @@ def _run_script(runner: ScriptRunner, check: TaskCheck) -> CheckResult:
         message = lines[-1] if lines else ""
         if result.code in TIMED_OUT:
             message = f"timed out after {CHECK_SECONDS * runner.topology.patience} s"
-        state = CheckState.UNKNOWN if result.code == EXIT_CANNOT_CHECK else CheckState.FAILED
+        ran = result.code not in {EXIT_CANNOT_CHECK, *TIMED_OUT}
+        state = CheckState.FAILED if ran else CheckState.UNKNOWN
         return CheckResult(check, state, f"{node.name}: {message}")
     return CheckResult(check, CheckState.PASSED)
 
@@ -83,9 +98,6 @@ def _run_script(runner: ScriptRunner, check: TaskCheck) -> CheckResult:
 def _run_verify(runner: ScriptRunner, check: TaskCheck) -> CheckResult:
     with _VERIFY_LOCK:
         report = verify.run(runner.topology, check.verify, Console(quiet=True))
-    failed = [result.failure.what for result in report.results if result.failure]
-    return (
-        CheckResult(check, CheckState.FAILED, failed[0])
-        if failed
-        else CheckResult(check, CheckState.PASSED)
-    )
+    if failed := [result.failure.what for result in report.results if result.failure]:
+        return CheckResult(check, CheckState.FAILED, failed[0])
+    return CheckResult(check, CheckState.PASSED)

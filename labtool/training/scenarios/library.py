@@ -6,6 +6,7 @@ A scenario is a directory that contains a scenario.yaml. The directory's name is
 from __future__ import annotations
 
 import difflib
+import hashlib
 import os
 import shutil
 from collections.abc import Sequence
@@ -70,6 +71,14 @@ def copy_to_lab(lab: str, directory: Path) -> None:
     copy = _copy_path(paths.lab_dir(lab), directory)
     copy.mkdir(parents=True, exist_ok=True)
     shutil.copyfile(directory / FILE, copy / FILE)
+
+
+def freeze(directory: Path) -> Path:
+    """Return a copy of a scenario that never changes. Exams share the copies of equal files."""
+    content = (directory / FILE).read_bytes()
+    copy = paths.state_dir() / "exam-tasks" / hashlib.sha256(content).hexdigest() / directory.name
+    paths.write_private(paths.private_dir(copy) / FILE, content, durable=True)
+    return copy
 
 
 def _copy_path(lab: Path, directory: Path) -> Path:

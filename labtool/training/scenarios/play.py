@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 
@@ -202,13 +202,16 @@ def _wait_for_symptom(
 def check(topology: Topology, provider: Provider, attempt: Attempt) -> list[CheckResult]:
     """Run the scenario's checks without changing the lab, and record a first success."""
     runner, scenario = ScriptRunner(topology, provider, attempt.namespace), attempt.scenario
-    jobs: list[Callable[[], CheckResult]] = [
-        lambda item=item: grading.run_check(runner, item)  # type: ignore[misc]
-        for item in scenario.checks
-    ]
+    unready = grading.unready_api_servers(runner, attempt.api_servers)
+    results = parallel.each(lambda item: grading.run_check(runner, item), scenario.checks)
     if attempt.uids:
-        jobs.append(lambda: _check_protected_objects(runner, attempt.uids))
-    results = parallel.each(lambda job: job(), jobs)
+        results.append(_check_protected_objects(runner, attempt.uids))
+    # Most scripts cannot tell a failed request from a wrong answer.
+    if unready := unready or grading.unready_api_servers(runner, attempt.api_servers):
+        unknown = CheckState.UNKNOWN, f"the API server on {unready[0]} is not ready"
+        results = [
+            r if r.state is CheckState.PASSED else CheckResult(r.check, *unknown) for r in results
+        ]
     if failed := next((r for r in results if r.state is not CheckState.PASSED), None):
         failed_check.record(topology.name, failed.claim_in, failed.detail)
     elif attempt.began and not attempt.solved:
@@ -225,12 +228,9 @@ def _check_protected_objects(runner: ScriptRunner, uids: dict[str, str]) -> Chec
         current = _uids(runner, tuple(uids))
     except LabtoolError as error:
         return CheckResult(None, CheckState.UNKNOWN, error.cause or error.what)
-    replaced = [name for name, uid in uids.items() if current.get(name) != uid]
-    return (
-        CheckResult(None, CheckState.FAILED, ", ".join(replaced))
-        if replaced
-        else CheckResult(None, CheckState.PASSED)
-    )
+    if replaced := [name for name, uid in uids.items() if current.get(name) != uid]:
+        return CheckResult(None, CheckState.FAILED, ", ".join(replaced))
+    return CheckResult(None, CheckState.PASSED)
 
 
 # -- reset -------------------------------------------------------------------------------------
@@ -248,6 +248,8 @@ def reset(topology: Topology, provider: Provider, attempt: Attempt, console: Con
     started = time.monotonic()
     with operations.lock(topology.name):
         runner, scenario = ScriptRunner(topology, provider, attempt.namespace), attempt.scenario
+        # After an interruption, a reverted fault must not count as the learner's repair.
+        replace(attempt, began=0.0).save(topology.name)
         with _suggest_repair(topology, provider), console.step("Reset the scenario") as step:
             _undo(runner, scenario, attempt)
             _wait_for_recovery(runner, _baseline_checks(runner, scenario, attempt), step)

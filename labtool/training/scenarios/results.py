@@ -48,6 +48,7 @@ class ScoreReport:
     exam: str = curriculum.DEFAULT
     missing: dict[str, int] = field(default_factory=dict)
     seed: int | None = None
+    supervised: bool = True  # an earlier release's report may be that of a class
 
     def __post_init__(self) -> None:
         if self.exam not in curriculum.EXAMS:

@@ -26,6 +26,7 @@ def as_dict(exam: Exam, lab: str) -> dict[str, Any]:
         "lab": lab,
         "exam": exam.certification,
         "seed": exam.seed,
+        "supervised": exam.supervised,
         "per_cent": exam.per_cent,
         "passed": exam.passed,
         "passing_percent": exam.passing_percent,

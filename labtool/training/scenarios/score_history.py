@@ -32,14 +32,14 @@ def files(lab: str = "") -> list[Path]:
 
 
 def store(exam: Exam, lab: str, language: str) -> Path:
-    """Store a report unless an identical one exists, and return its HTML file.
+    """Store a report unless it equals the latest one, and return its HTML file.
 
     Raises:
         LabtoolError: the report cannot be written.
     """
     data, page = (text.encode() for text in score.documents(exam, lab, language))
     try:
-        if stored := [file for file in files(lab) if file.read_bytes() == data]:
+        if stored := [file for file in files(lab)[-1:] if file.read_bytes() == data]:
             return stored[0].with_suffix(".html")
         paths.private_dir(directory())
         parent, now = paths.private_dir(directory(lab)), dt.datetime.now(dt.UTC)
@@ -61,9 +61,9 @@ def store(exam: Exam, lab: str, language: str) -> Path:
 def store_unfinished(lab: str, console: Console) -> None:
     """Store the grades of a running exam, before the lab's state is deleted or replaced."""
     try:
-        if (exam := exams.current(lab)) and exam.results:
+        if (exam := exams.current(lab)) and (exam.results or (exam.supervised and exam.started)):
             page = store(exam, lab, phrases.language(None))
-            console.info(f"The exam on lab {lab} ends now. Its score so far is in {page}")
+            console.warn(f"the exam on lab {lab} ends, and ungraded work earns no points: {page}")
     except LabtoolError as error:
         # A damaged exam or a full disk must not prevent the deletion of a lab.
         console.warn(f"discarding the running exam on lab {lab} without a score: {error.what}")

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from labtool.errors import UsageError
 from labtool.etcd.drill import faults
 from labtool.model import Json
-from labtool.training.scenarios import aliases, library
+from labtool.training.scenarios import aliases, attempts, exam, library
 from labtool.training.ui import courses, practice
 from labtool.training.ui.session import Parameters, UiSession
 from labtool.verify import check_registry
@@ -59,8 +60,20 @@ def _scenario_id(parameters: Parameters) -> str:
     return parameters.choice("scenario", {*library.directories(), *aliases.RENAMED})
 
 
+def _check_class_exam_rules(session: UiSession, action: str) -> None:
+    own, attempt = exam.current(session.topology.name), attempts.current(session.topology.name)
+    if own and own.supervised and own.ended:
+        raise UsageError("your exam has ended", next_step="wait for the trainer to grade it")
+    is_exam_task = attempt and exam.task_id(attempt.folder) in map(exam.task_id, session.exam_tasks)
+    if is_exam_task and action in {"check", "hint", "solve"}:
+        raise UsageError("this task is in the class's exam", next_step="wait until the exam ends")
+
+
 def _practice_arguments(session: UiSession, parameters: Parameters) -> list[str]:
     lab, language = session.topology.name, f"--lang={parameters.language}"
+    zero = practice.accept_zero(parameters)
+    if session.exam_tasks:
+        _check_class_exam_rules(session, parameters["action"])
     commands: dict[str, Callable[[], list[str]]] = {
         "start": lambda: ["scenario", "start", lab, _scenario_id(parameters)],
         "course-start": lambda: courses.start_arguments(session, parameters),
@@ -77,10 +90,10 @@ def _practice_arguments(session: UiSession, parameters: Parameters) -> list[str]
             f"--tasks={parameters['tasks']}",
         ],
         "exam-open": lambda: ["exam", "open", lab, parameters.choice("number", _TASK_NUMBERS)],
-        "exam-next": lambda: ["exam", "next", lab],
+        "exam-next": lambda: ["exam", "next", lab, *zero],
         "exam-flag": lambda: ["exam", "flag", lab],
         "exam-unflag": lambda: ["exam", "flag", lab, "--remove"],
-        "exam-end": lambda: ["exam", "end", lab, language, "--json", "--report"],
+        "exam-end": lambda: ["exam", "end", lab, *zero, language, "--json", "--report"],
     }
     return commands[parameters.choice("action", commands)]()
 
@@ -96,15 +109,17 @@ COMMANDS = {
 def start(view: str, session: UiSession, parameters: Parameters) -> Json:
     """Start the command that the page asks for."""
     arguments = COMMANDS[view](session, parameters)
-    return session.jobs.start(
-        view, parameters["action"], arguments, parameters["manifest"]
-    ).as_dict()
+    session.jobs.start(view, parameters["action"], arguments, parameters["manifest"])
+    return status(view, session, parameters)
 
 
 def status(view: str, session: UiSession, _: Parameters) -> Json:
     """Return the view's latest job, or an empty object if there is none."""
     job = session.jobs.latest.get(view)
-    return job.as_dict() if job else {}
+    result = job.as_dict() if job else {}
+    if session.exam_tasks and result.get("action") == "exam-end" and result["report"]:
+        result |= {"exit_code": 0, "output": "", "report": ""}  # others are still working
+    return result
 
 
 def cancel(view: str, session: UiSession, _: Parameters) -> Json:

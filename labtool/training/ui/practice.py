@@ -53,6 +53,11 @@ def selected_exam(parameters: Parameters) -> str:
     return parameters.choice("exam", ("", *curriculum.EXAMS)) or curriculum.DEFAULT
 
 
+def accept_zero(parameters: Parameters) -> list[str]:
+    """Return the option for grading without the checks that cannot run, if the page asks for it."""
+    return ["--accept-zero"] if parameters["accept"] == "zero" else []
+
+
 def catalog(session: UiSession, parameters: Parameters) -> Json:
     """List an exam's scenarios with what the lab lacks for them, and the lab's results in it."""
     lab, selected = session.topology.name, selected_exam(parameters)
@@ -61,7 +66,7 @@ def catalog(session: UiSession, parameters: Parameters) -> Json:
     solved, scenarios = progress.solved(lab), library.for_exam(selected)
     runnable = [scenario for scenario in scenarios if not runner.unmet_requirements(scenario)]
     # During an exam, earlier reports could reveal answers.
-    files = [] if exam.current(lab) else score_history.files(lab)
+    files = [] if exam.current(lab) or session.exam_tasks else score_history.files(lab)
     tested, weakest = readiness.assess(files, selected), []
     for weak in [competency for competency in tested if competency.weak][: readiness.SHOWN]:
         own = [scenario for scenario in runnable if weak.id in scenario.competencies_in(selected)]
@@ -116,6 +121,7 @@ def state(session: UiSession, parameters: Parameters) -> Json:
         "task": task,
         "exam": exam.overview(running_exam, language) if running_exam else None,
         "course": courses.running(session, language),
+        "class_exam": bool(session.exam_tasks),
         "busy": operations.lock_holder(lab) is not None,
     }
 

@@ -50,6 +50,7 @@ class UiSession:
         closed: whether the session has ended. It then accepts no request or terminal.
         shells: the shells, by their node and the ID that their page chose.
         in_class: whether a trainer starts tasks too, so the page shows each one that starts.
+        exam_tasks: the tasks of the exam that the class is taking, whose answers are withheld.
     """
 
     def __init__(
@@ -67,6 +68,7 @@ class UiSession:
         self.jobs = Jobs()
         self.course = course
         self.closed = self.in_class = False
+        self.exam_tasks: tuple[str, ...] = ()
         self.shells: dict[tuple[str, str], Shell] = {}
         self.node_ports = NodePorts(lambda node, argv: provider.argv(self.topology, node, argv))
 

@@ -276,11 +276,11 @@ def test_oversized_course_is_rejected_and_the_old_copy_stays(tmp_path):
 def examined(run, named, monkeypatch):
     """A class in an exam whose tasks are not set up on nodes."""
 
-    def begin_task(topology, _, running, __):
-        return exam.save(topology.name, replace(running, began=time.time()))
+    def begin_task(examiner, running):
+        return exam.save(examiner.lab, replace(running, began=time.time()))
 
-    monkeypatch.setattr(exam, "begin_task", begin_task)
-    monkeypatch.setattr(exam, "finish", lambda topology, *_: exam.current(topology.name))
+    monkeypatch.setattr(exam.Examiner, "begin_task", begin_task)
+    monkeypatch.setattr(exam.Examiner, "finish", lambda examiner: exam.current(examiner.lab))
     run("exam", "start", "--tasks=3", "--student=Anna", "--student=Boris")
 
 
@@ -338,6 +338,7 @@ def test_scores_are_those_of_the_selected_exam_only(run, examined):
 
 
 def test_outage_of_the_server_costs_no_exam_time_or_points(examined):
+    clocks.note_served("k8s", "k8s-1")
     own = exam.save("k8s-1", replace(exam.current("k8s-1"), began=time.time() - 1000))
     assert exams.running("k8s-1", record.read("k8s").open_exam) == own
     clocks.note_served("k8s", "k8s-1")

@@ -187,8 +187,7 @@ def test_exam_with_enough_tasks_has_no_caveat(lab, capsys):
 @pytest.mark.parametrize(("exam", "passed"), [("ckad", True), ("cks", False)])
 def test_66_percent_passes_the_ckad_but_not_the_cks(exam, passed):
     task = library.find("restrict-ingress-traffic")
-    # 25 copies of the task are worth 100 points.
-    tasks, grade = (str(task.directory),) * 25, TaskGrade(str(task.directory), 66, 100, 1.0)
+    tasks, grade = (str(task.directory),), TaskGrade(str(task.directory), 66, 100, 1.0)
     report = score.as_dict(Exam(1, 9, tasks, (grade,), certification=exam), "lab")
     assert (report["per_cent"], report["passed"]) == (66, passed)
 

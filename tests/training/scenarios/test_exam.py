@@ -35,7 +35,7 @@ from labtool.training.scenarios import (
 )
 from labtool.training.scenarios import exam as exams
 from labtool.training.scenarios.attempts import Attempt
-from labtool.training.scenarios.exam import Exam, TaskGrade
+from labtool.training.scenarios.exam import Exam, Examiner, TaskGrade
 from labtool.training.scenarios.grading import CheckResult, CheckState
 from labtool.training.scenarios.model import Scenario, read
 from labtool.training.ui import actions, practice
@@ -90,10 +90,9 @@ def test_exam_state_round_trips_through_its_file() -> None:
 def test_exam_detects_deletion_of_a_protected_object() -> None:
     """Otherwise, deleting and recreating objects would pass nearly every task."""
     right = CheckResult(SERVICE.checks[0], CheckState.PASSED)
-    assert exams._protected_objects_intact([right, CheckResult(None, CheckState.PASSED)])
-    assert not exams._protected_objects_intact(
-        [right, CheckResult(None, CheckState.FAILED, "service/web")]
-    )
+    assert exams._earned_points([right, CheckResult(None, CheckState.PASSED)], ())
+    for state in (CheckState.FAILED, CheckState.UNKNOWN):
+        assert not exams._earned_points([right, CheckResult(None, state)], ())
 
 
 class FakeExam:
@@ -115,6 +114,8 @@ class FakeExam:
         monkeypatch.setattr(play, "check", lambda _, __, attempt: self.answers[attempt.scenario.id])
         monkeypatch.setattr(play, "reset", lambda _, __, attempt, ___: self.reset(attempt))
         self.provider = cast("DockerProvider", SimpleNamespace(states=lambda _: self.states))
+        monkeypatch.setattr(exams.grading, "unready_api_servers", lambda *_: [])
+        self.examiner = Examiner(self.lab, self.provider, Console(quiet=True))
 
     def play(self, task: Scenario) -> Attempt:
         """Make this scenario the running one."""
@@ -127,12 +128,12 @@ class FakeExam:
 
     def begin(self) -> None:
         """Open the current task, as `exam start` and `exam next` do."""
-        self.exam = exams.begin_task(self.lab, self.provider, self.exam, Console(quiet=True))
+        self.exam = self.examiner.begin_task(self.exam)
 
     def hand_in(self) -> Exam:
         """Submit the current task, as `exam next` and `exam end` do."""
-        self.exam = exams.submit(self.lab, self.provider, self.exam, Console(quiet=True))
-        assert self.exam == (exams.current(self.lab.name) or self.exam)
+        self.exam = self.examiner.submit(self.exam)
+        assert self.exam == replace(exams.require(self.lab.name), idle=0.0)
         return self.exam
 
 
@@ -226,11 +227,12 @@ def test_interrupted_exam_does_not_adopt_a_later_scenario(monkeypatch: pytest.Mo
 
     monkeypatch.setattr(play, "start", interrupted)
     with pytest.raises(KeyboardInterrupt):
-        exams.begin(desk.lab, desk.provider, desk.exam, Console(quiet=True))
+        desk.examiner.start(desk.exam)
     assert exams.current(desk.lab.name) is None
     exams.save(desk.lab.name, desk.exam)  # as if `scenario reset` had reset its task
     desk.play(VOLUME)
-    exams.clear_interrupted_start(desk.lab, desk.provider, Console(quiet=True))
+    with pytest.raises(KeyboardInterrupt):
+        desk.examiner.start(desk.exam)
     desk.hand_in()
     assert desk.undone == []
 
@@ -260,8 +262,8 @@ def test_exam_task_stays_open_if_a_node_is_stopped_at_grading(
     desk.states["m1"] = "exited"
     with pytest.raises(UsageError, match="m1 in lab 3-master") as caught:
         desk.hand_in()
-    assert caught.value.next_step == "labtool start 3-master"
-    assert exams.current(desk.lab.name) == desk.exam
+    assert caught.value.next_step.startswith("labtool start 3-master")
+    assert exams.current(desk.lab.name) == replace(desk.exam, ungraded=caught.value.what)
     desk.states["m1"] = "running"
     assert len(desk.hand_in().results) == 1
 
@@ -320,7 +322,7 @@ def run(*lines):
 
 
 def final_points(desk):
-    exam = exams.finish(desk.lab, desk.provider, Console(quiet=True))
+    exam = desk.examiner.finish()
     assert attempts.current(desk.lab.name) is None
     return [result.counted for result in exam.results]
 
@@ -393,6 +395,7 @@ def test_exam_progress_and_results_of_release_007a6692_are_readable():
     progress.record("back-up-etcd", 10, hints=0)
     assert progress.solved()[SERVICE.id]["seconds"] == 62
     assert results.read([RELEASED / "result.json"])[0].share("networking") == "3 / 3"
+    assert results.read([RELEASED / "result.json"])[0].supervised  # it counts for a class
 
 
 def test_exam_score_report_ignores_late_tasks_explains_failures_and_escapes_html(
@@ -437,7 +440,8 @@ def test_exam_tasks_are_scored_after_their_directories_are_deleted(
         for scenario in (SERVICE, VOLUME)
     ]
     desk = FakeExam(monkeypatch, *(read(directory) for directory in directories))
-    exams.begin(desk.lab, desk.provider, desk.exam, Console(quiet=True))
+    frozen = tuple(str(library.freeze(directory)) for directory in directories)
+    desk.examiner.start(replace(desk.exam, tasks=frozen))
     for directory in directories:
         shutil.rmtree(directory)
     desk.exam = exams.require(desk.lab.name)

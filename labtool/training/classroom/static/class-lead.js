@@ -27,8 +27,20 @@ export function leadPanel(refresh) {
   const assign = () => task.value && run(t("Start this task? Other open tasks are reset."), "assign", { task: task.value, lab: who.value });
   const startExam = (values) => run(t("Start the exam? Open tasks are reset."), "exam-start", values);
 
+  const ungraded = h("fieldset.column");
+  const ungradedRow = ({ student, lab, state, problem }) =>
+    h(
+      "div.notice.warn.row.wrap",
+      h("div.grow", h("strong", h("bdi", student), ": ", t("not graded")), h("small", problem)),
+      state === "not graded" && [
+        button(t("Grade again"), () => attempt(() => post("exam-end", { lab }).then(refresh)), "small"),
+        button(t("Accept zero"), () => run(t("Give no points for the checks that cannot run?"), "exam-end", { lab, accept: "zero" }), "small"),
+      ],
+    );
+
   function update({ exam, job, students }) {
-    controls.disabled = Boolean(job?.running);
+    controls.disabled = ungraded.disabled = Boolean(job?.running);
+    fill(ungraded, exam?.scores.filter(({ state, problem }) => problem || state === "not graded").map(ungradedRow));
     const warnings = job?.log.filter((line) => line.startsWith("warning:")).map((line) => h("div.notice.warn", line));
     fill(status, job?.running ? h("div.row", { role: "status" }, spinner(), h("small", job.log.at(-1) ?? t("Loading…"))) : jobError(job) || warnings);
     const waiting = exam?.open && exam.scores.some(({ state }) => state === "not started");
@@ -52,14 +64,14 @@ export function leadPanel(refresh) {
   }
 
   loadTasks();
-  return { element: h("div.card.column.lead", controls, status, problem), update };
+  return { element: h("div.card.column.lead", controls, ungraded, status, problem), update };
 }
 
 let scoresShown = false;
 
 /** The scores are folded at first, because the page may be projected. */
 export function examResults(name, exam, onerror) {
-  const states = { "not started": t("not started"), "in progress": t("in progress"), unreadable: t("unreadable") };
+  const states = { "not started": t("not started"), "in progress": t("in progress"), "not graded": t("not graded"), unreadable: t("unreadable") };
   const item = ({ student, state, per_cent, passed }) =>
     h("div.row.item", h("bdi.grow", student), per_cent === null ? badge(states[state]) : badge(`${per_cent}%`, passed ? "good" : "bad"));
   const finished = exam.scores.filter(({ state }) => state === "finished").length;

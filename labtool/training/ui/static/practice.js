@@ -22,7 +22,7 @@ export function practiceView(lab, signal) {
   const terminals = terminalPanel(lab);
   const workspace = h("div.column.grow", terminals.element);
   let finished = {};
-  let drawn, deadline, scenarios, player, diagram, preparing;
+  let drawn, deadline, scenarios, player, diagram, preparing, withheld;
 
   const job = jobRunner("practice", signal, async (latest) => {
     if (latest.running) content.parentElement.scrollTop = 0;
@@ -33,7 +33,7 @@ export function practiceView(lab, signal) {
 
   async function update(latest) {
     try {
-      const { task, exam, course, busy } = await get("practice/state", { exam: selectedExam() });
+      const { task, exam, course, busy, class_exam } = await get("practice/state", { exam: selectedExam() });
       if (signal.aborted) return;
       // Another process, such as the trainer's, is setting up or resetting the task.
       preparing = busy && (task ? !task.ready : course && !course.began);
@@ -61,7 +61,9 @@ export function practiceView(lab, signal) {
       finished = latest ?? finished;
       deadline = exam && Date.now() + exam.seconds_left * 1000;
       tick();
-      const key = JSON.stringify([task, exam?.tasks, finished]);
+      const key = JSON.stringify([task, exam?.tasks, exam?.ungraded, exam?.ended, class_exam, finished]);
+      if (class_exam !== withheld) scenarios = null;
+      withheld = class_exam;
       if (key !== drawn) fill(content, page(task, exam));
       drawn = key;
     } catch (error) {
@@ -101,7 +103,8 @@ export function practiceView(lab, signal) {
   }
 
   function page(task, exam) {
-    if (!task && !exam) return [score(finished), (scenarios ??= lists())];
+    const notice = withheld && h("div.notice", t("Scores and explanations appear when the trainer ends the exam."));
+    if (!task && !exam) return [notice, score(finished), (scenarios ??= lists())];
     scenarios = null;
     return exam ? examPage(exam, task, clock, job.run) : scenarioPage(task, finished, job.run);
   }
@@ -162,7 +165,21 @@ function checks(result, task) {
   return result.scenario === task.id && h("section.checks", h("h3", t("Points: {reached} of {points}", result)), result.checks.map(item));
 }
 
+/** In a class, only the trainer can grade an exam that has ended. */
+function ungraded(exam, run) {
+  const action = exam.ended ? "exam-end" : "exam-next";
+  const accept = () => confirm(t("Give no points for the checks that cannot run?")) && run(action, { accept: "zero" });
+  return h(
+    "div.notice.warn.stack",
+    exam.ungraded && h("div", h("strong", t("A check could not run. Your work is kept.")), h("small", exam.ungraded)),
+    exam.ended && exam.supervised
+      ? h("p", t("Your exam has ended. Wait for the trainer."))
+      : h("div.row.wrap", button(t("Grade again"), () => run(action), "primary"), exam.ungraded && button(t("Accept zero"), accept)),
+  );
+}
+
 function examPage(exam, task, clock, run) {
+  if (exam.ended) return ungraded(exam, run);
   const { flagged } = exam.tasks[exam.current - 1];
   const leave = (...command) => (!task?.note || confirm(task.note)) && run(...command);
   const item = ({ number, title, state, flagged }) =>
@@ -174,6 +191,7 @@ function examPage(exam, task, clock, run) {
     );
   return [
     h("div.row", clock, badge(exam.exam.toUpperCase()), button(t("End exam"), () => confirm(t("End the exam and see the score?")) && run("exam-end"))),
+    exam.ungraded && ungraded(exam, run),
     task?.ready && [description(task), task.note && h("div.notice.warn", task.note)],
     h(
       "div.row",

@@ -1,0 +1,60 @@
+"""Grades a class's exam on a real lab whose API server is down."""
+
+from __future__ import annotations
+
+import pytest
+from harness import ROOT, Lab, one_creation_at_a_time, until
+
+pytestmark = [pytest.mark.e2e, pytest.mark.observe]
+
+TASK = ROOT / "scenarios" / "set-namespace-limits"
+MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+
+
+@pytest.fixture
+def student_lab(labs):
+    name = labs.name("grade-1")
+    classroom = name.removesuffix("-1")
+    try:
+        with one_creation_at_a_time():
+            created = labs.cli.run("class", "create", classroom, "1-node", "--students=1")
+        yield Lab(labs.cli, name, ("1-node",), created)
+    finally:
+        labs.cli.run("class", "delete", classroom, "--yes", code=None)
+
+
+def test_grade_survives_an_api_outage_and_the_load_of_a_save(student_lab):
+    lab = student_lab
+
+    def exam(verb, *args, **options):
+        return lab.cli.run("class", "exam", verb, lab.name.removesuffix("-1"), *args, **options)
+
+    def result():
+        (score,) = exam("scores", "--json").data["scores"]
+        return score["state"], score["per_cent"]
+
+    def has_quota():
+        query = ("-n", "shop", "get", "quota", "memory", "-o", "jsonpath={.status.hard}")
+        return "256Mi" in lab.kubectl(*query, code=None).out
+
+    exam("start", f"--only={TASK}", "--tasks=1", "--minutes=60", "--yes")
+    lab.run("save", "during")
+    lab.kubectl("-n", "shop", "create", "quota", "memory", "--hard=limits.memory=256Mi")
+    until(has_quota, 60, "the quota's status")
+    lab.script("m1", f"mv {MANIFEST} /root/")
+    kill = ("pkill", "-KILL", "-x", "kube-apiserver")
+    until(lambda: lab.on("m1", *kill, code=None).code == 1, 30, "the API server to exit")
+
+    assert "--accept-zero" in exam("end", "--yes", code=1).err
+    assert result() == ("not graded", None)
+    assert lab.cli.run("exam", "scores", lab.name, "--json").data == []
+
+    lab.script("m1", f"mv /root/kube-apiserver.yaml {MANIFEST}; systemctl restart kubelet")
+    until(lambda: lab.kubectl("get", "--raw=/readyz", code=None).code == 0, 120, "the API server")
+    until(has_quota, 30, "the student's work")
+    exam("end", "--yes")
+    assert result() == ("finished", 50)
+
+    lab.run("load", "during", "--yes")
+    assert "no exam is running" in lab.cli.run("exam", "end", lab.name, code=2).err
+    assert result() == ("finished", 50)

@@ -1,0 +1,429 @@
+"""Grades of a class through outages and interruptions. Only nodes and time are simulated."""
+
+from __future__ import annotations
+
+import json
+import random
+import re
+import time
+from collections import Counter
+from contextlib import suppress
+from itertools import count
+from types import SimpleNamespace
+
+import pytest
+
+from labtool import cli, paths
+from labtool.api.lab import Lab
+from labtool.cli.commands import _labs
+from labtool.console import Console
+from labtool.errors import UsageError
+from labtool.model.state import lab, operations
+from labtool.operations.saves import catalog, restore, state_directory
+from labtool.process import ExecResult
+from labtool.training.classroom import labs, record, scores
+from labtool.training.classroom.trainer import Trainer
+from labtool.training.scenarios import attempts, exam, score_history
+from labtool.training.scenarios.script_runner import ScriptRunner
+from labtool.training.ui import actions, practice
+from labtool.training.ui.jobs import Jobs
+from labtool.training.ui.session import Parameters, UiSession
+
+LAB, OTHER = "k8s-1", "k8s-2"
+TASKS = ("first", "second", "wide")
+END = "class exam end --yes"
+
+
+class Killed(BaseException):
+    """Ends a command without any cleanup, because every later step raises it again."""
+
+
+def write_task(directory, checks=("repaired", "unharmed")):
+    def script(verb):
+        return f"@{verb} {directory.name} $NS"
+
+    text, step = {"en": "Repair it"}, {"where": "m1", "do": script("repair")}
+    task = {
+        "title": text,
+        "story": text,
+        "hints": [text],
+        "explanation": {"en": "The answer"},
+        "topology": "1-node",
+        "domain": "workloads",
+        "minutes": 5,
+        "begin": "m1",
+        "isolated": directory.name != "wide",
+        "faults": [{"where": "m1", "do": script("break"), "undo": script("undo")}],
+        "symptom": {"where": "m1", "shows": "true"},
+        "checks": [
+            {"claim": text, "advice": text, "where": "m1", "look": script(c)} for c in checks
+        ],
+        "solutions": [{"name": text, "steps": [step]}] * 2,
+    }
+    directory.mkdir(parents=True, exist_ok=True)
+    (directory / "scenario.yaml").write_text(json.dumps(task))
+
+
+class World:
+    """Simulates the nodes. Each script, stored file and deleted lab is an interruptible step."""
+
+    def __init__(self, directory, provider, capsys):
+        self.directory, self.provider, self.capsys = directory, provider, capsys
+        self.now, self.output = time.time(), ""
+        self.broken, self.work, self.solved = set(), set(), set()
+        self.outages, self.saves, self.deleted = {}, {}, []
+        self.steps_left, self.signal, self.interrupted = -1, Killed, False
+
+    def sleep(self, seconds):
+        self.now += seconds
+
+    def step(self):
+        self.now += 0.01
+        self.steps_left -= 1
+        if self.steps_left == 0 or (self.interrupted and self.signal is Killed):
+            self.interrupted = True
+            raise self.signal
+
+    def script(self, name, text):
+        """Return an exit code. An outage with the code 1 looks like a failed check."""
+        self.step()
+        outage = self.outages.get(name, 0)
+        if not (match := re.search(r"@(\w+) (\w+)", text)):
+            return int(text == "api_ready 0" and outage == 1)
+        verb, task = match[1], (name, match[2])
+        if verb in {"break", "undo"}:
+            (self.broken.add if verb == "break" else self.broken.discard)(task)
+            self.work.discard(task)
+            return 0
+        if outage == 1 and task[1] == "wide":  # it calls any_api
+            return 75
+        return outage or int(verb == "repaired" and task in self.broken)
+
+    def run(self, line, interrupt_at=-1, signal=Killed):
+        self.steps_left, self.signal, self.interrupted, code = interrupt_at, signal, False, 130
+        with suppress(Killed):
+            code = cli.run(line.split())
+        self.steps_left, self.interrupted = -1, False
+        self.output = " ".join("".join(self.capsys.readouterr()).split())
+        assert code != 3, self.output
+        return code
+
+    def start(self, **options):
+        only = f"--only={self.directory} --tasks=3 --minutes=60 --seed=1"
+        return self.run(f"class exam start --yes {only}", **options)
+
+    def solve(self, name=LAB):
+        own, attempt = exam.current(name), attempts.current(name)
+        if own and own.began and not own.ended and attempt and attempt.began:
+            self.broken.discard(task := (name, attempt.scenario.id))
+            self.work.add(task)
+            self.solved.add(task)
+
+    def save(self, name=LAB):
+        archive = paths.private_dir(catalog.save_dir(name, "s")) / catalog.STATE_ARCHIVE
+        state_directory.pack(paths.lab_dir(name), archive)
+        topology = lab.find(name)
+        data = json.loads(topology.as_json())
+        self.saves[name] = SimpleNamespace(lab=name, name="s", topology=topology, lab_data=data)
+
+    def restore(self, save, *_, **__):
+        state_directory.unpack(save)
+        lab.mark_ready(save.topology)
+        operations.finish(save.lab, operations.OperationKind.LOAD)
+        self.work = {task for task in self.work if task[0] != save.lab}
+        return restore.Loaded(save.topology, waited=True)
+
+    def load(self, name=LAB):
+        handle = SimpleNamespace(name=name, _console=Console(quiet=True), _end_faults=list)
+        Lab.load(handle, "s")
+
+
+@pytest.fixture
+def world(run, host, tmp_path, monkeypatch, capsys):
+    run("create", "k8s", "1-node", "--students", 2)
+    world, write, delete = (
+        World(tmp_path / "tasks", host.provider, capsys),
+        paths.write_private,
+        labs.lifecycle.delete,
+    )
+    for name in TASKS:
+        write_task(world.directory / name)
+
+    def write_private(path, content, **_):
+        world.step()
+        write(path, content)
+        world.step()
+
+    def delete_lab(name, *args):
+        world.step()
+        world.deleted.append(name)
+        delete(name, *args)
+
+    def script(runner, _, text, *__):
+        return ExecResult(world.script(runner.topology.name, text), "")
+
+    monkeypatch.setattr(paths, "write_private", write_private)
+    monkeypatch.setattr(labs.lifecycle, "delete", delete_lab)
+    monkeypatch.setattr(ScriptRunner, "run", script)
+    monkeypatch.setattr(_labs, "find", lambda name: (lab.find(name), host.provider))
+    monkeypatch.setattr(catalog, "find", lambda name, _: world.saves[name])
+    monkeypatch.setattr(restore, "load", world.restore)
+    monkeypatch.setattr(time, "time", lambda: world.now)
+    monkeypatch.setattr(time, "sleep", world.sleep)
+    return world
+
+
+def results():
+    classroom = record.read("k8s")
+    return {s.lab: s for s in scores.read(classroom).scores} if classroom.exams else {}
+
+
+@pytest.mark.parametrize("outage", [1, 75, 124, 137])
+@pytest.mark.parametrize("task", [1, 3])
+def test_check_that_cannot_run_keeps_the_work_and_gives_no_score(world, outage, task):
+    world.start()
+    world.run(f"exam open {LAB} {task}")
+    world.solve()
+    world.outages[LAB] = outage
+    assert world.run(f"exam next {LAB}") == world.run(END) == 1
+    assert "--accept-zero" in world.output
+    assert world.work
+    assert not score_history.files(LAB)
+    assert '"k8s-1","not graded","",""' in scores.as_csv(scores.read(record.read("k8s")))
+    world.run("class exam scores")
+    assert "Student 1 is not graded" in world.output
+    world.outages.clear()
+    world.sleep(9000)
+    assert world.run(f"exam open {LAB} 2") == 2
+    assert world.run(END) == 0
+    assert (results()[LAB].per_cent, results()[LAB].minutes) == (33, 0)
+
+
+def test_short_outage_is_retried(world, monkeypatch):
+    world.start()
+    world.solve()
+    world.outages[LAB] = 124
+    monkeypatch.setattr(time, "sleep", lambda seconds: seconds and world.outages.clear())
+    assert world.run(END) == 0
+    assert results()[LAB].per_cent == 33
+
+
+def test_accepted_zero_keeps_the_points_of_graded_tasks(world):
+    world.start()
+    world.solve()
+    world.run(f"exam next {LAB}")
+    world.outages[LAB] = 1
+    assert world.run(f"{END} --accept-zero") == 0
+    assert list(results()[LAB].points.values()) == [2, 0]
+    assert "could not check: the API server" in score_history.files(LAB)[0].read_text()
+
+
+@pytest.mark.parametrize("outage", [1, 75, 124])
+def test_task_is_not_opened_if_its_initial_check_cannot_run(world, outage):
+    world.outages[LAB] = outage
+    assert world.start() == 1
+    world.outages.clear()
+    assert world.start() == world.run(END) == 0
+    assert results()[LAB].per_cent == 0
+
+
+@pytest.mark.parametrize("signal", [KeyboardInterrupt, Killed])
+@pytest.mark.parametrize(
+    "line", ["exam next {}", "exam open {} 3", "exam end {}", "scenario reset {}"]
+)
+def test_interruption_at_any_step_changes_neither_clock_nor_score(world, line, signal):
+    world.start()
+    world.solve()
+    world.run(f"exam next {LAB}")
+    files = {file: file.read_bytes() for file in paths.lab_dir(LAB).glob("*.json")}
+    now, broken = world.now, set(world.broken)
+    for step in count(1):
+        world.now, world.broken = now, set(broken)
+        for file, content in files.items():
+            file.write_bytes(content)
+        if world.run(line.format(LAB), step, signal) != 130:
+            break
+        world.sleep(600)
+        assert exam.require(LAB).left < 3001 or exam.require(LAB).final, step
+        world.run(f"exam end {LAB}")
+        assert results()[LAB].per_cent == 33, step
+        (report,) = score_history.files(LAB)
+        report.unlink()
+    assert step > 3
+
+
+def test_edited_task_changes_no_exam_that_was_drawn(world):
+    world.start()
+    world.solve()
+    world.run(f"exam next {LAB}")
+    for name in TASKS:
+        write_task(world.directory / name, ["unharmed"])
+    world.run(END)
+    world.run(f"class exam start --yes --student={OTHER}")
+    assert (results()[LAB].per_cent, exam.require(OTHER).points) == (33, 6)
+
+
+def test_final_result_survives_a_load_and_a_practice_exam_with_its_seed(world):
+    world.start()
+    world.save()
+    world.solve()
+    world.run(END)
+    final = results()
+    world.load()
+    assert world.run(f"exam end {LAB}") == 2
+    world.run(f"scenario reset {LAB}")
+    assert world.run(f"exam start {LAB} --only={world.directory} --seed=1") == 0
+    world.run(f"exam end {LAB}")
+    assert results() == final
+
+
+def test_load_during_an_exam_warns_and_gives_no_new_clock(world, capsys):
+    world.save()
+    world.start()
+    world.load()
+    assert "ungraded work earns no points" in " ".join(capsys.readouterr().err.split())
+    world.start()
+    assert exam.current(LAB) is None
+
+
+def test_server_counts_only_served_time_and_limits_parallel_grading(world, monkeypatch):
+    started = []
+
+    def start(jobs, name, *_):
+        started.append(name)
+        jobs.latest[name] = SimpleNamespace(running=True)
+
+    monkeypatch.setattr(Jobs, "start", start)
+    world.start()
+    world.sleep(9000)
+    trainer = Trainer(record.read("k8s"), world.provider, "en")
+    trainer.supervise_exam()
+    assert not started
+    assert exam.require(LAB).left > 3590
+    monkeypatch.setattr("labtool.training.classroom.clocks._OUTAGE_SECONDS", 10**6)
+    world.sleep(9000)
+    trainer.supervise_exam()
+    assert started == [LAB]
+    world.outages[LAB] = 75
+    world.run(f"exam end {LAB}")
+    Trainer(record.read("k8s"), world.provider, "en").supervise_exam()
+    assert started == [LAB, OTHER]
+
+
+def test_student_who_finishes_early_gets_no_answers_until_the_exam_ends(world, monkeypatch):
+    monkeypatch.setattr(practice.library, "all_scenarios", list)
+    world.start()
+    world.run(f"exam end {LAB}")
+    attempts.Attempt(str(world.directory / "first"), "shop", began=1).save(LAB)
+    session = UiSession(lab.find(LAB), world.provider, "en", None)
+    job = {"action": "exam-end", "output": "The answer", "report": "The answer"}
+    session.jobs.latest["practice"] = SimpleNamespace(as_dict=job.copy)
+    for tasks in ((), record.read("k8s").open_exam.tasks):
+        session.exam_tasks = tasks
+        for page in (
+            actions.status("practice", session, Parameters()),
+            practice.catalog(session, Parameters()),
+        ):
+            assert ("The answer" in str(page)) == (not tasks)
+    for action in ("check", "hint", "solve"):
+        with pytest.raises(UsageError, match="in the class's exam"):
+            actions.COMMANDS["practice"](session, Parameters(action=action))
+
+
+def test_student_cannot_grade_again_after_the_trainer_ended_the_exam(world):
+    world.start()
+    world.outages[LAB] = 75
+    world.run(END)
+    session = UiSession(lab.find(LAB), world.provider, "en", None)
+    session.exam_tasks = record.read("k8s").open_exam.tasks
+    for action in ("exam-end", "exam-next", "reset"):
+        with pytest.raises(UsageError, match="has ended"):
+            actions.COMMANDS["practice"](session, Parameters(action=action))
+
+
+def resume_class(world):
+    """Run the advised `class create`, which must name a lab and ask before it deletes it."""
+    world.deleted.clear()
+    intact = {topology.name for topology in lab.known() if lab.is_ready(topology)}
+    world.run("class create k8s")
+    named = world.output
+    assert not intact & {*world.deleted}
+    assert world.run("class create k8s --yes") == 0
+    assert len(world.deleted) <= 1
+    assert all(f"{name} of Student" in named for name in intact & {*world.deleted})
+
+
+@pytest.mark.parametrize("line", ["delete", f"remove {LAB}", f"reset {LAB}"])
+def test_class_create_names_an_intact_lab_after_an_interruption_at_any_step(world, line):
+    for step in count(1):
+        if world.run(f"class {line} --yes", step) != 130 or not record.read("k8s").students[1:]:
+            break
+        resume_class(world)
+    assert step > 3
+
+
+COMMANDS = Counter({
+    "exam next {}": 5, "exam open {} 1": 2, "exam open {} 3": 2, "exam flag {}": 1,
+    "exam end {}": 1, "scenario reset {}": 1, "class exam end --yes --student={}": 1,
+    "exam next {} --accept-zero": 1, "class exam start --yes": 2,
+})  # fmt: skip
+
+
+def act(world, rng, name):
+    """Take a random action, and return whether it may discard work that has no grade."""
+    event = rng.choices(["command", "solve", "outage", "edit", "save", "load"], [14, 5, 4, 1, 1, 1])
+    match event[0]:
+        case "command":
+            line = rng.choice([*COMMANDS.elements()])
+            step, signal = (
+                rng.choice([-1, rng.randint(1, 40)]),
+                rng.choice([KeyboardInterrupt, Killed]),
+            )
+            world.run(line.format(name), step, signal)
+            return "reset" in line or "zero" in line
+        case "solve":
+            world.solve(name)
+        case "outage":
+            world.outages[name] = rng.choice([0, 0, 0, 1, 75, 124])
+        case "edit":
+            write_task(world.directory / rng.choice(TASKS), ["unharmed"] * rng.randint(1, 4))
+        case "save":
+            world.save(name)
+        case "load" if name in world.saves:
+            world.load(name)
+            return True
+    return False
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_random_class_exam_keeps_its_invariants(world, seed):
+    rng, final, owed = random.Random(seed), {}, set()  # noqa: S311
+
+    def check_scores():
+        for name, score in results().items():
+            if score.state == "finished" or name in final:
+                assert final.setdefault(name, score) == score
+                assert 0 <= score.per_cent == 100 * sum(score.points.values()) // 6 <= 100
+                earned = {(name, task) for task, points in score.points.items() if points}
+                assert {task for task in owed if task[0] == name} <= earned <= world.solved
+            else:
+                assert score.per_cent is None
+
+    world.start(interrupt_at=rng.randint(12, 120))
+    for _ in range(60):
+        name = rng.choice([LAB, OTHER])
+        before, work = exam.current(name), set(world.work)
+        left = before.left if before and before.started else 3600
+        if act(world, rng, name):
+            owed -= {task for task in work if task[0] == name}
+        owed |= world.work - work
+        world.sleep(30)
+        if (after := exam.current(name)) and after.started:
+            assert after.left <= left - (0 if after.ended else 30) + 0.001
+        check_scores()
+    world.outages.clear()
+    assert world.run("class exam start --yes") == world.run(END) == 0
+    check_scores()
+    assert len(final) == 2
+    assert world.run("class delete --yes", rng.randint(1, 6)) == 130
+    resume_class(world)
