@@ -52,6 +52,7 @@ class Validation:
     report: Report
     series: DrillSeries | None
     error: str = ""
+    backup_problems: tuple[str, ...] = ()
 
     @property
     def drill(self) -> DrillResult | None:
@@ -70,10 +71,11 @@ class Validation:
         if self.drill:
             outcomes = {Verdict.YES: "passed", Verdict.NO: "failed"}
             outcome = outcomes.get(self.drill.verdict, "inconclusive")
-            versions = " and ".join(self.drill.versions)
-            drill = ". ".join([f"{outcome} on etcd {versions}", *self.drill.backup_problems])
+            drill = f"{outcome} on etcd {' and '.join(self.drill.versions)}"
+        failed = self.report.outcome == "Failed" or drill.startswith("failed")
+        overall = "Passed" if self.passed else "Failed" if failed else "Inconclusive"
         checks = self.report.verdict.lower().replace(": ", " (")
-        return f"{'Passed' if self.passed else 'Failed'}. Checks: {checks}). Drill: {drill}"
+        return ". ".join([overall, f"Checks: {checks})", f"Drill: {drill}", *self.backup_problems])
 
     @property
     def warning(self) -> str:
@@ -127,7 +129,7 @@ class Validation:
         if self.drill:
             yield from (f"Drill: {what}" for what, _ in drill_report.list_problems(self.drill))
             yield from (f"Drill: {what}" for what, _ in drill_report.list_known_bugs(self.drill))
-            yield from (f"{p}. Next: labtool etcd snapshot" for p in self.drill.backup_problems)
+        yield from (f"{p}. Next: labtool etcd snapshot" for p in self.backup_problems)
         problems: dict[str, list[str]] = {}
         for level in (Level.FAILED, Level.WARNING):
             for finding in (f for r in self.report.results for f in r.findings if f.level is level):
@@ -145,6 +147,8 @@ class Validation:
             for reason, names in self.drill.deployment.omitted.items():
                 if reason != deployment.OWN_IDENTITY:
                     yield f"Settings: {', '.join(names)} ({reason})"
+        else:
+            yield "Every fault: the drill did not run"
         results = self.report.results
         ran = {r.check for r in results if all(f.level is not Level.SKIPPED for f in r.findings)}
         audit = self.evidence.target.nodes
@@ -178,7 +182,7 @@ def run(
     evidence: Evidence, checks: Sequence[HealthCheck], request: Request, console: Console
 ) -> Validation:
     """Run the drill. If it cannot run, the result still has the health checks."""
-    series, error = None, ""
+    series, data, error = None, None, ""
     if request.download:
         evidence = replace(evidence, trial=snapshot_check.TrialRestore("nothing was downloaded"))
     size = min(sum(not m.learner for m in evidence.cluster.members), sites.MAX_MEMBERS)
@@ -189,16 +193,17 @@ def run(
         etcd = request.etcd or on_linux.call(_closest_binary, _versions(evidence)[0])
         settings = _settings(evidence, request.settings, etcd)
         with scratch.directory(shared=True) as directory:
-            data = None
             if request.file:
                 data = on_linux.call(seed.copy, request.file, directory, etcd, size, console)
                 data = data.compare(evidence.cluster)
             if request.download:
-                evidence, data = _download(evidence, directory / "seed.db", etcd, size, console)
+                evidence, source = _download(evidence, directory / "seed.db", etcd, size, console)
+                data = on_linux.call(seed.examine, directory / "seed.db", source, etcd)
             series = on_linux.call(_drill, etcd, size, settings, data, console)
     except LabtoolError as failure:
         error = f"The drill did not run: {'; '.join(map(str.strip, str(failure).splitlines()))}"
-    return Validation(evidence, Report.of(evidence, checks), series, error)
+    problems = data.problems if data else ()
+    return Validation(evidence, Report.of(evidence, checks), series, error, problems)
 
 
 def _drill(
@@ -251,8 +256,8 @@ def _settings(evidence: Evidence, file: Path | None, etcd: Path) -> deployment.D
 
 def _download(
     evidence: Evidence, file: Path, etcd: Path, size: int, console: Console
-) -> tuple[Evidence, seed.Seed]:
-    """Download one snapshot for both the drill and the check snapshot-restore."""
+) -> tuple[Evidence, str]:
+    """Download the drill's snapshot. Return the evidence with its test restore, and its label."""
     target, member = evidence.target, snapshot_check.choose_source(evidence.cluster)
     if member is None or member.status is None:
         raise LabtoolError(
@@ -263,5 +268,4 @@ def _download(
     with console.step(f"Download and verify a snapshot of {member.name}"):
         snapshot_check.save(target, member, file)
         trial = snapshot_check.restore_download(binaries, target, member, file)
-        data = on_linux.call(seed.examine, file, f"a snapshot of {member.name}", etcd)
-    return replace(evidence, trial=trial), data
+    return replace(evidence, trial=trial), f"a snapshot of {member.name}"

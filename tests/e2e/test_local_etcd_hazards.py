@@ -32,12 +32,12 @@ def cluster(version, tmp_path):
         yield local_cluster
 
 
-def warnings(cli, cluster, check):
-    """Run one check through --endpoints, which must exit with code 0."""
+def warnings(cli, cluster, check, code=0):
+    """Run one check through --endpoints, which must exit with this code."""
     tls, url = cluster.tls, cluster.members[0].client_url
     access = ["--endpoints", url, "--cacert", tls.ca, "--cert", tls.cert, "--key", tls.key]
-    report = cli.run("etcd", "check", *map(str, access), "--only", check, "--json").data
-    assert report["passed"]
+    report = cli.run("etcd", "check", *map(str, access), "--only", check, "--json", code=code).data
+    assert report["passed"] is (code == 0)
     return [finding for finding in report["findings"] if finding["level"] == "warning"]
 
 
@@ -99,4 +99,4 @@ def test_unsafe_flags_in_an_etcd_config_file_replace_the_command_line(cli, clust
     (tmp_path / "etcd.yaml").write_text(json.dumps(config))
     restart(cluster, [f"--config-file={tmp_path}/etcd.yaml", "--force-new-cluster"])
     assert node_warnings(cluster, tmp_path / "proc") == ["--unsafe-no-fsync"]
-    assert not warnings(cli, cluster, "S19")
+    assert not warnings(cli, cluster, "S19", code=1)

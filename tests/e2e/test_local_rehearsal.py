@@ -38,7 +38,7 @@ def drill(cli, tmp_path):
 @pytest.mark.parametrize(("size", "effective"), [(1, False), (2, True)])
 def test_faults_between_members_take_effect_only_with_a_peer(drill, size, effective):
     faults = ("kill-follower", "isolate-leader", "degrade-network")
-    result = drill(*faults, f"--size={size}", "--max-outage=1m")
+    result = drill(*faults, f"--size={size}", "--max-outage=1m", code=0 if effective else 4)
     reason = "" if effective else "the cluster has only one member"
     assert [fault["no_effect"] for fault in result["faults"]] == [reason] * 3
     assert ("passes" in result["summary"]) is effective

@@ -79,7 +79,7 @@ def test_report_keeps_the_checks_and_escapes_the_error_if_the_drill_cannot_run(e
     selected = checks.select(["alarms"], [], audit=False)
     result = validation.run(evidence(), selected, request, Console(quiet=True))
     assert result.report.passed
-    assert result.headline == "Failed. Checks: passed (1 ok). Drill: did not run"
+    assert result.headline == "Inconclusive. Checks: passed (1 ok). Drill: did not run"
     assert result.as_dict()["passed"] is False
     assert "data-consistency" in " ".join(result.as_dict()["verdict"]["not_tested"])
     _, junit, html = (path.read_text() for path in result.write(tmp_path / "report"))
@@ -151,3 +151,29 @@ def test_scratch_directory_is_private_and_replaces_only_abandoned_ones(tmp_path,
         assert (in_use / "db").exists()
     assert (unrelated / "db").exists()
     assert not any(path.exists() for path in (abandoned, in_use, interrupted))
+
+
+def fail(*_):
+    raise LabtoolError("it failed")
+
+
+def test_backup_problem_is_named_even_if_the_drill_cannot_start(etcd, monkeypatch):
+    outdated = seed.Seed("s.db", Path("s.db"), FileStatus("0", 1, 1, 1))
+    monkeypatch.setattr(seed, "copy", lambda *_: outdated)
+    monkeypatch.setattr(validation, "_drill", fail)
+    request = validation.Request(outdated.file, download=False, etcd=etcd, settings=None)
+    result = validation.run(evidence(), checks.CHECKS, request, Console(quiet=True))
+    assert "far behind" in result.headline
+    assert "far behind" in result.sections["change"][1][0]
+    assert "Every fault" in result.sections["not_tested"][1][0]
+
+
+def test_corrupt_download_fails_the_restore_check_although_it_prevents_the_drill(etcd, monkeypatch):
+    etcdutl = Path(shutil.copy(etcd, etcd.with_name("etcdutl")))
+    etcdutl.write_text("#!/bin/sh\n[ $1 = version ] && echo 'API version: 3.7'\n")
+    monkeypatch.setattr(seed, "require_resources", lambda *_: None)
+    monkeypatch.setattr(snapshot_check, "save", lambda *args: args[-1].write_text("data"))
+    request = validation.Request(None, download=True, etcd=etcd, settings=None)
+    selected = checks.select(["alarms,snapshot-restore"], [], audit=False)
+    result = validation.run(evidence(), selected, request, Console(quiet=True))
+    assert result.headline.startswith("Failed. Checks: failed")

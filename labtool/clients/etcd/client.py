@@ -201,7 +201,7 @@ class Client:
         """Write the member's database, followed by its SHA-256 as etcdutl expects.
 
         Returns:
-            The database's SHA-256 in hexadecimal.
+            The SHA-256 of all that was written, as sha256sum prints it.
 
         Raises:
             EtcdError: the stream was interrupted, or the checksum does not match.
@@ -217,6 +217,7 @@ class Client:
             raise EtcdError(
                 f"the snapshot from {self.url} is incomplete or has an invalid checksum"
             )
+        digest.update(last)
         return digest.hexdigest()
 
     # -- Transport

@@ -61,22 +61,28 @@ class Report:
         return cls(evidence.target.name, results, observed)
 
     @property
+    def outcome(self) -> str:
+        """The first words of the verdict."""
+        levels = {r.level for r in self.results}
+        if Level.FAILED in levels:
+            return "Failed"
+        if not self.observed:
+            return "Inconclusive"
+        return "Passed" if levels - {Level.SKIPPED} else "Not checked"
+
+    @property
     def passed(self) -> bool:
-        """Whether etcd was observed and no check failed."""
-        return self.observed and all(r.level is not Level.FAILED for r in self.results)
+        """Whether etcd was observed, a check ran, and none failed."""
+        return self.outcome == "Passed"
 
     @property
     def verdict(self) -> str:
         """A one-line summary."""
         counts = Counter(r.level for r in self.results)
-        if self.passed:
-            outcome = "Not checked" if {*counts} == {Level.SKIPPED} else "Passed"
-        elif counts[Level.FAILED]:
-            outcome = "Failed"
-        else:
-            outcome = "Inconclusive"
         totals = ", ".join(f"{counts[level]} {level}" for level in _WORST_FIRST if counts[level])
-        return f"{outcome}: {totals}"
+        incomplete = sum(any(f.level is Level.SKIPPED for f in r.findings) for r in self.results)
+        partly = incomplete - counts[Level.SKIPPED]
+        return f"{self.outcome}: {totals}" + (f"; {partly} partly skipped" if partly else "")
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain data for JSON."""

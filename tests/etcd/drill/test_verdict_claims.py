@@ -28,7 +28,8 @@ INEFFECTIVE = replace(KILL, no_effect="n1 still served reads")
 def validate(only="alarms", **fields):
     evidence = Evidence(etcd_fakes.cluster_status())
     health = Report.of(evidence, checks.select([only], [], audit=False))
-    return Validation(evidence, health, DrillSeries((replace(drill_result(), **fields),)))
+    drill = replace(drill_result(), **fields)
+    return Validation(evidence, health, DrillSeries((drill,)), "", drill.backup_problems)
 
 
 def verdict(**fields):
@@ -179,3 +180,10 @@ def test_backup_problem_is_in_the_headline_of_every_format(tmp_path):
         assert result.headline in file.read_text()
     for file in report.write(result.series, tmp_path)[:3]:
         assert "far behind" in file.read_text()
+
+
+def test_drill_in_which_no_fault_took_effect_is_inconclusive():
+    result = validate(windows=(INEFFECTIVE,))
+    assert result.drill.verdict is Verdict.UNKNOWN
+    assert result.headline.startswith("Inconclusive.")
+    assert validate(windows=(INEFFECTIVE,), same_data=False).headline.startswith("Failed.")

@@ -115,7 +115,7 @@ def test_reports_list_lost_writes_with_the_error_and_the_recovery():
 
 def test_fault_without_effect_neither_passes_nor_fails():
     result = replace(drill_result(), windows=(replace(WINDOW, no_effect="no snapshot"),))
-    assert (result.verdict, result.headline) == (Verdict.YES, "Did not test kill-leader")
+    assert (result.verdict, result.headline) == (Verdict.UNKNOWN, "Did not test kill-leader")
     assert "X2 had no effect: no snapshot" in result.caveats
     suite = ET.fromstring(report.junit(result))  # noqa: S314 - the test wrote this XML
     assert suite.find("*[skipped]").get("name").startswith("X2")

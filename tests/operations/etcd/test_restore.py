@@ -13,6 +13,7 @@ import etcd_fakes
 import pytest
 from etcd_fakes import cluster_status, member_status, unreachable
 
+from labtool.cli.commands.etcd import _confirm
 from labtool.clients.etcd import target
 from labtool.clients.etcd.cluster_status import ClusterStatus, ReadProbe
 from labtool.clients.etcd.responses import Alarm, Hash
@@ -692,3 +693,30 @@ def test_etcd_start_script_keeps_manifest_written_during_restore(tmp_path: Path)
     assert (manifests / "a.yaml").read_text() == "manifests"
     assert (manifests / "b.yaml").read_text() == "labtool-stopped"
     assert not aside.exists()
+
+
+def interrupt_restore(world, file):
+    world.fails = "install"
+    with pytest.raises(LabtoolError, match="install failed"):
+        run_restore(world, file)
+
+
+def test_resumed_restore_keeps_the_old_data_on_request(world, file):
+    interrupt_restore(world, file)
+    world.fails = "start etcd"
+    with pytest.raises(LabtoolError, match="start etcd failed"):
+        restore.restore(world.topology, FakeProvider(world), Console(quiet=True), None, keep=True)
+    assert run_restore(world, None).old_data
+
+
+def test_recovery_from_another_file_does_not_resume_the_interrupted_restore(world, file):
+    interrupt_restore(world, file)
+    file.write_text("another snapshot")
+    with pytest.raises(UsageError, match="must be finished first"):
+        run_recovery(world, file)
+
+
+def test_resumed_restore_does_not_report_its_own_time_as_the_whole_outage(world, file, capsys):
+    interrupt_restore(world, file)
+    _confirm.report(Console(), "lab", run_restore(world, None))
+    assert "s of this run" in " ".join(capsys.readouterr().err.split())

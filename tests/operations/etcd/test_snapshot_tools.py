@@ -1,11 +1,14 @@
 """Tests that a downloaded snapshot survives every failure of the tools that verify it."""
 
+import base64
+import hashlib
 import pickle
 import platform
 
 import etcd_fakes
 import pytest
 
+from labtool.clients.etcd.client import Client
 from labtool.console import Console
 from labtool.errors import CommandError, LabtoolError
 from labtool.operations.etcd import on_linux
@@ -68,3 +71,16 @@ def test_paths_and_errors_cross_to_the_controller_unchanged(tmp_path):
     assert b"pathlib" not in file.read_bytes()
     path, copy = pickle.loads(file.read_bytes())  # noqa: S301
     assert (path, type(copy), str(copy)) == (tmp_path, CommandError, str(error))
+
+
+def test_reported_digest_is_that_of_the_whole_file(tmp_path, monkeypatch):
+    blobs = (b"data", b"base", hashlib.sha256(b"database").digest())
+    parts = [{"blob": base64.b64encode(blob)} for blob in blobs]
+    monkeypatch.setattr(Client, "_stream", lambda *_: parts)
+    with Client(f"unix://{tmp_path}/none") as client, (tmp_path / "s.db").open("wb") as stream:
+        digest = client.snapshot(stream)
+    assert digest == hashlib.sha256((tmp_path / "s.db").read_bytes()).hexdigest()
+
+
+def test_summary_of_an_unverified_snapshot_states_that(save):
+    assert "not verified" in save("#!/bin/sh\nexit 1").lines()[0]

@@ -28,7 +28,7 @@ def report(console: Console, lab: str, restored: RestoreResult) -> None:
     plan = restored.plan
     console.info(
         f"Restored lab {lab} from {plan.source}: {plan.keys} keys, revision {plan.revision}. "
-        f"The API was unavailable for {restored.downtime:.0f} s."
+        f"The API was unavailable for {restored.downtime:.0f} s of this run."
     )
     if restored.old_data:
         console.info(f"The old data is in {restored.old_data} on each member.")

@@ -38,7 +38,7 @@ Examples:
   labtool etcd check --inventory hosts.ini --drill --from backup.db --report audit
 
 \b
-Exit code: 0 passed (warnings are allowed), 1 failed or inconclusive.""",
+Exit code: 0 passed (warnings are allowed), 1 failed, inconclusive or all skipped.""",
 )
 @click.argument("name", metavar="[LAB]", required=False)
 @_target.connection_options

@@ -280,11 +280,11 @@ class DrillResult:
 
     @property
     def verdict(self) -> Verdict:
-        """The history's verdict, or NO if the data, another guarantee or a fault failed."""
-        other_checks_passed = (
-            self.same_data and not self.violations and not any(w.error for w in self.windows)
-        )
-        return self.consistency.verdict if other_checks_passed else Verdict.NO
+        """NO if anything failed, else UNKNOWN if no fault had an effect, else the history's."""
+        if not self.same_data or self.violations or any(w.error for w in self.windows):
+            return Verdict.NO
+        untested = self.windows and not self.measured and self.consistency.verdict is Verdict.YES
+        return Verdict.UNKNOWN if untested else self.consistency.verdict
 
     @property
     def verdict_text(self) -> str:

@@ -13,12 +13,12 @@ from typing import Any
 
 from labtool.clients.etcd.responses import Member
 from labtool.etcd import settings
+from labtool.etcd.health.checks.certificates import check_validity
 from labtool.etcd.health.checks.on_nodes import drift
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import HealthFinding, Level, finding_for, skipped
 from labtool.etcd.health.node_facts import ZONE_LABEL, NodeFacts
-from labtool.model.pki.certificates import RENEW_BEFORE
-from labtool.model.pki.x509_info import days_left, missing_names
+from labtool.model.pki.x509_info import missing_names
 from labtool.model.spec.quorum import failure_tolerance
 
 # The flags that normally differ between API servers.
@@ -58,18 +58,20 @@ def kubelets(evidence: Evidence) -> Iterator[HealthFinding]:
     if not nodes or not _servers(evidence):
         yield skipped("requires a running kubelet and API server")
         return
+    servers = [m for m in evidence.machines if m.has_api]
+    unknown = ", ".join(m.name for m in servers if "advertise-address" not in m.apiserver)
     for node in nodes:
         pinned = _pinned_to(evidence, node)
         message = f"the kubelet on {node.name} uses {node.endpoint['url']}"
-        if pinned is None or pinned is node:
+        if pinned is None and unknown:
+            yield skipped(f"{message}, but the --advertise-address of {unknown} is unknown")
+        elif pinned is None or pinned is node:
             yield HealthFinding(Level.OK, message, node.name)
-            continue
-        yield HealthFinding(
-            Level.FAILED if sum(m.has_api for m in evidence.machines) > 1 else Level.WARNING,
-            f"{message}, so it is pinned to {pinned.name}",
-            node.name,
-            advice="set `server` in its kubeconfig to the load balancer, and restart the kubelet",
-        )
+        else:
+            level = Level.FAILED if len(servers) > 1 else Level.WARNING
+            message += f", so it is pinned to {pinned.name}"
+            fix = "set `server` in its kubeconfig to the load balancer, and restart the kubelet"
+            yield HealthFinding(level, message, node.name, advice=fix)
 
 
 def _servers(evidence: Evidence) -> list[NodeFacts]:
@@ -103,13 +105,12 @@ def service_account_keys(evidence: Evidence) -> Iterator[HealthFinding]:
             yield skipped(f"cannot read the service account keys on {signer.name} with openssl")
             continue
         rejecting = [m.name for m in servers if m.verifies and signer.signs[0] not in m.verifies]
-        outcome = (
-            f"rejected by {', '.join(rejecting)}" if rejecting else "accepted by the API servers"
-        )
+        names = ", ".join(rejecting or [m.name for m in servers if m.verifies])
+        outcome = "are rejected" if rejecting else "use a key that is trusted"
         yield finding_for(
             not rejecting,
             Level.FAILED,
-            f"tokens signed on {signer.name} are {outcome}",
+            f"tokens signed on {signer.name} {outcome} by {names}",
             member=signer.name,
             advice="use the same sa.key and sa.pub on all control-plane nodes",
         )
@@ -128,7 +129,7 @@ def encryption_keys(evidence: Evidence) -> Iterator[HealthFinding]:
         return
     resources = {resource for config in keys.values() for resource in config}
     if not resources:
-        yield HealthFinding(Level.OK, "no API server uses encryption at rest")
+        yield HealthFinding(Level.OK, f"encryption at rest is not used on {', '.join(keys)}")
         return
     for writer, writer_config in keys.items():
         failing_readers = [
@@ -136,15 +137,11 @@ def encryption_keys(evidence: Evidence) -> Iterator[HealthFinding]:
             for reader, config in keys.items()
             if any(_keys_for(writer_config, r)[0] not in _keys_for(config, r) for r in resources)
         ]
-        outcome = (
-            f"cannot be read by {', '.join(failing_readers)}"
-            if failing_readers
-            else "is readable everywhere"
-        )
+        outcome = "cannot be read" if failing_readers else "can be read"
         yield finding_for(
             not failing_readers,
             Level.FAILED,
-            f"data written through {writer} {outcome}",
+            f"data written through {writer} {outcome} by {', '.join(failing_readers or keys)}",
             member=writer,
             advice="list every key in use in each node's --encryption-provider-config",
         )
@@ -186,7 +183,6 @@ def serving_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
         for cidr in settings.split(server.apiserver.get("service-cluster-ip-range", ""))[:1]:
             required.add(str(ipaddress.ip_network(cidr, strict=False)[1]))
         absent = missing_names(server.serving[0], sorted(required))
-        remaining = days_left(server.serving[0])
         subject = f"the API server certificate on {server.name}"
         yield finding_for(
             not absent,
@@ -196,14 +192,8 @@ def serving_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
             member=server.name,
             advice="reissue it with these names (kubeadm: apiServer.certSANs)",
         )
-        yield finding_for(
-            remaining > RENEW_BEFORE.days,
-            Level.WARNING if remaining > 0 else Level.FAILED,
-            f"{subject} "
-            + (f"expires in {remaining:.0f} days" if remaining > 0 else "has expired"),
-            member=server.name,
-            advice="renew it (kubeadm certs renew apiserver)",
-        )
+        fix = "renew it (kubeadm certs renew apiserver)"
+        yield check_validity(server.serving[0], subject, fix, server.name)
 
 
 def stale_members(evidence: Evidence) -> Iterator[HealthFinding]:

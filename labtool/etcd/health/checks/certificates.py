@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterator
+from datetime import UTC, datetime
 from urllib.parse import urlsplit
 
 from cryptography import x509
@@ -38,11 +39,35 @@ def served_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
                 member.name,
                 advice=_diagnosis_advice(evidence, member.name),
             )
+    issuers = []
     for port, probes in (("client", evidence.clients), ("peer", evidence.peers)):
         for name, probe in probes.items():
             yield _check_port(evidence, name, port, probe)
+            if served := probe.certificate:  # a bundle may also hold a CA's former certificate
+                signers = (ca for ca in evidence.trusted if signed_by(served, ca))
+                issuers += sorted(signers, key=days_left)[-1:]
+    for ca in dict.fromkeys(issuers):
+        yield check_validity(ca, f"the CA {ca.subject.rfc4514_string()}", "rotate the CA")
     for certificate in evidence.client_certificates:
-        yield _check_client_certificate(certificate)
+        subject = f"the client certificate {certificate.subject.rfc4514_string()}"
+        yield check_validity(certificate, subject, "renew it")
+
+
+def check_validity(cert: x509.Certificate, subject: str, fix: str, name: str = "") -> HealthFinding:
+    """Fail outside a certificate's validity period, and warn shortly before it ends."""
+    days, start = days_left(cert), cert.not_valid_before_utc
+    state = f"expires in {days:.0f} days" if days > 0 else f"expired {-days:.0f} days ago"
+    if start > datetime.now(UTC):
+        days, state = 0, f"is not valid before {start:%Y-%m-%d %H:%M} UTC"
+    return finding_for(
+        days > RENEW_BEFORE.days,
+        Level.WARNING if days > 0 else Level.FAILED,
+        f"{subject} {state}",
+        member=name,
+        value=f"{days:.0f} days",
+        limit=f"> {RENEW_BEFORE.days} days",
+        advice=fix,
+    )
 
 
 def _check_port(evidence: Evidence, name: str, port: str, probe: PortProbe) -> HealthFinding:
@@ -56,32 +81,18 @@ def _check_port(evidence: Evidence, name: str, port: str, probe: PortProbe) -> H
         return HealthFinding(
             Level.WARNING, f"{name} does not use TLS on its {port} port {address}", name
         )
+    subject = f"the certificate on the {port} port of {name}"
+    fix = _renewal_advice(evidence, name, port)
+    finding = check_validity(probe.certificate, subject, fix, name)
     problems = certificate_problems(evidence, port, probe.url, probe.certificate)
-    remaining = days_left(probe.certificate)
-    expiry = (
-        f"expires in {remaining:.0f} days"
-        if remaining >= 0
-        else f"expired {-remaining:.0f} days ago"
-    )
+    if finding.level is Level.FAILED:
+        problems.append(finding.what.removeprefix(f"{subject} "))
+    if not problems:
+        return finding
+    effect = "its peers reject it" if port == "peer" else "clients reject it"
     file = _certificate_location(evidence, name, port)
-    if problems or remaining < 0:
-        reasons = " and ".join([*problems, *([expiry] if remaining < 0 else [])])
-        effect = "its peers reject it" if port == "peer" else "clients reject it"
-        message = (
-            f"the certificate on the {port} port of {name}, {address}, {reasons}; {effect} ({file})"
-        )
-        return HealthFinding(
-            Level.FAILED, message, name, expiry, advice=_renewal_advice(evidence, name, port)
-        )
-    return finding_for(
-        remaining > RENEW_BEFORE.days,
-        Level.WARNING,
-        f"the certificate on the {port} port of {name} {expiry}",
-        member=name,
-        value=f"{remaining:.0f} days",
-        limit=f"> {RENEW_BEFORE.days} days",
-        advice=_renewal_advice(evidence, name, port),
-    )
+    message = f"{subject}, {address}, {' and '.join(problems)}; {effect} ({file})"
+    return HealthFinding(Level.FAILED, message, name, finding.value, advice=fix)
 
 
 def _is_down(evidence: Evidence, name: str) -> bool:
@@ -118,19 +129,6 @@ def certificate_problems(
     if uses and (lacking := _REQUIRED_USAGES[port if one_certificate else "client"] - uses):
         problems.append(f"is not valid for {' and '.join(sorted(lacking))}")
     return problems
-
-
-def _check_client_certificate(certificate: x509.Certificate) -> HealthFinding:
-    remaining = days_left(certificate)
-    name = certificate.subject.rfc4514_string()
-    return finding_for(
-        remaining > 0,
-        Level.FAILED,
-        f"the client certificate {name} expires in {remaining:.0f} days",
-        value=f"{remaining:.0f} days",
-        limit="> 0",
-        advice="renew it",
-    )
 
 
 def client_authentication(evidence: Evidence) -> Iterator[HealthFinding]:

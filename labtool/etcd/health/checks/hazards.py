@@ -29,8 +29,9 @@ def unsafe_flags(evidence: Evidence) -> Iterator[HealthFinding]:
         return
     for name, arguments in evidence.command_lines.items():
         flags = parse_flags(arguments)
+        safe = HealthFinding(Level.OK, f"{name} has no unsafe flags on its command line", name)
         # With a configuration file, etcd ignores its other flags.
-        yield from () if "config-file" in flags else _flag_warnings(name, flags)
+        yield from () if "config-file" in flags else _flag_warnings(name, flags) or [safe]
     unread = [s.name for s in evidence.cluster.responding if s.name not in evidence.command_lines]
     if unread:
         yield skipped(f"reading the command line of {', '.join(unread)} {NEEDS_NODES}")

@@ -21,8 +21,8 @@ from labtool.model.spec.quorum import failure_tolerance
 def member_lists(evidence: Evidence) -> Iterator[HealthFinding]:
     """S2: all members report the same member list."""
     reporting = [s for s in evidence.cluster.responding if s.members]
-    if not reporting:
-        yield skipped("no member returned a member list")
+    if not reporting or len(reporting) == 1 < len(evidence.cluster.members):
+        yield skipped("fewer than two members returned a member list")
         return
     most_common, _ = Counter(s.members for s in reporting).most_common(1)[0]
     differing = [s for s in reporting if s.members != most_common]
@@ -184,13 +184,13 @@ def data_consistency(evidence: Evidence) -> Iterator[HealthFinding]:
         if isinstance(result, str):
             yield HealthFinding(Level.WARNING, f"{name} reports no hash: {result}", name)
     reported = {name: h for name, h in evidence.hashes.items() if isinstance(h, Hash)}
-    if not reported:
-        yield skipped("no member reports a hash")
+    if not reported or len(reported) == 1 < len(evidence.cluster.members):
+        yield skipped("fewer than two members report a hash")
         return
     compacted = {h.compacted for h in reported.values()}
-    same = len({h.value for h in reported.values()}) == 1
+    same = len({(h.compacted, h.value) for h in reported.values()}) == len(compacted)
     per_member = ", ".join(f"{name}: {h.value:08x}" for name, h in reported.items())
-    if len(compacted) > 1:
+    if same and len(compacted) > 1:
         yield skipped("members were compacting; run the check again")
         return
     first = next(iter(reported.values()))

@@ -12,11 +12,11 @@ from shlex import quote
 from urllib.parse import urlsplit
 
 from labtool.etcd import settings
-from labtool.etcd.health.checks.certificates import is_loopback
+from labtool.etcd.health.checks.certificates import check_validity, is_loopback
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import HealthFinding, Level, finding_for, skipped
 from labtool.etcd.health.node_facts import NodeFacts
-from labtool.model.pki.x509_info import days_left, missing_names, signed_by
+from labtool.model.pki.x509_info import missing_names, signed_by, usages
 from labtool.model.plan.node import ETCD_DATA
 from labtool.model.plan.topology import Topology
 from labtool.operations.etcd.quantities import format_size, format_timing
@@ -49,6 +49,8 @@ def api_servers(evidence: Evidence) -> Iterator[HealthFinding]:
             yield from _check_redundant_servers(evidence, node)
         if topology or (node.client and evidence.trusted):
             yield _api_certificate(evidence, node)
+        elif "etcd-certfile" in node.apiserver:
+            yield skipped(f"cannot read etcd's CA, or the --etcd-certfile on {node.name}")
 
 
 def _check_planned_servers(topology: Topology, node: NodeFacts) -> HealthFinding:
@@ -107,23 +109,20 @@ def _check_redundant_servers(evidence: Evidence, node: NodeFacts) -> Iterator[He
 
 
 def _api_certificate(evidence: Evidence, node: NodeFacts) -> HealthFinding:
-    remaining = days_left(node.client[0]) if node.client else -1
-    state = f"expires in {remaining:.0f} days" if remaining > 0 else "has expired"
-    # The file may continue with intermediate CAs.
-    signed = any(signed_by(link, ca) for link in node.client for ca in evidence.trusted)
+    subject = f"the etcd client certificate of the API server on {node.name}"
+    chain = [*node.client[:1]]
+    for link in chain:  # the file may continue with intermediate CAs, in any order
+        chain.extend(ca for ca in node.client if ca not in chain and signed_by(link, ca))
     fix = "reissue the API server's --etcd-certfile from etcd's CA"
     if topology := evidence.target.topology:
         fix = f"labtool certs renew {topology.name} apiserver-etcd-client --node {node.name}"
-    return finding_for(
-        signed and remaining > 0,
-        Level.FAILED,
-        f"the etcd client certificate of the API server on {node.name} "
-        + (state if signed else "is missing or not signed by etcd's CA"),
-        member=node.name,
-        value=f"{remaining:.0f} days",
-        limit="> 0",
-        advice=fix,
-    )
+    if not any(signed_by(link, ca) for link in chain for ca in evidence.trusted):
+        problem = "is missing or not signed by etcd's CA"
+    elif usages(chain[0]) == {"serverAuth"}:
+        problem = "is not valid for clientAuth"
+    else:
+        return check_validity(chain[0], subject, fix, node.name)
+    return HealthFinding(Level.FAILED, f"{subject} {problem}", node.name, advice=fix)
 
 
 def data_directories(evidence: Evidence) -> Iterator[HealthFinding]:
@@ -163,19 +162,17 @@ def same_flags(evidence: Evidence) -> Iterator[HealthFinding]:
                 Level.WARNING, f"quotas differ: {per_member}", advice="use the same quota"
             )
         yield skipped(f"comparing flags other than the quota {NEEDS_NODES}")
-        return
-    yield from drift(running, "members")
+    elif len(running) == 1 < len(evidence.cluster.members):
+        yield skipped("the flags of only one member could be read")
+    else:
+        yield from drift(running, "members")
 
 
 def drift(running: Mapping[str, Mapping[str, str]], components: str) -> Iterator[HealthFinding]:
     """Report each flag in which a node differs from the majority."""
     names = sorted({flag for flags in running.values() for flag in flags})
-    differing = 0
     for flag in names:
         values = {name: flags.get(flag, "(unset)") for name, flags in running.items()}
-        if len({*values.values()}) == 1:
-            continue
-        differing += 1
         usual, _ = Counter(values.values()).most_common(1)[0]
         for name, value in values.items():
             if value != usual:
@@ -187,7 +184,7 @@ def drift(running: Mapping[str, Mapping[str, str]], components: str) -> Iterator
                     usual,
                     f"use the same flags on all {components}",
                 )
-    if not differing:
+    if len({frozenset(flags.items()) for flags in running.values()}) == 1:
         yield HealthFinding(
             Level.OK, f"{len(running)} {components} have the same {len(names)} flags"
         )

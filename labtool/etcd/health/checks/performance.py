@@ -35,6 +35,7 @@ ROUND_TRIP, ROUND_TRIP_LIMIT = "etcd_network_peer_round_trip_time_seconds", 0.15
 # (`rate(etcd_server_proposals_failed_total[15m]) > 5`).
 WINDOW = 15 * 60.0
 MAX_ELECTIONS, MAX_FAILURE_RATE = 4, 5.0
+_LEADER_CHANGES = "etcd_server_leader_changes_seen_total"
 # etcd logs a warning if two peers' clocks differ by more (rafthttp, probing_status.go).
 CLOCK_LIMIT = 1.0
 P99 = 0.99
@@ -170,11 +171,11 @@ def counters(evidence: Evidence) -> Iterator[HealthFinding]:
     """S11: few leader changes and failed proposals. Counts are never extrapolated."""
     fix = "the peer network is unreliable, or a disk stalls; see the check latency"
     for member in evidence.cluster.responding:
-        if member.metrics is None:
+        if member.metrics is None or member.metrics.value(_LEADER_CHANGES) is None:
             yield _no_metrics(member)
             continue
         metrics, seconds, period = _period(evidence, member, member.metrics)
-        elections = metrics.value("etcd_server_leader_changes_seen_total") or 0
+        elections = metrics.value(_LEADER_CHANGES) or 0
         failed = metrics.value("etcd_server_proposals_failed_total") or 0
         since_startup = not evidence.before
         rate = failed / (max(seconds, WINDOW) if since_startup else seconds)

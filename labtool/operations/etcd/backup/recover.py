@@ -34,6 +34,7 @@ from labtool.operations.etcd.backup.restore import (
     RestoreResult,
     execute,
     prepare,
+    restore_locked,
     start_nodes,
     with_old_ids,
 )
@@ -74,13 +75,9 @@ def recover(
     """
     with operations.lock(topology.name, COMPATIBLE_OPERATIONS):
         etcd = target.of_lab(topology, provider)
-        in_progress = plans.read(topology)
         started = start_nodes(topology, provider, console)
-        if in_progress:
-            console.info(
-                f"Resuming the recovery from {in_progress.source}, started at {in_progress.id}"
-            )
-            return execute(etcd, in_progress, console)
+        if plans.read(topology):
+            return restore_locked(topology, provider, console, options.file, keep=options.keep)
         seconds = REJOIN_SECONDS if started else GRACE_SECONDS
         cluster = _wait_for_quorum(etcd, console, seconds * topology.patience)
         if _has_usable_quorum(cluster):

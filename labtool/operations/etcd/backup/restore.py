@@ -99,19 +99,20 @@ def restore_locked(
     etcd = target.of_lab(topology, provider)
     in_progress = plans.read(topology)
     require_running_nodes(topology, provider)
-    plan = _require_same_snapshot(topology, in_progress, file) if in_progress else None
-    if plan is None:
-        if file is None:
-            raise UsageError(
-                f"no restore is in progress in lab {topology.name}",
-                next_step=f"labtool etcd restore {topology.name} FILE",
-            )
+    if in_progress:
+        plan = _require_same_snapshot(topology, in_progress, file)
+        plan = replace(plan, keep=plan.keep or keep)
+        console.info(f"Resuming the restore of {plan.source}, started at {plan.id}")
+    elif file:
         cluster = inspect_cluster(etcd)
         plan = prepare(topology, file, str(file), console, cluster, provider=provider, keep=keep)
         plan = _write_marker(etcd, plan, cluster)
-        plan.write(topology)
     else:
-        console.info(f"Resuming the restore of {plan.source}, started at {plan.id}")
+        raise UsageError(
+            f"no restore is in progress in lab {topology.name}",
+            next_step=f"labtool etcd restore {topology.name} FILE",
+        )
+    plan.write(topology)
     return execute(etcd, plan, console)
 
 

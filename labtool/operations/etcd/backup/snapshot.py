@@ -45,7 +45,8 @@ class SavedSnapshot:
 
     def lines(self) -> list[str]:
         """Return a human-readable summary, line by line."""
-        lines = [f"{self.file}: {format_size(self.size)} from {self.member}"]
+        note = ", not verified" if self.unproven else ""
+        lines = [f"{self.file}: {format_size(self.size)} from {self.member}{note}"]
         if self.hash:
             lines.append(f"hash {self.hash}, revision {self.revision}, {self.keys} keys")
         lines.append(f"sha256 {self.sha256}")

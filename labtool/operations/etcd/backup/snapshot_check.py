@@ -176,7 +176,7 @@ def choose_source(cluster: ClusterStatus) -> MemberStatus | None:
 
 
 def save(target: Target, member: MemberStatus, file: Path) -> str:
-    """Write a member's snapshot to a new file, and return the SHA-256 of its database.
+    """Write a member's snapshot to a new file, and return the file's SHA-256.
 
     A snapshot contains every Secret, so the file has mode 0600.
 
