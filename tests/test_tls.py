@@ -21,6 +21,7 @@ from labtool import tls
 from labtool.clients.etcd.credentials import ClientTLS
 from labtool.clients.kube import api_client
 from labtool.model.state import api_servers, lab
+from labtool.node_scripts import port_probe
 from labtool.provision.artifacts.releases import http_client
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.model import CheckFailed
@@ -138,6 +139,12 @@ def test_tls_client_rejects_an_unknown_ca_and_a_wrong_name(server, trusted, name
     context = tls.client_context(server.ca if trusted else None)
     with pytest.raises(ssl.SSLCertVerificationError):
         context.wrap_socket(socket.create_connection(server.server_address), server_hostname=name)
+
+
+def test_port_that_is_silent_after_the_handshake_does_not_count_as_protected(server, monkeypatch):
+    monkeypatch.setattr(Handler, "handle", lambda handler: handler.rfile.read())
+    result = port_probe.inspect(f"https://127.0.0.1:{server.server_port}", patience=0.5)
+    assert "timed out" in result["error"]
 
 
 def test_one_failed_request_does_not_fail_later_checks(topology):

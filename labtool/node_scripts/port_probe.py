@@ -66,7 +66,10 @@ def _responds(sock: socket.socket, protocol: str) -> bool:
     try:
         sock.sendall(_REQUESTS[protocol])
         response = sock.recv(64)
-    except OSError:
+    except OSError as error:
+        # A rejection is an alert or a closed connection. Silence after a handshake shows nothing.
+        if isinstance(error, socket.timeout) and isinstance(sock, ssl.SSLSocket):
+            raise
         return False
     # Accept an HTTP/1.1 2xx status, or an HTTP/2 SETTINGS frame (type 4 in the fourth byte).
     return response.startswith(b"HTTP/1.1 2") or response[3:4] == b"\4"

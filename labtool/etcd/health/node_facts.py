@@ -62,6 +62,7 @@ class NodeFacts:
     verifies: Sequence[str] = ()
     encryption: Mapping[str, Any] = field(default_factory=dict)
     zone: str = ""
+    has_kubelet: bool = False
 
     @property
     def client_urls(self) -> list[str]:
@@ -127,7 +128,7 @@ def collect(python: Python, known: NodeFacts, *, audit: bool = False) -> NodeFac
         etcd.flags = {"name": "default"} | settings.from_environment(etcd.environment) | etcd.flags
     if config := etcd.path("config-file"):  # etcd then ignores flags and environment
         content = _mapping(call(python, etcd_probe.text, config))
-        etcd.flags = {"name": "default"} | settings.from_config(content)
+        etcd.flags = {"name": "default"} | settings.from_config(content) if content else {}
     # Each job names a function of node_probe and its arguments. Jobs with an empty argument are
     # skipped.
     jobs = {
@@ -144,6 +145,7 @@ def collect(python: Python, known: NodeFacts, *, audit: bool = False) -> NodeFac
         known,
         has_member=known.has_member or "etcd" in present,
         has_api=known.has_api or "kube-apiserver" in present,
+        has_kubelet=bool(kubelet.path("kubeconfig")),
         etcd=etcd.flags,
         apiserver=api.flags,
         data_dir=facts.get("data_dir", {}),

@@ -150,6 +150,11 @@ def test_etcd_audit_reads_node_facts_from_files_named_by_process_flags(tmp_path)
             ).pid
             (tmp_path / f"proc/{pid}").symlink_to(f"/proc/{pid}")
         facts = node_facts.collect(python, NodeFacts("node", zone="a"), audit=True)
+        (tmp_path / "etcd.yml").write_text("[")
+        (tmp_path / "conf").unlink()
+        unreadable = node_facts.collect(python, NodeFacts("other", zone="a"), audit=True)
+    assert unreadable.etcd == {}
+    assert levels(audit.kubelets, facts, unreadable) == ["skipped", "ok"]
     assert facts.etcd == {"name": "default", "data-dir": ".", "trusted-ca-file": "ca.pem"}
     assert (facts.has_member, facts.has_api, facts.data_dir["mode"]) == (True, True, "0700")
     assert facts.trusted == [CA.certificate]

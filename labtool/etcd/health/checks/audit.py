@@ -55,6 +55,8 @@ def kubelets(evidence: Evidence) -> Iterator[HealthFinding]:
     """A2: no kubelet depends on one other node for the API."""
     # `machines` are the inspected nodes, and `endpoint` is the API server that a kubelet uses.
     nodes = [m for m in evidence.machines if m.endpoint]
+    for name in (m.name for m in evidence.machines if m.has_kubelet and not m.endpoint):
+        yield skipped(f"cannot read or resolve the server in the kubelet's kubeconfig on {name}")
     if not nodes or not _servers(evidence):
         yield skipped("requires a running kubelet and API server")
         return
