@@ -73,6 +73,11 @@ _RANDOM_NAME = re.compile(
 )
 _ADDRESS = re.compile(r"\d+\.\d+\.\d+\.\d+|\b[0-9a-f]{4}:[0-9a-f:]+")
 _MAC = re.compile(r"([0-9a-f]{2}:){5}[0-9a-f]{2}")
+# What kube-proxy and kube-network-policies derive from objects, and revert by themselves.
+DERIVED_RULES = re.compile(
+    r" chain (KUBE-(SERVICES|NODEPORTS|PROXY-FIREWALL|EXT|SVC|SVL|SEP|FW)|\w+-[A-Z2-7]{8}-)"
+    r"| kube-\S+ (set|map) "
+)
 # kube-proxy empties these at once, but deletes them only with its next change.
 _SERVICE_CHAIN = re.compile(r"(service|external|endpoint|firewall|affinity)-[A-Z2-7]{8}-")
 
@@ -184,7 +189,7 @@ def firewall_facts(ruleset: str) -> Iterator[str]:
                 yield f"firewall {table} {section}"
         elif "set affinity-" not in section:
             # kube-proxy writes its rules and set elements in a random order.
-            position += "kube" not in f"{table} {section}".lower()
+            position += not DERIVED_RULES.search(f"{table} {section}")
             parts = (part.strip("\t }") for part in line.replace("elements = {", "").split(","))
             yield from (f"firewall {table} {section} #{position}: {p}" for p in parts if p)
 

@@ -8,14 +8,9 @@ import re
 import subprocess
 
 from labtool.node_scripts.helpers import command_output, read_text
-from labtool.node_scripts.kernel_state import firewall_facts
+from labtool.node_scripts.kernel_state import DERIVED_RULES, firewall_facts
 
 _IPTABLES = {"ip": "iptables", "ip6": "ip6tables"}
-# What kube-proxy and kube-network-policies derive from objects, and revert by themselves.
-_DERIVED = re.compile(
-    r" chain (KUBE-(SERVICES|NODEPORTS|PROXY-FIREWALL|EXT|SVC|SVL|SEP|FW)|\w+-[A-Z2-7]{8}-)"
-    r"| kube-\S+ (set|map) "
-)
 # The kernel changes these by itself, or shares them with the host.
 _FOREIGN = re.compile(
     r"fastopen_key|nf_conntrack_(count|max|expect_max|buckets)$|nf_hooks|allowed_congestion"
@@ -49,7 +44,7 @@ def read_firewall() -> dict[str, tuple[list[str], list[str], str]]:
             chains = "|".join(map(re.escape, re.findall(r"\tchain (\S+)", text)))
             script = re.sub(rf"(?m)^:(?!({chains}) ).*\n", "", dump[0])
             command = [f"{_IPTABLES[family]}-restore"]
-        facts = sorted(fact for fact in firewall_facts(text) if not _DERIVED.search(fact))
+        facts = sorted(fact for fact in firewall_facts(text) if not DERIVED_RULES.search(fact))
         tables[table] = (facts, command, script)
     return tables
 

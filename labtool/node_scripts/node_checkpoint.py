@@ -57,6 +57,8 @@ PODS = "/var/lib/kubelet/pods"
 TERMINAL = "labtool-terminal"
 # Logs and caches. They are restored, but may change again at any time.
 NOT_COMPARED = ("/var/log", "/root/.bash_history", "/root/.kube/cache", "/run/labtool-kubectl")
+# Where users keep files that a full load restores, and that the boot then leaves as they are.
+_LASTING = re.compile(r"/(etc/(?!hosts$|resolv\.conf$)|root/|home/|srv/|var/lib/kubelet/config)")
 # The mount points of the node's own files. No other disk is read or written.
 _OWN_MOUNTS = re.compile(r"/|/etc/(hosts|hostname|resolv\.conf)|/var/lib/(etcd|kubelet|containerd)")
 # The paths that the node's services write by themselves. {pods} matches the recorded pods.
@@ -134,7 +136,7 @@ class Checkpoint:
         self.pods: dict[str, dict[str, Any]] = self.saved["pods"]
 
     def record(self) -> dict[str, Any]:
-        """Record the node, and return the `digest`, unless it has `differences` already."""
+        """Record the node, and return its `digest` and `files`, unless it has `differences`."""
         mounts = read_mounts()
         shared = [m for m in mounts if is_within(m.point, self.saved["host_paths"])]
         own = [m for m in mounts if _OWN_MOUNTS.fullmatch(m.point) and m not in shared]
@@ -152,7 +154,7 @@ class Checkpoint:
         # overlayfs creates work/work in the layer of a container. The others belong to images.
         layers = glob.glob(f"{SNAPSHOTS}/*/fs")
         self.saved["layers"] = [p for p in layers if not os.path.exists(f"{p}/../work/work")]
-        return {"differences": [], "digest": self._write()}
+        return {"differences": [], "digest": self._write(), "files": self._lasting_files()}
 
     def compare(self, known: Iterable[str] = ()) -> dict[str, Any]:
         """Return the `differences`, which include the `known` ones, and the running `containers`.
@@ -220,6 +222,15 @@ class Checkpoint:
         changed = [p for p in changes.touched if not is_unchanged(manifest, p, files[p])]
         kinds = {"added": changes.added, "missing": changes.missing, "changed": changed}
         return [f"{kind} file {path}" for kind, paths in kinds.items() for path in paths]
+
+    def _lasting_files(self) -> dict[str, str]:
+        """Describe the files that are the same after every full load, by path."""
+        ignored = [*NOT_COMPARED, *(path for uid in self.pods for path in self.volumes(uid))]
+        return {
+            path: re.sub(r"ctime \d+", "", repr(description[:5]))
+            for path, (_, _, description, _) in self.saved["files"].items()
+            if _LASTING.match(path) and not is_within(path, ignored)
+        }
 
     def _facts(self) -> Counter[str]:
         cidr = self.saved["pod_cidr"]

@@ -96,6 +96,9 @@ class _Reverter(Checkpoint):
             # A running kubelet waits 10 s or more before it replaces a static pod.
             if any(is_within(path, ["/etc/kubernetes/manifests"]) for path in paths):
                 services.add(_KUBELET)
+            # A service such as keepalived can reload its configuration in the same process.
+            configured = {f"{p.split('/')[2]}.service" for p in paths if p.startswith("/etc/")}
+            services |= configured.intersection(self.saved["units"]) - {"etcd.service"}
             if any("/systemd/" in path for path in paths):
                 _call("systemctl", "daemon-reload")
             if added or services:

@@ -236,16 +236,30 @@ def test_change_during_a_save_is_not_kept_by_a_quick_reset(lab, loaded, log):
     lab.run("load", "busy", "--quick", "--yes")
     lab.cli.run("saves", "delete", lab.name, "busy", "--yes")
     assert lab.script("m1", "ls /srv/data").split() == ["file"]
+    reset(lab)
 
 
-def test_object_that_is_added_during_a_full_load_is_not_kept_by_the_next_reset(lab, loaded, log):
+@pytest.mark.parametrize("change", ["kubectl label node w1 early=1", "touch /root/early"])
+def test_change_during_a_full_load_is_not_kept_by_the_next_reset(lab, loaded, log, change):
     docker_cli("stop", "--time=0", lab.machine("m1"))
     job = lab.cli.start("load", lab.name, SAVE, "--quick", "--yes", log=log)
-    create = ("exec", lab.machine("m1"), "kubectl", "create", "configmap", "early")
+    create = ("exec", lab.machine("m1"), "sh", "-c", f"kubectl get nodes && {change}")
     until(lambda: docker_cli(*create, code=None).code == 0, 300, "the API server is back")
     assert job.wait(300) == 0
     reset(lab)
-    assert "early" not in lab.script("m1", "kubectl get configmaps")
+    assert "early" not in lab.script("m1", "kubectl get nodes --show-labels; ls /root")
+
+
+def test_key_gets_its_etcd_lease_back(lab, loaded):
+    lease = lab.etcdctl("m1", "lease", "grant", "9000").out.split()[1]
+    lab.etcdctl("m1", "put", f"--lease={lease}", "mine", "1")
+    lab.run("save", "leased")
+    lab.etcdctl("m1", "del", "mine")
+    lab.run("load", "leased", "--quick", "--yes")
+    keys = lab.etcdctl("m1", "lease", "timetolive", "--keys", lease).out
+    lab.cli.run("saves", "delete", lab.name, "leased", "--yes")
+    reset(lab)
+    assert "[mine]" in keys
 
 
 def test_killed_quick_reset_can_be_repeated(lab, loaded, log):

@@ -69,6 +69,11 @@ def test_changed_rule_is_a_difference(old, new):
     assert facts(RULESET.replace(old, new)) != facts(RULESET)
 
 
+def test_order_of_rules_counts_in_a_fixed_chain_of_kubernetes():
+    ruleset = RULESET.replace("INPUT", "KUBE-FIREWALL")
+    assert facts(ruleset.replace(ACCEPT + DROP, DROP + ACCEPT)) != facts(ruleset)
+
+
 @given(st.text("\t\n {},.:/0124afinptel"))
 def test_any_text_gives_only_firewall_facts(text):
     assert all(fact.startswith("firewall ") for fact in facts(text))

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -42,7 +42,7 @@ _MIRROR_POD_SECONDS = 45
 # How long the user's pods may take to start after a load, which does not wait for them.
 _POD_SECONDS = 20
 # The resources that a restart of the nodes changes.
-_RENEWED = frozenset({"leases", "minions", "csinodes", "certificatesigningrequests", "ranges"})
+_RENEWED = frozenset({"leases", "csinodes", "certificatesigningrequests", "ranges"})
 _DISCARDED = "The lab changed while it was being {}, so the next quick reset is a full load: {}"
 
 
@@ -83,6 +83,7 @@ class Checkpoint:
         containers: the identity and settings of each node's container.
         pods: the scheduled pods, by the UID that the container runtime knows.
         digests: the digest of each node's own part.
+        files: what a full load must reproduce of each file, by `PATH on NODE`.
     """
 
     lab_data: str
@@ -91,6 +92,7 @@ class Checkpoint:
     objects: Objects
     etcd_settings: str
     digests: dict[str, str]
+    files: dict[str, str] = field(default_factory=dict)
     labtool: str = __version__
 
     def updated(self, objects: Objects, results: Mapping[str, Json]) -> Checkpoint:
@@ -195,7 +197,7 @@ def confirm(provider: Provider, save: Save, prepared: Checkpoint, console: Conso
 
 
 def renew(topology: Topology, provider: Provider, save: Save, console: Console) -> None:
-    """Record a lab after a full load, unless its objects differ from the previous checkpoint."""
+    """Record a lab after a full load, unless it differs from the previous checkpoint."""
     previous, differences = _read_file(topology, save.name), []
     _file(topology, save.name).unlink(missing_ok=True)
     if save.lacks or not (new := prepare(topology, provider, save.name, console, _POD_SECONDS)):
@@ -203,6 +205,8 @@ def renew(topology: Topology, provider: Provider, save: Save, console: Console) 
     if previous:  # its revisions are from before the load
         changes = stored_objects.compare(replace(previous.objects, revision=0), new.objects)
         differences = [d for d in changes.describe() if stored_objects.resource(d) not in _RENEWED]
+        files = (previous.files or new.files).items() ^ new.files.items()
+        differences += [f"changed file {name}" for name, _ in sorted(files)]
     if differences:
         console.info(_DISCARDED.format("loaded", _printable(differences[0])))
     else:
@@ -329,7 +333,9 @@ def _observe(connection: Connection) -> Checkpoint | None:
     if any(result["differences"] for result in results.values()):
         return None
     digests = {name: result["digest"] for name, result in results.items()}
-    return Checkpoint(topology.as_json(), _containers(topology), pods, objects, settings, digests)
+    files = {f"{p} on {name}": d for name, r in results.items() for p, d in r["files"].items()}
+    containers = _containers(topology)
+    return Checkpoint(topology.as_json(), containers, pods, objects, settings, digests, files)
 
 
 def _compare(
@@ -346,9 +352,12 @@ def _compare(
 
 def _store_if_equal(connection: Connection, checkpoint: Checkpoint) -> list[str]:
     """Store a checkpoint if the lab equals it, or else return the differences."""
-    checkpoint, differences = _compare(connection, checkpoint, ())
+    updated, differences = _compare(connection, checkpoint, ())
+    # Custom resources are stored as JSON. Their status may have no controller that corrects it.
+    written = checkpoint.objects.values.items() - updated.objects.values.items()
+    differences += [_printable(f"changed status of {k}") for k, v in written if v.startswith("{")]
     if not differences:
-        checkpoint.store(connection.topology, connection.save)
+        updated.store(connection.topology, connection.save)
     return differences
 
 

@@ -44,6 +44,8 @@ def reset(connection: Connection, checkpoint: Checkpoint, report: Callable[[str]
     if settings != checkpoint.etcd_settings or current.revision < saved.revision:
         raise NeedsFullLoadError("etcd's members, alarms, users, leases or history have changed")
     changes = stored_objects.compare(saved, current)
+    if {*saved.leased} & {*changes.deleted, *changes.written}:
+        raise NeedsFullLoadError("a key with an etcd lease has changed")
     _stop_components(connection, checkpoint, current, changes)
     # This also reverts each status, which a user can change too. The cluster then corrects it.
     statuses = [key for key in changes.written if resource(key) != "leases"]

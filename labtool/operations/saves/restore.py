@@ -109,6 +109,8 @@ def _reset_quickly(
             if unfinished:
                 raise NeedsFullLoadError(f"the lab has an unfinished {unfinished[0].label}")
             recorded = checkpoint.read(connection)
+            if name_servers.wanted_servers(topology) != topology.nameservers:
+                raise NeedsFullLoadError("the host's DNS servers have changed")
             catalog.verify_checksums(save, only=catalog.STATE_ARCHIVE)
             operations.record(save.lab, OperationKind.LOAD, save.name)
             with console.step("Revert the changes") as step:

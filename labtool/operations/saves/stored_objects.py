@@ -52,11 +52,13 @@ class Objects:
 
     Attributes:
         revisions: the revision at which each key was last written.
+        leased: the keys that expire with an etcd lease.
     """
 
     revision: int
     values: dict[str, str]
     revisions: dict[str, int]
+    leased: Collection[str] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,10 +101,12 @@ def read(etcd: Client, earlier: Objects | None = None) -> Objects:
     values |= {_decode(row["key"]): _decode(row.get("value", "")) for row in recent}
     revisions = {_decode(row["key"]): int(row["mod_revision"]) for row in listing.get("kvs", ())}
     keys = [key for key in revisions if not _IGNORED.match(key)]
+    leased = {_decode(row["key"]) for row in recent if int(row.get("lease", 0))}
     return Objects(
         revision,
         {key: values.get(key, "") for key in keys},
         {key: revisions[key] for key in keys},
+        sorted(leased.union(earlier.leased if earlier else ()).intersection(keys)),
     )
 
 
