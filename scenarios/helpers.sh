@@ -276,27 +276,79 @@ pod_addresses() {
 # pod_address NAMESPACE/APP [ADDRESSES]: print the address of one such pod, or fail
 pod_address() { grep -m 1 -oP "^$1 \K.+" <<<"${2:-$(pod_addresses)}"; }
 
+# await_policies FROM TO...: wait until a new NetworkPolicy takes effect between these Deployments of deploy_server.
+# After an API server restart, the enforcer can miss changes for a minute. $NS must have no policies yet.
+await_policies() {
+  local route="$NS/$1 $(printf "$NS/%s:tcp " "${@:2}")"
+  soon 120 "(expect_traffic yes $route)"
+  kc -n "$NS" create --validate=false -f - <<END
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: enforcement-test}
+spec: {podSelector: {}}
+END
+  soon 120 "(expect_traffic no $route)" || found "NetworkPolicies are not enforced"
+  kc -n "$NS" delete networkpolicy enforcement-test
+  soon 120 "(expect_traffic yes $route)"
+}
+
+# A jq function that tests whether a label selector matches
+_SELECTS='def selects($labels): all(.matchLabels // {} | to_entries[]; $labels[.key] == .value) and
+  all(.matchExpressions[]?; $labels[.key] as $value | (.operator == "In" or .operator == "Exists") ==
+    if .values then any(.values[]; . == $value) else $value != null end);'
+
 # isolates NAMESPACE Ingress|Egress: succeed if NetworkPolicies would select new pods with unknown labels
 isolates() {
-  kc -n "$1" get networkpolicies -o json | jq -e --arg type "$2" '
-    def selects($labels): all(.matchLabels // {} | to_entries[]; $labels[.key] == .value) and
-      all(.matchExpressions[]?; $labels[.key] as $value | (.operator == "In" or .operator == "Exists") ==
-        if .values then any(.values[]; . == $value) else $value != null end);
+  kc -n "$1" get networkpolicies -o json | jq -e --arg type "$2" "$_SELECTS"'
     [.items[].spec | select(any(.policyTypes[]; . == $type)).podSelector] |
       any(selects({})) and any(selects({app: "unknown"}))' >/dev/null
 }
 
-# delete_cluster_bindings: delete ClusterRoleBindings made during the scenario for its accounts and its users $NS-*
+# _query KINDS FILTER [ARGUMENT...]: set RESULT to the output of a jq filter for these objects of all namespaces.
+# The filter can use objects(KIND), is_new (created during the scenario) and subjects (of a binding, by name).
+_query() {
+  RESULT=$(kc get "namespaces,$1" -A -o json) || cannot "the API is unavailable"
+  RESULT=$(jq -r --arg NS "$NS" '.items as $items | def objects(kind): $items[] | select(.kind | IN(kind));
+    [objects("Namespace").metadata | select(.name == $NS).creationTimestamp][0] as $since |
+    def is_new: $since != null and .metadata.creationTimestamp >= $since;
+    def subjects: .metadata.namespace as $own | .subjects[]? |
+      if .kind == "ServiceAccount" then "system:serviceaccount:\(.namespace // $own):\(.name)" else .name end;
+    def is_everyone: IN("system:authenticated", "system:serviceaccounts");
+    '"$2" --args "${@:3}" <<<"$RESULT") || cannot "failed to evaluate $1"
+}
+
+# delete_cluster_objects [SUBJECT...]: delete what was created outside $NS for the scenario. Every reset calls it.
+# It deletes bindings for the scenario's accounts, for its users $NS-* and for these subjects, static volumes of
+# its claims, and ClusterRoles and classes that only the scenario uses. With a subject, it also deletes unbound
+# ClusterRoles. Other new objects may belong to the user or to another exam task.
+delete_cluster_objects() {
+  local addons name namespace classes=priorityclasses,storageclasses,runtimeclasses,ingressclasses
+  _query rolebindings,clusterrolebindings,clusterroles,pv,pvc,pods,ingresses,$classes '
+    def in_scenario: .metadata.namespace == $NS or is_new and (
+      any(subjects; test("^\($NS)-[a-z]|^system:serviceaccounts?:\($NS)(:|$)")) or
+      .metadata.labels == null and any(subjects; IN($ARGS.positional[])) or
+      .spec.claimRef.namespace == $NS and .metadata.annotations["pv.kubernetes.io/provisioned-by"] == null);
+    def references: (.roleRef | values | [.kind, .name]), (.spec | ["PriorityClass", .priorityClassName],
+      ["StorageClass", .storageClassName], ["RuntimeClass", .runtimeClassName], ["IngressClass", .ingressClassName]);
+    [$items[] | select(in_scenario) | references] as $used |
+    [$items[] | select(in_scenario | not) | references] as $shared |
+    $items[] | select(is_new and .metadata.namespace != $NS and (.metadata.name | test("^(system|kubeadm):") | not)) |
+    # Charts and operators label what they install.
+    select(in_scenario or .metadata.labels == null and ([.kind, .metadata.name] |
+      (IN($used[]) or .[0] == "ClusterRole" and $ARGS.positional != []) and (IN($shared[]) | not))) |
+    "\(.kind)/\(.metadata.name)\t\(.metadata.namespace // "default")"' "$@"
+  [ -n "$RESULT" ] || return 0
+  addons=$(kubectl label --local -R -f /etc/kubernetes/addons any=any -o json 2>/dev/null |
+    jq -r '"\(.kind)/\(.metadata.name)"')
+  while IFS=$'\t' read -r name namespace; do
+    grep -qxF "$name" <<<"$addons" || kc -n "$namespace" delete "$name" --ignore-not-found --wait=false
+  done <<<"$RESULT"
+}
+
+# delete_cluster_bindings [SUBJECT...]: the cleanup of an RBAC task, which also covers new bindings for everyone
 delete_cluster_bindings() {
-  local since name
   any_api
-  since=$(kc get namespace "$NS" -o 'jsonpath={.metadata.creationTimestamp}' --ignore-not-found)
-  [ -n "$since" ] || return 0
-  for name in $(kc get clusterrolebindings -o json | jq -r --arg NS "$NS" --arg since "$since" '.items[] |
-    select(any(.subjects[]?; .namespace == $NS or (.name | test("^\($NS)-[a-z]|:\($NS):")))) |
-    .metadata | select(.creationTimestamp >= $since).name'); do
-    kc delete clusterrolebinding "$name"
-  done
+  delete_cluster_objects system:{authenticated,serviceaccounts} "$@"
 }
 
 # Each expect_ function fails the check with a message unless its condition is true.
@@ -337,6 +389,76 @@ expect_access() {
     answer=$(kc -n "$NS" auth can-i $action --as="$2" 2>/dev/null) || true
     test "${answer%% *}" = "$1" || found "can-i $action: $answer"
   done
+}
+
+# expect_no_grant FILTER [ARGUMENT...]: a jq filter is false for each of $grants, the permissions that RBAC grants.
+# A grant has a subject, an action, a namespace (null for all), and new (its binding was created during the scenario).
+# An action is "VERB RESOURCE[.GROUP][ NAME]". It omits the groups apps and extensions, which rules often combine
+# with the core group without granting more.
+expect_no_grant() {
+  _query roles,clusterroles,rolebindings,clusterrolebindings '
+    def actions: "\(.verbs[]) " + (.nonResourceURLs[]?, .resources[]? +
+      (.apiGroups[]? | if IN("", "apps", "extensions") then "" else ".\(.)" end) + (" " + .resourceNames[]? // ""));
+    INDEX(objects("Role", "ClusterRole"); .metadata | "\(.namespace)/\(.name)") as $roles |
+    [objects("RoleBinding", "ClusterRoleBinding") | .metadata.namespace as $namespace |
+      {subject: subjects, $namespace, new: is_new, binding: "\(.kind) \(.metadata.name)", action: (.roleRef |
+        $roles["\(if .kind == "Role" then $namespace else null end)/\(.name)"].rules[]? | actions)}] as $grants |
+    first($grants[] | select('"$1"')) |
+    "\(.binding) lets \(.subject) \(.action) in \(.namespace // "all namespaces")"' "${@:2}"
+  test -z "$RESULT" || found "$RESULT"
+}
+
+# expect_only_access PATTERN USER [GROUP...]: the user has no permissions outside $NS, and inside it only actions
+# that match a regular expression. What everyone could do before the scenario does not count.
+expect_only_access() {
+  local group=
+  [[ $2 != system:serviceaccount:* ]] || group=system:serviceaccounts:$(cut -d: -f3 <<<"$2")
+  expect_no_grant '(if .subject | is_everyone then .new else .subject | IN($ARGS.positional[1:][]) end) and
+    (.namespace != $NS or (.action | test("^(\($ARGS.positional[0]))$") | not))' "$@" $group
+}
+
+# expect_only_subjects NAME...: no one else has permissions from a binding in $NS, or as one of its ServiceAccounts
+expect_only_subjects() {
+  expect_no_grant '(.namespace == $NS or (.subject | startswith("system:serviceaccount:\($NS):"))) and
+    (.subject | IN($ARGS.positional[]) | not)' "$@"
+}
+
+# expect_no_connection FILTER: a jq filter is false for each connection to or from $NS that NetworkPolicies allow.
+# Unlike expect_traffic, it covers every port, future pods and external addresses. A connection has a port, such as
+# "TCP 80" or "UDP 1-65535", from and to. Those have a namespace, an app label, and an ip if the pod exists.
+expect_no_connection() {
+  _query pods,networkpolicies "$_SELECTS"'
+    def number: reduce (split(".")[] | tonumber) as $byte (0; . * 256 + $byte);
+    def covers($ip): split("/") as [$base, $bits] | $ip != null and ($base + $ip | contains(":") | not) and
+      ([$base, $ip | number / pow(2; 32 - ($bits | tonumber)) | floor] | .[0] == .[1]);
+    def matches($pod; $peer):
+      if $peer.namespace == null then .ipBlock != null
+      elif .ipBlock then .ipBlock | (.cidr | covers($peer.ip)) and all(.except[]?; covers($peer.ip) | not)
+      else (if .namespaceSelector then .namespaceSelector | selects($peer.namespaceLabels)
+        else $peer.namespace == $pod.namespace end) and (.podSelector | selects($peer.labels)) end;
+    def rules($policies; $type): . as $pod | [$policies[] | select(.metadata.namespace == $pod.namespace).spec |
+      select(any(.policyTypes[]; . == $type) and (.podSelector | selects($pod.labels)))] |
+      if . == [] then [{}] else map(.[$type | ascii_downcase][]?) end;
+    def ranges($pod; $peer; $target): .[] | select(.from // .to // [] | . == [] or any(matches($pod; $peer))) |
+      (.ports[]? // {protocol: ("TCP", "UDP", "SCTP")}) | . as $entry |
+      (.port | if type == "string" then $target.ports[]? |
+        select(.name == $entry.port and .protocol == $entry.protocol).containerPort else . end) as $port |
+      {protocol, low: ($port // 1), high: (.endPort // $port // 65535)};
+    def describe: if .namespace == null then "an external address"
+      else "a pod \(if .app then "with app=\(.app)" else "without an app label" end) in \(.namespace)" end;
+    [objects("NetworkPolicy")] as $policies | INDEX(objects("Namespace").metadata; .name) as $namespaces |
+    [objects("Pod") | select(.metadata.deletionTimestamp == null and .spec.hostNetwork != true) |
+      (.metadata | {namespace, labels}) + {ip: .status.podIP, ports: [.spec.containers[].ports[]?]}] as $pods |
+    ([{}, {app: "unknown"}, ($pods[] | select(.namespace | test("^\($NS)($|-[a-z])")).labels)] | unique) as $labels |
+    [$pods[], {namespace: ($namespaces | keys[]), labels: $labels[]}, {} | . + {app: .labels.app,
+      namespaceLabels: $namespaces[.namespace // ""].labels,
+      ingress: rules($policies; "Ingress"), egress: rules($policies; "Egress")}] as $ends |
+    first($ends[] | select(.namespace == $NS) | $ends[] as $peer | ([., $peer], [$peer, .]) as [$from, $to] |
+      ($from.egress | ranges($from; $to; $to)) as $out | $to.ingress | ranges($to; $from; $to) |
+      select(.protocol == $out.protocol) | [([.low, $out.low] | max), ([.high, $out.high] | min)] |
+      select(.[0] <= .[1]) | {$from, $to, port: "\($out.protocol) \(unique | map(tostring) | join("-"))"} |
+      select('"$1"')) | "\(.from | describe) can reach \(.to | describe) on \(.port)"'
+  test -z "$RESULT" || found "$RESULT"
 }
 
 # expect_traffic yes|no FROM TO...: whether one Deployment of deploy_server reaches others, each as NAMESPACE/NAME.

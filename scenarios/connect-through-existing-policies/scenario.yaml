@@ -64,6 +64,9 @@ prepare:
       }
       kc annotate namespace "$NS" "policies=$(policies)"
       await_rollout checkout stock payments ledger
+      soon 120 "(expect_traffic yes $NS/stock $NS/checkout:tcp)"
+      soon 120 '(expect_traffic no "$NS/checkout" "$NS/"{stock,payments,ledger}:tcp)' ||
+        found "NetworkPolicies are not enforced"
 keeps: [deployment/checkout, deployment/stock, deployment/payments, deployment/ledger]
 checks:
   - points: 2

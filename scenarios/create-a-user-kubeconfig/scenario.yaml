@@ -20,7 +20,9 @@ begin: m1
 cleanup:
   - where: m1
     undo: |
-      delete_cluster_bindings
+      groups=$(kubectl --kubeconfig="/srv/$NS/auditor.conf" --request-timeout=$((10 * PACE))s auth whoami \
+        -o 'jsonpath={..groups[*]}' </dev/null) || true
+      delete_cluster_bindings $groups
       kc delete csr "$NS-auditor" --ignore-not-found
 checks:
   - points: 2
@@ -44,9 +46,12 @@ checks:
       test -s "/srv/$NS/auditor.conf" || found "the file is missing"
       can() { kubectl --kubeconfig="/srv/$NS/auditor.conf" -n "$NS" auth can-i -q "$@" </dev/null; }
       can list pods || found "the user cannot list pods"
-      for action in "delete pods" "get secrets" "list pods -n kube-system"; do
+      for action in {delete,deletecollection}" pods" {get,list,watch}" secrets" "list pods -n kube-system"; do
         ! can $action || found "the user can $action"
       done
+      groups=$(kubectl --kubeconfig="/srv/$NS/auditor.conf" --request-timeout=$((10 * PACE))s auth whoami \
+        -o 'jsonpath={..groups[*]}' </dev/null)
+      expect_only_access '.*' "$NS-auditor" $groups
     advice:
       en: the user's groups and bindings
       ru: группы и привязки пользователя
@@ -102,6 +107,26 @@ mistakes:
         do: |
           (umask 077; kubeadm kubeconfig user --client-name="$NS-auditor" >"/srv/$NS/auditor.conf")
           kc create clusterrolebinding "$NS-auditor" --clusterrole=view --user="$NS-auditor"
+  - name:
+      en: also bind the group in namespace default
+      ru: привязать группу ещё и в пространстве имён default
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          (umask 077; kubeadm kubeconfig user --client-name="$NS-auditor" --org=auditors >"/srv/$NS/auditor.conf")
+          kc -n "$NS" create rolebinding auditors --clusterrole=view --group=auditors
+          kc -n default create rolebinding auditors --clusterrole=view --group=auditors
+  - name:
+      en: allow listing every resource, which reveals Secrets
+      ru: разрешить list для всех ресурсов, что раскрывает Secret
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          (umask 077; kubeadm kubeconfig user --client-name="$NS-auditor" --org=auditors >"/srv/$NS/auditor.conf")
+          kc -n "$NS" create rolebinding auditors --role=lister --group=auditors
+          kc -n "$NS" create role lister --verb=list --resource='*'
 explanation:
   en: >
     Kubernetes has no user objects: any client certificate signed by the cluster CA identifies a user. Certificates

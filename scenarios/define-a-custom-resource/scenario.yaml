@@ -24,7 +24,10 @@ cleanup:
   - where: m1
     undo: |
       any_api
-      kc delete crd "backups.$NS.example" --ignore-not-found
+      since=$(kc get namespace "$NS" -o 'jsonpath={.metadata.creationTimestamp}' --ignore-not-found)
+      misnamed=$(kc get crd -o json | jq -r --arg NS "$NS" --arg since "$since" '.items[] | select($since != "" and
+        .metadata.creationTimestamp >= $since and .spec.group == "\($NS).example").metadata.name')
+      kc delete crd "backups.$NS.example" $misnamed --ignore-not-found
 checks:
   - points: 2
     where: m1
@@ -48,7 +51,7 @@ checks:
           kc -n "$NS" create --dry-run=server -f - >/dev/null 2>&1
       }
       for copies in 1 5; do accepts $copies || found "$copies is rejected"; done
-      for copies in 0 6 2.5; do ! accepts $copies || found "$copies is accepted"; done
+      for copies in 0 6 2.5 three; do ! accepts $copies || found "$copies is accepted"; done
     advice:
       en: the schema of spec.copies
       ru: схему поля spec.copies
@@ -154,6 +157,41 @@ mistakes:
                         type: object
                         properties:
                           copies: {type: integer, maximum: 5}
+          END
+          kc wait "crd/backups.$NS.example" --for=condition=Established
+          kc -n "$NS" apply -f - <<END
+          apiVersion: $NS.example/v1
+          kind: Backup
+          metadata: {name: nightly}
+          spec: {copies: 3}
+          END
+  - name:
+      en: also accept strings
+      ru: принимать ещё и строки
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          kc apply -f - <<END
+          apiVersion: apiextensions.k8s.io/v1
+          kind: CustomResourceDefinition
+          metadata: {name: backups.$NS.example}
+          spec:
+            group: $NS.example
+            scope: Namespaced
+            names: {kind: Backup, plural: backups}
+            versions:
+              - name: v1
+                served: true
+                storage: true
+                schema:
+                  openAPIV3Schema:
+                    type: object
+                    properties:
+                      spec:
+                        type: object
+                        properties:
+                          copies: {x-kubernetes-int-or-string: true, minimum: 1, maximum: 5}
           END
           kc wait "crd/backups.$NS.example" --for=condition=Established
           kc -n "$NS" apply -f - <<END

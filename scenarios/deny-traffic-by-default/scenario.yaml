@@ -35,6 +35,7 @@ prepare:
       await_rollout web db cache
       NS=$NS-ops await_rollout monitor web
       NS=$NS-dev await_rollout monitor
+      await_policies web db cache
 keeps: [deployment/web, deployment/db, deployment/cache]
 cleanup:
   - where: m1
@@ -76,6 +77,8 @@ checks:
       expect_traffic no "$NS-ops/web" "$NS/"{web,db,cache}
       expect_traffic no "$NS-dev/monitor" "$NS/"{web,db,cache}
       expect_traffic no "$NS-ops/monitor" "$NS/"{web:udp,db,cache}
+      expect_no_connection '.from.namespace != $NS and
+        [.from.namespace, .from.app, .to.app, .port] != ["\($NS)-ops", "monitor", "web", "TCP 8080"]'
     advice:
       en: whether the two selectors are in the same peer, and the ports
       ru: находятся ли оба селектора в одном элементе from, а также порты
@@ -91,6 +94,8 @@ checks:
       # CoreDNS serves its health check on port 8080.
       dns=$(kc -n kube-system get pods -l k8s-app=kube-dns -o 'jsonpath={.items[0].status.podIP}')
       in_pod web sh -c "! nc -z -w 2 $dns 8080" || found "web can reach the DNS pods on ports other than 53"
+      expect_no_connection '.from.namespace == $NS and (.port | IN("TCP 53", "UDP 53") | not) and
+        [.from.app, .to.namespace, .to.app, .port] != ["web", $NS, "db", "TCP 8080"]'
     advice:
       en: the destinations and ports of each egress rule
       ru: адресатов и порты каждого правила egress
@@ -189,6 +194,41 @@ mistakes:
           spec:
             podSelector: {matchLabels: {app: db}}
             ingress: [{from: [{podSelector: {matchLabels: {app: web}}}], ports: [{port: 8080}]}]
+          END
+  - name:
+      en: open every TCP port instead of 8080
+      ru: открыть все порты TCP вместо 8080
+    fails: [3, 4]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" apply -f - <<END
+          apiVersion: networking.k8s.io/v1
+          kind: NetworkPolicy
+          metadata: {name: default}
+          spec:
+            podSelector: {}
+            policyTypes: [Ingress, Egress]
+            egress: [{ports: [{port: 53, protocol: UDP}, {port: 53}]}]
+          ---
+          apiVersion: networking.k8s.io/v1
+          kind: NetworkPolicy
+          metadata: {name: web}
+          spec:
+            podSelector: {matchLabels: {app: web}}
+            ingress:
+              - from:
+                  - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: $NS-ops}}
+                    podSelector: {matchLabels: {app: monitor}}
+                ports: [{protocol: TCP}]
+            egress: [{to: [{podSelector: {matchLabels: {app: db}}}], ports: [{protocol: TCP}]}]
+          ---
+          apiVersion: networking.k8s.io/v1
+          kind: NetworkPolicy
+          metadata: {name: db}
+          spec:
+            podSelector: {matchLabels: {app: db}}
+            ingress: [{from: [{podSelector: {matchLabels: {app: web}}}], ports: [{protocol: TCP}]}]
           END
 explanation:
   en: >

@@ -69,6 +69,8 @@ checks:
       if kc -n "$NS" exec deployment/client -- curl -s -m 3 "http://$at/hostname" 2>/dev/null | grep -q '^other-'; then
         found "client can reach other"
       fi
+      expect_no_connection 'all(.from, .to; .namespace == $NS) and .to.app != "web" and
+        (.port | IN("TCP 53", "UDP 53") | not)'
     advice:
       en: the combined effect of the namespace's NetworkPolicies
       ru: что разрешают все политики пространства имён вместе
@@ -108,6 +110,16 @@ solutions:
           kc -n "$NS" patch networkpolicy only-web --type=json -p '[{"op":"add","path":"/spec/egress/-","value":
             {"to":[{"namespaceSelector":{"matchLabels":{"kubernetes.io/metadata.name":"kube-system"}}}],
              "ports":[{"port":53,"protocol":"UDP"},{"port":53,"protocol":"TCP"}]}}]'
+mistakes:
+  - name:
+      en: allow all UDP traffic
+      ru: разрешить весь трафик UDP
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" patch networkpolicy only-web --type=json \
+            -p '[{"op": "add", "path": "/spec/egress/-", "value": {"ports": [{"protocol": "UDP"}]}}]'
 explanation:
   en: >
     An egress policy blocks all traffic that it does not list, including DNS. When isolating a namespace, allow port

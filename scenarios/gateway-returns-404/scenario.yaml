@@ -89,9 +89,11 @@ checks:
     look: |
       any_api
       at=$(kc -n kube-system get service traefik -o 'jsonpath={.spec.clusterIP}') || cannot "the API is unavailable"
-      code=$(curl -s -m 3 -o /dev/null -w '%{http_code}' -H 'Host: other.test' "http://$at/hostname") ||
-        cannot "no response from $at"
-      test "$code" = 404 || found "other.test returned HTTP $code"
+      for host in other.test other.example www.shop.example; do
+        code=$(curl -s -m 3 -o /dev/null -w '%{http_code}' -H "Host: $host" "http://$at/hostname") ||
+          cannot "no response from $at"
+        test "$code" = 404 || found "$host returned HTTP $code"
+      done
     advice:
       en: the route's hostnames
       ru: поле hostnames маршрута
@@ -118,6 +120,16 @@ solutions:
       - where: m1
         do: |
           kc -n "$NS" patch gateway shop --type=json -p '[{"op":"remove","path":"/spec/listeners/0/hostname"}]'
+mistakes:
+  - name:
+      en: route every host under example
+      ru: направить в web все хосты домена example
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" patch gateway shop --type=json -p '[{"op":"remove","path":"/spec/listeners/0/hostname"}]'
+          kc -n "$NS" patch httproute web --type=merge -p '{"spec": {"hostnames": ["*.example"]}}'
 explanation:
   en: >
     A listener accepts a route by hostname, namespace (allowedRoutes) and kind. The Gateway ignores routes that are

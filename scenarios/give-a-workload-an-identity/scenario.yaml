@@ -66,7 +66,8 @@ checks:
       expect_json rolebindings '[.items[] | [.roleRef.kind, .roleRef.name, .subjects[]?.name]] | unique |
         IN(("reporter", "system:serviceaccount:\($NS):reporter") | [["Role", "inventory", .]])' \
         "the bindings grant another role, or include another account"
-      expect_access no "system:serviceaccount:$NS:reporter" 'list pods --all-namespaces' 'get secrets' 'delete pods'
+      expect_only_access '(get|list) pods' "system:serviceaccount:$NS:reporter"
+      expect_only_subjects "system:serviceaccount:$NS:reporter"
     advice:
       en: the rules in `kubectl describe roles`, and the bindings
       ru: правила в `kubectl describe roles` и привязки
@@ -164,6 +165,21 @@ mistakes:
             containers: [{name: reporter, volumeMounts: [{name: archive, mountPath: /var/run/archive}]}]}}}'
           await_rollout web
           kc -n "$NS" patch serviceaccount default -p 'automountServiceAccountToken: false'
+          await_rollout reporter web
+  - name:
+      en: also bind an account of the same name in another namespace
+      ru: привязать ещё и одноимённую учётную запись из другого пространства имён
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" create serviceaccount reporter
+          kc -n "$NS" create rolebinding reporter --role=inventory --serviceaccount={"$NS",default}:reporter
+          kc -n "$NS" patch deployment reporter -p 'spec: {template: {spec: {serviceAccountName: reporter,
+            volumes: [{name: archive, projected: {sources: [
+              {serviceAccountToken: {path: token, audience: archive, expirationSeconds: 1800}}]}}],
+            containers: [{name: reporter, volumeMounts: [{name: archive, mountPath: /var/run/archive}]}]}}}'
+          kc -n "$NS" patch deployment web -p 'spec: {template: {spec: {automountServiceAccountToken: false}}}'
           await_rollout reporter web
 explanation:
   en: >

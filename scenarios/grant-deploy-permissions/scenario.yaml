@@ -35,14 +35,15 @@ checks:
   - points: 1
     where: m1
     claim:
-      en: pipeline has no broader access
-      ru: У pipeline нет лишних прав
+      en: Nothing else is granted
+      ru: Лишних прав не выдано
     look: |
-      expect_access no "system:serviceaccount:$NS:pipeline" {create,delete}" deployments.apps" {list,patch}" pods" \
-        "get secrets" "list deployments.apps -n kube-system"
+      account=system:serviceaccount:$NS:pipeline
+      expect_only_access '((get|list|patch) deployments|get pods(/log)?)( .+)?' "$account"
+      expect_only_subjects "$account"
     advice:
-      en: the verbs of each rule and the scope of the binding
-      ru: действия в каждом правиле и область действия привязки
+      en: the verbs of each rule and the subjects and scope of each binding
+      ru: действия в каждом правиле, субъекты и область действия каждой привязки
 hints:
   - en: Logs are the subresource pods/log.
     ru: Логи — это подресурс pods/log.
@@ -88,6 +89,32 @@ mistakes:
           kc -n "$NS" create serviceaccount pipeline
           kc -n "$NS" create role pipeline --verb=get,list,patch --resource=deployments,pods,pods/log
           kc -n "$NS" create rolebinding pipeline --role=pipeline --serviceaccount="$NS:pipeline"
+  - name:
+      en: bind every ServiceAccount of the namespace
+      ru: привязать роли ко всем ServiceAccount пространства имён
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" create serviceaccount pipeline
+          kc -n "$NS" create role deploy --verb=get,list,patch --resource=deployments
+          kc -n "$NS" create role logs --verb=get --resource=pods,pods/log
+          for role in deploy logs; do
+            kc -n "$NS" create rolebinding $role --role=$role --group="system:serviceaccounts:$NS"
+          done
+  - name:
+      en: also allow watching and updating Deployments
+      ru: разрешить ещё watch и update для Deployment
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" create serviceaccount pipeline
+          kc -n "$NS" create role deploy --verb=get,list,watch,update,patch --resource=deployments
+          kc -n "$NS" create role logs --verb=get --resource=pods,pods/log
+          for role in deploy logs; do
+            kc -n "$NS" create rolebinding $role --role=$role --serviceaccount="$NS:pipeline"
+          done
 explanation:
   en: >
     A rule grants every listed verb on every listed resource. RBAC has no deny rules, and access to a resource does

@@ -131,6 +131,7 @@ checks:
         found "the leaked token is still accepted"
       test "$(status "$(kc -n "$NS" create token "$name")")" = 200 || found "the account lost its permissions"
       expect_access yes "system:serviceaccount:$NS:$name" 'create configmaps'
+      expect_only_access 'get secrets .+|create (configmaps|serviceaccounts)' "system:serviceaccount:$NS:$name"
     advice:
       en: what a token is bound to
       ru: к чему привязан токен
@@ -181,6 +182,21 @@ mistakes:
           grep "$user" audit.log >tried.json
           jq -r 'select(.verb == "get").objectRef.name' tried.json >exposed
           kc -n "$NS" delete $(jq -r 'select(.verb == "create").objectRef | "\(.resource)/\(.name)"' tried.json)
+  - name:
+      en: give the new account more permissions
+      ru: выдать новой учётной записи больше прав
+    fails: [3]
+    steps:
+      - where: m1
+        do: |
+          cd "/srv/$NS"
+          user=$(jq -r 'select(.objectRef.name == "payments").user.username' audit.log)
+          jq --arg user "$user" 'select(.user.username == $user and .responseStatus.code < 300)' audit.log >done.json
+          jq -r 'select(.objectRef.resource == "secrets").objectRef.name' done.json >exposed
+          kc -n "$NS" delete $(jq -r 'select(.verb == "create").objectRef | "\(.resource)/\(.name)"' done.json)
+          kc -n "$NS" delete serviceaccount "${user##*:}"
+          kc -n "$NS" create serviceaccount "${user##*:}"
+          kc -n "$NS" create rolebinding restored --clusterrole=edit --user="$user"
 explanation:
   en: >
     The log shows the phases of the attack: denied list requests for discovery, then reading credentials, then

@@ -34,6 +34,7 @@ prepare:
       NS=$NS-other deploy_server web
       await_rollout web db
       NS=$NS-other await_rollout web
+      await_policies web db
 keeps: [deployment/web, deployment/db]
 cleanup:
   - where: m1
@@ -54,6 +55,7 @@ checks:
       expect_traffic yes "$NS/web" "$NS/db:tcp"
       expect_traffic yes "$NS/db" "$NS/web:tcp"
       expect_dns web
+      expect_no_connection 'any(.from, .to; .namespace == "\($NS)-other")'
     advice:
       en: both directions, and the exceptions for the namespace and DNS
       ru: оба направления и исключения для своего пространства имён и DNS
@@ -96,6 +98,7 @@ checks:
       for space in "$NS-other" default; do
         expect false "$space" 'get list create delete' 'deployments/apps services pods secrets' can
       done
+      expect_only_access '.*' "$NS-devs"
     advice:
       en: the group's bindings, and what the role edit includes
       ru: привязки группы и состав роли edit
@@ -187,6 +190,31 @@ mistakes:
           kc delete clusterrolebinding "$NS-devs"
           kc -n "$NS" create role devs --verb=get,list,create,update,patch,delete --resource=deployments,services
           kc -n "$NS" create rolebinding devs --role=devs --group="$NS-devs"
+  - name:
+      en: allow HTTPS to any destination, and let the group view kube-system
+      ru: разрешить HTTPS к любому адресу, а группе — просмотр kube-system
+    fails: [1, 3]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" apply -f - <<END
+          apiVersion: networking.k8s.io/v1
+          kind: NetworkPolicy
+          metadata: {name: tenant}
+          spec:
+            podSelector: {}
+            ingress: [{from: [{podSelector: {}}]}]
+            egress:
+              - to: [{podSelector: {}}]
+              - to: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}}]
+                ports: [{port: 53, protocol: UDP}, {port: 53}]
+              - ports: [{port: 443}]
+          END
+          kc -n "$NS" create quota tenant --hard=pods=4,services.nodeports=0,services.loadbalancers=0
+          kc delete clusterrolebinding "$NS-devs"
+          kc -n "$NS" create role devs --verb=get,list,create,update,patch,delete --resource=deployments,services
+          kc -n "$NS" create rolebinding devs --role=devs --group="$NS-devs"
+          kc -n kube-system create rolebinding devs --clusterrole=view --group="$NS-devs"
 explanation:
   en: >
     A namespace isolates nothing by itself. It needs NetworkPolicies, quotas and RBAC together, and the tenant must

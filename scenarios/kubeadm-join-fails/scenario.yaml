@@ -41,6 +41,12 @@ symptom:
     token=$(grep -oE '[a-z0-9]{6}\.[a-z0-9]{16}' "/srv/$NS/join")
     test "$(curl -s -m 5 -o /dev/null -w '%{http_code}' --cacert $PKI/ca.crt -H "Authorization: Bearer $token" \
       "https://$ADDRESS:6443/api/v1/nodes/m1")" = 401
+cleanup:
+  - where: m1
+    undo: |
+      any_api
+      delete_cluster_bindings $(kc get rolebindings,clusterrolebindings -A -o json |
+        jq -r '.items[].subjects[]?.name | select(startswith("system:bootstrap"))')
 checks:
   - points: 3
     where: m1
@@ -68,6 +74,9 @@ checks:
       ask() { kubectl --kubeconfig="$scratch/config" --request-timeout=10s auth can-i "$@" 2>&1; }
       said=$(ask create certificatesigningrequests) || found "the token cannot request a certificate: $said"
       ! ask get secrets -A >/dev/null || found "the token can read all Secrets"
+      expect_no_grant '.new and (.subject | startswith("system:bootstrap") or is_everyone) and ([.action, .namespace] |
+        IN($grants[] | select((.new | not) and (.subject | startswith("system:bootstrappers"))) |
+          [.action, .namespace]) | not)'
     advice:
       en: the bootstrap tokens, their expiry and their usages
       ru: какие токены есть, сколько они действуют и для чего предназначен каждый
@@ -109,6 +118,16 @@ solutions:
         do: |
           token=$(kubeadm token create --kubeconfig=/etc/kubernetes/super-admin.conf --ttl=2h)
           edit "/srv/$NS/join" "s/--token [^ ]*/--token $token/"
+mistakes:
+  - name:
+      en: also let bootstrap tokens view the cluster
+      ru: разрешить bootstrap-токенам ещё и просмотр кластера
+    fails: [1]
+    steps:
+      - where: m1
+        do: |
+          kubeadm token create --kubeconfig=/etc/kubernetes/super-admin.conf --print-join-command >"/srv/$NS/join"
+          kc create clusterrolebinding joining --clusterrole=view --group=system:bootstrappers
 explanation:
   en: >
     The token authenticates the node to the cluster, and the CA hash authenticates the cluster to the node. Tokens

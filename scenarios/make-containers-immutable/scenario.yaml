@@ -83,6 +83,10 @@ checks:
         [.volumes[] | select(.emptyDir or .ephemeral).name] as $scratch |
         [.containers[] | [.volumeMounts[]? | select(.name | IN($scratch[])).mountPath | rtrimstr("/")] | sort] ==
         [["/tmp", "/var/cache/web"], ["/var/log/stats"]]' "the scratch directories are not exactly those in use"
+      expect_json deployment/web '.spec.template.spec |
+        [.volumes[] | select(.hostPath or .persistentVolumeClaim).name] as $lasting |
+        all(.containers[].volumeMounts[]?; .readOnly or (.name | IN($lasting[]) | not))' \
+        "a container can write to a hostPath volume or a PVC"
     advice:
       en: the volumes and where each container mounts them
       ru: тома и точки их монтирования в каждом контейнере
@@ -144,6 +148,23 @@ mistakes:
             {name: web, $locked,
               volumeMounts: [{name: tmp, mountPath: /tmp}, {name: cache, mountPath: /var/cache}]}],
             volumes: [{name: tmp, emptyDir: {}}, {name: cache, emptyDir: {}}]}}}"
+          await_rollout web
+  - name:
+      en: also mount a writable directory of the node
+      ru: смонтировать ещё и каталог узла с правом записи
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          locked='securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false}'
+          kc -n "$NS" patch deployment web -p "spec: {template: {spec: {containers: [
+            {name: web, $locked,
+              volumeMounts: [{name: tmp, mountPath: /tmp}, {name: cache, mountPath: /var/cache/web}]},
+            {name: stats, $locked, volumeMounts: [{name: log, mountPath: /var/log/stats},
+              {name: node, mountPath: /data}]}],
+            volumes: [{name: tmp, emptyDir: {}}, {name: cache, emptyDir: {}}, {name: log, emptyDir: {}},
+              {name: node, hostPath: {path: /tmp}}]}}}"
+          kc -n "$NS" patch configmap site -p 'immutable: true'
           await_rollout web
 explanation:
   en: >

@@ -48,7 +48,8 @@ checks:
       }
       denied() { grep -q 'ValidatingAdmissionPolicy.*denied request'; }
       for image in app:1 other.test/registry.k8s.io/app:1 registry.k8s.io.other.test/app:1 \
-        registry.books.test.other.test/app:1 registry-books.test/app:1; do
+        registry.books.test.other.test/app:1 registry-books.test/app:1 \
+        {docker.io/library,quay.io,ghcr.io,other.k8s.io,other.books.test}/app:1; do
         try "$NS" "$AGNHOST" $image | denied || found "a second container with image $image is not rejected"
       done
       INIT=other.test/app:1 try "$NS" "$AGNHOST" | denied || found "an untrusted init container is not rejected"
@@ -161,6 +162,31 @@ mistakes:
               resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods]}]
             validations:
               - expression: object.spec.containers.all(c, c.image.matches('^registry[.](k8s[.]io|books[.]test)/'))
+          ---
+          apiVersion: admissionregistration.k8s.io/v1
+          kind: ValidatingAdmissionPolicyBinding
+          metadata: {name: $NS-images}
+          spec: {policyName: $NS-images, validationActions: [Deny]}
+          END
+  - name:
+      en: trust every host in the two domains
+      ru: доверять всем хостам в обоих доменах
+    fails: [1]
+    steps:
+      - where: m1
+        do: |
+          kc apply -f - <<END
+          apiVersion: admissionregistration.k8s.io/v1
+          kind: ValidatingAdmissionPolicy
+          metadata: {name: $NS-images}
+          spec:
+            matchConstraints:
+              resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [pods]}]
+            matchConditions: [{name: namespace, expression: "request.namespace == '$NS'"}]
+            variables: [{name: trusted, expression: "'^[a-z]+[.](k8s[.]io|books[.]test)/'"}]
+            validations:
+              - expression: object.spec.containers.all(c, c.image.matches(variables.trusted))
+              - expression: object.spec.?initContainers.orValue([]).all(c, c.image.matches(variables.trusted))
           ---
           apiVersion: admissionregistration.k8s.io/v1
           kind: ValidatingAdmissionPolicyBinding

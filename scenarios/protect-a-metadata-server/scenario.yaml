@@ -33,6 +33,7 @@ prepare:
       await_rollout web agent
       pod_address "$NS-cloud/metadata" >"/srv/$NS/metadata-address"
       kc annotate namespace "$NS-cloud" "address=$(cat "/srv/$NS/metadata-address")"
+      await_policies web agent
 keeps: [deployment/web, deployment/agent]
 cleanup:
   - where: m1
@@ -50,6 +51,8 @@ checks:
         "the metadata server's pod lost its address; reset the task and start it again"
       expect_traffic no "$NS/web" "$NS-cloud/metadata"{,:dns}
       isolates "$NS" Egress || found "a new pod with other labels would not be blocked"
+      expect_no_connection '.from.app != "agent" and .to.ip and
+        [.to.namespace, .to.app] == ["\($NS)-cloud", "metadata"]'
     advice:
       en: the policy's podSelector, and rules that allow the address again
       ru: podSelector политики и правила, которые снова разрешают этот адрес
@@ -159,6 +162,23 @@ mistakes:
             podSelector: {matchLabels: {app: web}}
             policyTypes: [Egress]
             egress: [{to: [{ipBlock: {cidr: 0.0.0.0/0, except: [$(cat "/srv/$NS/metadata-address")/32]}}]}]
+          END
+  - name:
+      en: allow HTTP to any address
+      ru: разрешить HTTP к любому адресу
+    fails: [1]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" apply -f - <<END
+          apiVersion: networking.k8s.io/v1
+          kind: NetworkPolicy
+          metadata: {name: no-metadata}
+          spec:
+            podSelector: {matchExpressions: [{key: app, operator: NotIn, values: [agent]}]}
+            policyTypes: [Egress]
+            egress: [{to: [{ipBlock: {cidr: 0.0.0.0/0, except: [$(cat "/srv/$NS/metadata-address")/32]}}]},
+              {to: [{ipBlock: {cidr: 0.0.0.0/0}}], ports: [{port: 80}]}]
           END
 explanation:
   en: >

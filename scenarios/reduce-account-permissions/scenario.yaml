@@ -63,19 +63,7 @@ checks:
       en: reporter has no other permissions
       ru: Других прав у reporter нет
     look: |
-      rights() {  # ACCOUNT NAMESPACE: print one permission per line
-        jq -n --arg ns "$2" '{apiVersion: "authorization.k8s.io/v1", kind: "SelfSubjectRulesReview",
-          spec: {namespace: $ns}}' | kc create --validate=false -f - -o json --as="system:serviceaccount:$1" |
-          jq -r '.status.resourceRules[] |
-            "\(.verbs[]) \(.resources[]).\(.apiGroups[])/\((.resourceNames // [""])[])"' | sort -u
-      }
-      common=$(rights "$NS-none:none" default)
-      test -n "$common" || cannot "the API is unavailable"
-      needed=$'get pods./\nlist pods./\nget configmaps./report-settings'
-      extra=$(rights "$NS:reporter" "$NS" | grep -vxF -e "$common" -e "$needed" | head -1)
-      test -z "$extra" || found "reporter can still ${extra%/}"
-      extra=$(rights "$NS:reporter" default | grep -vxF "$common" | head -1)
-      test -z "$extra" || found "reporter can ${extra%/} in other namespaces"
+      expect_only_access '(get|list) pods( .+)?|get configmaps report-settings' "system:serviceaccount:$NS:reporter"
     advice:
       en: bindings to the account and to its groups, in both scopes
       ru: привязки к аккаунту и его группам, включая кластерные
@@ -152,6 +140,24 @@ mistakes:
         do: |
           kc -n "$NS" delete rolebinding application
           kc delete clusterrolebinding "$NS-inventory"
+  - name:
+      en: move the cluster-wide access to kube-system
+      ru: перенести доступ ко всему кластеру в kube-system
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" patch rolebinding application --type=json -p '[{"op": "remove", "path": "/subjects/0"}]'
+          kc patch clusterrolebinding "$NS-inventory" --type=json -p '[{"op": "remove", "path": "/subjects/1"}]'
+          kc -n "$NS" patch rolebinding shared-config -p "subjects: [
+            {kind: ServiceAccount, name: deployer, namespace: $NS},
+            {kind: ServiceAccount, name: backup, namespace: $NS}]"
+          kc -n "$NS" create role pods --verb=get,list --resource=pods
+          kc -n "$NS" create role settings --verb=get --resource=configmaps --resource-name=report-settings
+          for role in pods settings; do
+            kc -n "$NS" create rolebinding $role --role=$role --serviceaccount="$NS:reporter"
+          done
+          kc -n kube-system create rolebinding reporter --clusterrole=view --serviceaccount="$NS:reporter"
 explanation:
   en: >
     RBAC only adds permissions, so you must find every binding that reaches an account, including those to its

@@ -64,6 +64,11 @@ checks:
       for path in / /version /api /apis /metrics /openapi/v2 "/api/v1/namespaces/$NS/configmaps"; do
         test "$(status "$path")" = 401 || found "$path responds with status $(status "$path")"
       done
+      config=/proc/$(pidof -s kube-apiserver)/root$(flag_of kube-apiserver authentication-config)
+      for path in $(grep -soP 'path\W*?\K/[\w./-]*' "$config"); do
+        case $path in /livez | /readyz | /healthz | */kube-public/configmaps/cluster-info) continue ;; esac
+        test "$(status "$path")" = 401 || found "$path responds with status $(status "$path")"
+      done
     advice:
       en: each API server's authentication configuration
       ru: настройки аутентификации каждого API-сервера
@@ -159,6 +164,24 @@ mistakes:
           apiVersion: apiserver.config.k8s.io/v1
           kind: AuthenticationConfiguration
           anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}, {path: /healthz}]}
+          END
+          add_api_flags "--authentication-config=/etc/kubernetes/$NS/authentication.yaml" \
+            --enable-admission-plugins=NodeRestriction
+          add_api_volume task "/etc/kubernetes/$NS"
+          restart_pod kube-apiserver
+          api_ready 240
+  - name:
+      en: leave the metrics of the health checks open, and keep the bindings
+      ru: оставить открытыми метрики проверок состояния и сохранить привязки
+    fails: [1, 3]
+    steps:
+      - where: masters
+        do: |
+          cat >"/etc/kubernetes/$NS/authentication.yaml" <<END
+          apiVersion: apiserver.config.k8s.io/v1
+          kind: AuthenticationConfiguration
+          anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}, {path: /healthz},
+            {path: /metrics/slis}]}
           END
           add_api_flags "--authentication-config=/etc/kubernetes/$NS/authentication.yaml" \
             --enable-admission-plugins=NodeRestriction

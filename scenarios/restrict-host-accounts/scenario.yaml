@@ -61,6 +61,10 @@ checks:
         '/usr/bin/systemctl is-active kubelet ssh' '-u nobody /usr/bin/systemctl is-active kubelet'; do
         ! sudo -l -U "$NS-ops" $command >/dev/null 2>&1 || found "sudo allows $command"
       done
+      # The long format has one command per line, after a tab. !ALL cancels the commands before it.
+      extra=$(sudo -ll -U "$NS-ops" | sed -n 's/^\t//p' | tac | sed '/^!ALL$/,$d' |
+        grep -vxE '!.*|(/usr)?/bin/systemctl is-active kubelet' | head -1)
+      test -z "$extra" || found "sudo allows $extra"
     advice:
       en: the output of `sudo -l -U` for the account
       ru: вывод `sudo -l -U` для этой учётной записи
@@ -140,6 +144,20 @@ mistakes:
           echo "$NS-ops ALL=(root) NOPASSWD: /usr/bin/systemctl" >"/etc/sudoers.d/$NS-team"
           usermod -G '' "$NS-dev"
           userdel "$NS-temp"
+  - name:
+      en: also allow journalctl
+      ru: разрешить ещё и journalctl
+    fails: [1]
+    steps:
+      - where: m1
+        do: |
+          cat >"/etc/sudoers.d/$NS-team" <<END
+          $NS-lead ALL=(ALL) NOPASSWD: ALL
+          $NS-ops ALL=(root) NOPASSWD: /usr/bin/systemctl is-active kubelet, /usr/bin/journalctl
+          END
+          chown "$NS-lead:root" "/etc/$NS-deploy.key"
+          userdel "$NS-temp"
+          rm -r "/home/$NS-temp"
 explanation:
   en: >
     Root on a node can read the credentials of every pod there. Access often comes from a group, so check

@@ -21,17 +21,19 @@ prepare:
     do: |
       for name in api web batch; do deploy_server $name; done
       await_rollout api web batch
+      await_policies web api batch
 keeps: [deployment/api, deployment/web, deployment/batch]
 checks:
   - points: 2
     where: m1
     claim:
-      en: web can reach api, but batch cannot
-      ru: api доступен из web, но не из batch
+      en: Only web can reach api
+      ru: К api может подключиться только web
     look: |
       api=$(kc -n "$NS" get pods -l app=api -o 'jsonpath={.items[0].status.podIP}')
       in_pod web nc -z -w 3 "$api" 8080 || found "web cannot reach api"
       in_pod batch sh -c "! nc -z -w 2 $api 8080" || found "batch is not blocked"
+      expect_no_connection '[.to.namespace, .to.app] == [$NS, "api"] and [.from.namespace, .from.app] != [$NS, "web"]'
     advice:
       en: the policy's podSelector and from rules
       ru: podSelector политики и правила from
@@ -43,6 +45,7 @@ checks:
     look: |
       api=$(kc -n "$NS" get pods -l app=api -o 'jsonpath={.items[0].status.podIP}')
       in_pod web sh -c "! echo hostname | nc -u -w 2 $api 8081 | grep -q api" || found "UDP port 8081 is open to web"
+      expect_no_connection '[.to.namespace, .to.app] == [$NS, "api"] and .port != "TCP 8080"'
     advice:
       en: the ports of each rule
       ru: порты в каждом правиле
@@ -115,6 +118,23 @@ mistakes:
             ingress:
               - from: [{podSelector: {matchLabels: {app: web}}}]
               - ports: [{port: 8080}]
+          END
+  - name:
+      en: admit web pods of every namespace, on a range of ports
+      ru: допустить поды web из всех пространств имён и на диапазон портов
+    fails: [1, 2]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" apply -f - <<END
+          apiVersion: networking.k8s.io/v1
+          kind: NetworkPolicy
+          metadata: {name: api}
+          spec:
+            podSelector: {matchLabels: {app: api}}
+            ingress:
+              - from: [{namespaceSelector: {}, podSelector: {matchLabels: {app: web}}}]
+                ports: [{port: 8080, endPort: 8090}]
           END
 explanation:
   en: >

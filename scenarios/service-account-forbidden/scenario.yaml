@@ -19,7 +19,7 @@ prepare:
   - where: m1
     do: |
       kc -n "$NS" create serviceaccount robot
-      kc -n "$NS" create role reader --verb=get,list,watch --resource=pods
+      kc -n "$NS" create role reader --verb=list,watch --resource=pods
       kc -n "$NS" create rolebinding robot --role=reader --serviceaccount="$NS:robot"
 keeps: [serviceaccount/robot]
 faults:
@@ -28,12 +28,7 @@ faults:
       kc -n "$NS" delete rolebinding robot
       kc -n "$NS" create rolebinding robot --role=reader --serviceaccount="default:robot"
     undo: |
-      any_api
-      # These bindings outlive the namespace and would apply to the next one with its name.
-      for name in $(kc get clusterrolebindings -o json | jq -r --arg ns "$NS" \
-        '.items[] | select(any(.subjects[]?; .namespace == $ns)) | .metadata.name'); do
-        kc delete clusterrolebinding "$name"
-      done
+      delete_cluster_bindings
 symptom:
   where: m1
   shows: |
@@ -60,11 +55,9 @@ checks:
       ru: У robot нет лишних прав
     look: |
       any_api
-      me=system:serviceaccount:$NS:robot
-      ! kc -n "$NS" auth can-i get secrets --as="$me" >/dev/null || found "robot can read Secrets"
-      ! kc -n kube-system auth can-i list pods --as="$me" >/dev/null || found "robot can list pods in kube-system"
-      ! kc -n "$NS" auth can-i delete pods --as="$me" >/dev/null || found "robot can delete pods"
-      ! kc -n "$NS" auth can-i list configmaps --as="$me" >/dev/null || found "robot can list ConfigMaps"
+      expect_only_access '(list|watch) pods( .+)?' "system:serviceaccount:$NS:robot"
+      # The faulty binding may remain.
+      expect_only_subjects system:serviceaccount:{"$NS",default}:robot
       kc -n "$NS" get serviceaccount robot >/dev/null || found "ServiceAccount robot not found"
     advice:
       en: both namespaced and cluster-wide bindings
@@ -92,6 +85,24 @@ solutions:
       - where: m1
         do: |
           kc -n "$NS" create role robot-pods --verb=list,watch --resource=pods
+          kc -n "$NS" create rolebinding robot-pods --role=robot-pods --serviceaccount="$NS:robot"
+mistakes:
+  - name:
+      en: bind every ServiceAccount of the namespace
+      ru: привязать роль ко всем ServiceAccount пространства имён
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" create rolebinding all --role=reader --group="system:serviceaccounts:$NS"
+  - name:
+      en: also allow creating pods
+      ru: разрешить ещё и создание подов
+    fails: [2]
+    steps:
+      - where: m1
+        do: |
+          kc -n "$NS" create role robot-pods --verb=list,watch,create --resource=pods
           kc -n "$NS" create rolebinding robot-pods --role=robot-pods --serviceaccount="$NS:robot"
 explanation:
   en: >

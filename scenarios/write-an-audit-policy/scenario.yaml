@@ -55,6 +55,16 @@ checks:
       kc get --raw "$api/default/secrets?trial=$id-read" >/dev/null
       kc get --raw "$api/default/secrets?watch=1&timeoutSeconds=1&trial=$id-watch" >/dev/null
       send "$NS/secrets" write >/dev/null
+      # Requests for a missing Secret are logged too.
+      secret='{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "trial-'$id'"}}'
+      url="$api/$NS/secrets/trial-$id?dryRun=All&trial=$id"
+      for verb in get delete; do kc $verb --raw "$url-$verb" &>/dev/null || true; done
+      kc replace --raw "$url-update" -f - <<<"$secret" &>/dev/null || true
+      kc -n "$NS" apply --server-side --validate=false --dry-run=server --field-manager="$id-patch" -f - \
+        <<<"$secret" >/dev/null
+      kc delete --raw "$api/$NS/secrets?dryRun=All&labelSelector=trial-$id&trial=$id-collection" >/dev/null
+      for verb in get update patch delete; do expect $verb Metadata "a request to $verb a Secret"; done
+      expect collection Metadata "a deletecollection request for Secrets"
       expect read Metadata "reading Secrets"
       expect write Metadata "creating a Secret"
       [[ $(logged watch) = Metadata* ]] || found "watching Secrets is not logged at level Metadata"
@@ -79,7 +89,12 @@ checks:
         "$NS/pods?watch=1&timeoutSeconds=1&"; do
         kc get --raw "$api/${path}trial=$id-read" >/dev/null
       done
-      kc get --raw "/apis/apps/v1/deployments?trial=$id-read" >/dev/null
+      for path in /apis/apps/v1/deployments /api/v1/nodes /version; do
+        kc get --raw "$path?trial=$id-read" >/dev/null
+      done
+      for path in "$api/$NS/configmaps" "/apis/apps/v1/namespaces/$NS/deployments"; do
+        kc delete --raw "$path?dryRun=All&labelSelector=trial-$id&trial=$id-${path##*/}" >/dev/null
+      done
       send "$NS/configmaps" create >/dev/null
       kc delete --raw "$api/$NS/configmaps/kube-root-ca.crt?dryRun=All&trial=$id-delete" >/dev/null
       kc get --raw "$api/$NS/configmaps/kube-root-ca.crt" |
@@ -90,9 +105,11 @@ checks:
       for verb in create update patch delete; do
         expect $verb RequestResponse "a request to $verb a ConfigMap in $NS"
       done
+      expect configmaps RequestResponse "a deletecollection request for ConfigMaps in $NS"
+      expect deployments Metadata "a deletecollection request for Deployments"
       expect elsewhere Metadata "creating a ConfigMap in another namespace"
       expect other Metadata "creating a ServiceAccount"
-      test -z "$(logged read)" || found "reading pods, ConfigMaps or Deployments is logged"
+      test -z "$(logged read)" || found "reading something other than Secrets is logged"
     advice:
       en: the order of the rules, and their verbs and namespaces
       ru: порядок правил, их глаголы и пространства имён
@@ -205,6 +222,30 @@ mistakes:
             - {level: Metadata, resources: [{resources: [secrets]}]}
             - {level: None, verbs: [get, list, watch]}
             - {level: RequestResponse, namespaces: [$NS], resources: [{resources: [configmaps]}]}
+            - {level: Metadata}
+          END
+          add_api_flags "--audit-policy-file=/etc/kubernetes/$NS/policy.yaml" \
+            "--audit-log-path=/var/log/$NS-audit/audit.log" --audit-log-maxbackup=3 --audit-log-maxage=14
+          add_api_volume log "/var/log/$NS-audit"
+          add_api_volume task "/etc/kubernetes/$NS"
+          restart_pod kube-apiserver
+          api_ready 240
+  - name:
+      en: omit get for Secrets, and deletecollection for ConfigMaps
+      ru: пропустить get для Secret и deletecollection для ConfigMap
+    fails: [1, 2]
+    steps:
+      - where: masters
+        do: |
+          cat >"/etc/kubernetes/$NS/policy.yaml" <<END
+          apiVersion: audit.k8s.io/v1
+          kind: Policy
+          omitStages: [RequestReceived]
+          rules:
+            - {level: Metadata, resources: [{resources: [secrets]}], verbs: [list, watch]}
+            - {level: None, verbs: [get, list, watch]}
+            - {level: RequestResponse, namespaces: [$NS], resources: [{resources: [configmaps]}],
+               verbs: [create, update, patch, delete]}
             - {level: Metadata}
           END
           add_api_flags "--audit-policy-file=/etc/kubernetes/$NS/policy.yaml" \

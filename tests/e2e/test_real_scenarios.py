@@ -129,6 +129,27 @@ def test_scenario_can_be_started_hinted_solved_and_reset(ha_lab: Lab) -> None:
     assert "no scenario is running" in run_scenario(ha_lab, "check", code=2).err
 
 
+def test_reset_deletes_the_cluster_objects_of_the_task_and_keeps_others(node_lab: Lab) -> None:
+    def names() -> set[str]:
+        kinds = "clusterroles,clusterrolebindings,priorityclasses"
+        return set(node_lab.kubectl("get", kinds, "-o", "name").out.split())
+
+    before = names()
+    run_scenario(node_lab, "start", "grant-deploy-permissions")
+    pod = '{"spec":{"priorityClassName":"urgent","schedulingGates":[{"name":"held"}]}}'
+    for command in (
+        *(f"create clusterrole {n} --verb=get --resource=pods" for n in ("bound", "idle", "own")),
+        "create clusterrolebinding all --clusterrole=bound --group=system:serviceaccounts:shop",
+        "create clusterrolebinding own --clusterrole=own --user=anna",
+        "create priorityclass urgent --value=1",
+        f"-n shop run held --image=unused --overrides={pod}",
+    ):
+        node_lab.kubectl(*command.split())
+    run_scenario(node_lab, "reset")
+    node_lab.kubectl("delete", "clusterrole/own", "clusterrolebinding/own")  # fails if one is gone
+    assert names() == before
+
+
 def test_learn_responds_to_keys_and_resumes_a_scenario(ha_lab: Lab) -> None:
     """Quitting with q leaves the scenario running, and the next `learn` resumes it."""
     keys = "q quit"

@@ -36,11 +36,12 @@ SYMPTOM_SECONDS = 150
 RESET_SECONDS = 120
 NAMESPACE_DELETION_SECONDS = 60
 # Matches scripts that use the namespace: through $NS, or through a helpers.sh function that does.
-_NAMESPACED = re.compile(r"\$NS|\b(in_pod|expect_(json|rollout|access))\b")
+_NAMESPACED = re.compile(r"\$NS|\b(in_pod|expect_(json|rollout|access|only_\w+|no_\w+))\b")
 # The next scenario waits for this namespace. The namespace controller starts after 5 s and then
 # waits for the pods' grace periods, so delete the pods at once.
 _DELETE_NAMESPACE = """
 any_api
+delete_cluster_objects
 kc delete namespace "$NS" --ignore-not-found --wait=false
 kc -n "$NS" delete pods --all --now --wait=false || true
 """

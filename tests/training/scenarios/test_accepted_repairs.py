@@ -65,7 +65,8 @@ def fake_token(lifetime: str) -> str:
     return f"""
     grep() {{ echo 1a2b3c.0123456789abcdef; }}
     kc() {{ case "$*" in
-      *" secret "*) date -ud "{lifetime}" +%FT%TZ | base64 ;; *) echo signed ;; esac }}
+      *" secret "*) date -ud "{lifetime}" +%FT%TZ | base64 ;;
+      *rolebindings*) echo '{{"items": []}}' ;; *) echo signed ;; esac }}
     kubectl() {{ [[ "$*" != *" secrets "* ]]; }}
     """
 
@@ -97,10 +98,6 @@ def test_scenario_pods_pinned_to_m1_tolerate_the_control_plane_taint() -> None:
          'curl() { [[ "$*" != *--connect-to* ]]; }', "curl() { :; }"),
         # The existing pods were labeled, but the pod template was not.
         ("service-refuses", 0, fake_service(app="web"), fake_service(app="web", tier="front")),
-        # The ServiceAccount was bound to the ClusterRole view, which grants too much.
-        ("service-account-forbidden", 1,
-         'kc() { [[ "$*" = *" get serviceaccount "* || "$*" = *configmaps* ]]; }',
-         'kc() { [[ "$*" = *" get serviceaccount "* ]]; }'),
         # The idle timeout was raised only from 5 s to 20 s.
         ("idle-connections-drop", 0,
          "timeout() { [ $1 -le 20 ] && return 124; }", "timeout() { return 124; }"),
@@ -189,13 +186,7 @@ def binding(name: str, role: str, subject_name: str, namespace: str = "") -> dic
     return {"metadata": {"name": name}, "roleRef": {"name": role}, "subjects": [subject]}
 
 
-@pytest.mark.parametrize(
-    ("name", "expected"),
-    [("admin-kubeconfig-forbidden", ["mine", "all"]), ("service-account-forbidden", ["robots"])],
-)
-def test_scenario_reset_deletes_only_bindings_created_by_the_repair(
-    tmp_path: Path, name: str, expected: list[str]
-) -> None:
+def test_scenario_reset_deletes_only_bindings_created_by_the_repair(tmp_path: Path) -> None:
     items = [
         binding("mine", "cluster-admin", "kubernetes-admin"),
         binding("all", "cluster-admin", "system:authenticated"),
@@ -206,10 +197,11 @@ def test_scenario_reset_deletes_only_bindings_created_by_the_repair(
     ]
     (tmp_path / "bindings").write_text(json.dumps({"items": items}))
     fakes = 'kc() { if [ "$1" = get ]; then cat bindings; else echo "$*" >>calls; fi; }'
-    assert run_script(tmp_path, fakes, library.find(name).faults[0].undo).returncode == 0
+    undo = library.find("admin-kubeconfig-forbidden").faults[0].undo
+    assert run_script(tmp_path, fakes, undo).returncode == 0
     calls = (tmp_path / "calls").read_text().splitlines()
     removed = [line.split()[-1] for line in calls if line.startswith("delete clusterrolebinding ")]
-    assert [word for word in removed if not word.startswith("--")] == expected
+    assert [word for word in removed if not word.startswith("--")] == ["mine", "all"]
 
 
 def test_expired_certificates_scenario_check_runs_on_every_control_plane_node() -> None:
@@ -392,3 +384,150 @@ def test_slow_api_servers_are_probed_in_parallel(tmp_path):
     }"""
     body = 'any_api; soon 5 "test -e saw-all-$M1"; test "$API" = "$M3"'
     assert run_script(tmp_path, f". {helpers}\n{probe}", body).returncode == 0
+
+
+def api_object(kind, path, *, new=True, labels=None, **fields):
+    """Return the object [NAMESPACE/]NAME, created during the scenario or before it."""
+    namespace, _, name = path.rpartition("/")
+    metadata = {"name": name, "namespace": namespace or None, "labels": labels}
+    return {"kind": kind, "metadata": metadata | {"creationTimestamp": str(int(new))}, **fields}
+
+
+def bound(path, role, subject, **options):
+    """Return a binding of a ClusterRole. It is a RoleBinding if the path has a namespace."""
+    kind = "RoleBinding" if "/" in path else "ClusterRoleBinding"
+    reference = {"kind": "ClusterRole", "name": role}
+    return api_object(kind, path, roleRef=reference, subjects=[{"name": subject}], **options)
+
+
+def run_on_objects(directory, objects, script):
+    """Run a script against a cluster with these objects. Deleting one prints its name."""
+    namespaces = [api_object("Namespace", name) for name in ("shop", "default")]
+    (directory / "objects").write_text(json.dumps({"items": namespaces + objects}))
+    fakes = f"""
+    kc() {{ case "$*" in get*) cat objects ;; *" delete "*) echo "${{4#*/}}" ;; esac; }}
+    kubectl() {{ echo '{json.dumps(api_object("StorageClass", "local-path"))}'; }}
+    """
+    return run_script(directory, fakes, script)
+
+
+PIPELINE = "system:serviceaccount:shop:pipeline"
+
+
+@pytest.mark.parametrize(
+    ("change", "role_binding", "code"),
+    [
+        ({}, bound("shop/a", "role", PIPELINE), 0),
+        ({"apiGroups": ["", "apps"]}, bound("shop/a", "role", PIPELINE), 0),
+        ({"resourceNames": ["web"]}, bound("shop/a", "role", PIPELINE), 0),
+        ({}, bound("a", "missing", PIPELINE), 0),
+        ({}, bound("a", "role", "system:authenticated", new=False), 0),
+        ({}, bound("a", "role", "system:serviceaccounts:shop-2"), 0),
+        ({}, bound("shop-2/a", "role", "system:unauthenticated"), 0),
+        ({}, bound("a", "role", "system:authenticated"), 1),
+        ({}, bound("a", "role", "system:serviceaccounts:shop"), 1),
+        ({}, bound("shop/a", "role", "system:serviceaccounts:shop"), 1),
+        ({}, bound("shop/a", "role", "anna"), 1),
+        ({}, bound("default/a", "role", PIPELINE), 1),
+        ({}, bound("a", "role", PIPELINE, new=False), 1),
+        ({"verbs": ["get", "watch"]}, bound("shop/a", "role", PIPELINE), 1),
+        ({"resources": ["pods/exec"]}, bound("shop/a", "role", PIPELINE), 1),
+        ({"apiGroups": ["*"]}, bound("shop/a", "role", PIPELINE), 1),
+        ({"resources": None, "nonResourceURLs": ["/metrics"]}, bound("a", "role", PIPELINE), 1),
+    ],
+)
+def test_rbac_task_fails_exactly_if_more_is_granted(tmp_path, change, role_binding, code):
+    rule = {"verbs": ["get"], "apiGroups": [""], "resources": ["pods"]} | change
+    objects = [api_object("ClusterRole", "role", rules=[rule]), role_binding]
+    script = library.find("grant-deploy-permissions").checks[1].look
+    result = run_on_objects(tmp_path, objects, script)
+    assert (result.returncode, result.stderr) == (code, "")
+    assert ("RoleBinding a lets" in result.stdout) == bool(code)
+
+
+WEB = {"podSelector": {"matchLabels": {"app": "web"}}}
+NOT_API = {"matchExpressions": [{"key": "app", "operator": "NotIn", "values": ["api"]}]}
+
+
+@pytest.mark.parametrize(
+    ("peer", "port", "message"),
+    [
+        (WEB, {"port": 8080}, ""),
+        (WEB, {"port": "http"}, ""),
+        (WEB, {"port": 8080, "endPort": 8080}, ""),
+        (WEB, {"port": 8080, "endPort": 8081}, "TCP 8080-8081"),
+        (WEB, {}, "TCP 1-65535"),
+        (WEB, {"port": 8080, "protocol": "SCTP"}, "SCTP 8080"),
+        (WEB | {"namespaceSelector": {}}, {"port": 8080}, "app=web in default"),
+        ({"podSelector": NOT_API}, {"port": 8080}, "without an app label"),
+        ({"ipBlock": {"cidr": "10.0.0.0/8"}}, {"port": 8080}, "app=api in shop can"),
+        ({"ipBlock": {"cidr": "0.0.0.0/0", "except": ["10.0.0.0/24"]}}, {}, "external"),
+        ({"ipBlock": {"cidr": "::/0"}}, {}, "external"),
+    ],
+)
+def test_policy_that_allows_another_peer_or_port_is_reported(tmp_path, peer, port, message):
+    spec = {"containers": [{"ports": [{"name": "http", "protocol": "TCP", "containerPort": 8080}]}]}
+    pods = [
+        api_object("Pod", f"shop/{app}", labels={"app": app}, spec=spec, status={"podIP": address})
+        for app, address in (("api", "10.0.0.1"), ("web", "10.0.0.2"))
+    ]
+    rule = {"from": [peer], "ports": [{"protocol": "TCP"} | port]}
+    policy = {"podSelector": {}, "policyTypes": ["Ingress"], "ingress": [rule]}
+    script = """expect_no_connection '.to.namespace == $NS and
+      [.from.namespace, .from.app, .port] != [$NS, "web", "TCP 8080"]'"""
+    objects = [*pods, api_object("NetworkPolicy", "shop/a", spec=policy)]
+    result = run_on_objects(tmp_path, objects, script)
+    assert (result.returncode, result.stderr) == (int(bool(message)), "")
+    assert message in result.stdout
+
+
+@pytest.mark.parametrize("script", ["expect_no_grant true", "expect_no_connection true"])
+def test_check_for_excess_access_cannot_run_without_the_api(tmp_path, script):
+    assert run_script(tmp_path, "kc() { return 1; }", script).returncode == 75
+
+
+@pytest.mark.parametrize(
+    ("script", "additional"),
+    [("delete_cluster_objects", set()), ("delete_cluster_bindings", {"unbound", "everyone"})],
+)
+def test_reset_keeps_objects_of_the_user_addons_and_other_tasks(tmp_path, script, additional):
+    objects = [
+        *(api_object("ClusterRole", name) for name in ("used", "shared", "unbound")),
+        api_object("ClusterRole", "old", new=False),
+        api_object("ClusterRole", "chart", labels={"app": "chart"}),
+        *(bound(f"shop/{name}", name, PIPELINE) for name in ("used", "shared", "old", "chart")),
+        bound("group", "old", "system:serviceaccounts:shop"),
+        bound("default/elsewhere", "old", PIPELINE),
+        bound("everyone", "old", "system:authenticated"),
+        bound("earlier", "old", PIPELINE, new=False),
+        bound("other-task", "shared", "system:serviceaccount:shop-2:pipeline"),
+        bound("other-group", "old", "shop-2-devs"),
+        *(api_object("PriorityClass", name) for name in ("urgent", "unrelated")),
+        api_object("Pod", "shop/web", spec={"priorityClassName": "urgent"}),
+        api_object("StorageClass", "local-path"),
+        api_object("PersistentVolumeClaim", "shop/data", spec={"storageClassName": "local-path"}),
+        api_object("PersistentVolume", "static", spec={"claimRef": {"namespace": "shop"}}),
+    ]
+    result = run_on_objects(tmp_path, objects, script)
+    assert (result.returncode, result.stderr) == (0, "")
+    deleted = set(result.stdout.split())
+    assert deleted == {"used", "group", "elsewhere", "urgent", "static"} | additional
+
+
+def test_setup_waits_until_a_lagging_enforcer_applies_and_drops_a_policy(tmp_path):
+    """The fake enforcer notices a change after two probes."""
+    fakes = """
+    echo yes >states
+    kc() { if [ "$3" = create ]; then echo yes no; else echo no yes; fi | xargs -n1 >>states; }
+    expect_traffic() { test "$(head -1 states | tee -a seen)" = "$1" || ! sed -i 1d states; }
+    """
+    assert run_script(tmp_path, fakes, "await_policies web db").returncode == 0
+    assert (tmp_path / "seen").read_text().split() == ["yes"] * 3 + ["no"] * 3 + ["yes"]
+
+
+def test_every_network_policy_task_waits_for_enforcement():
+    for scenario in library.all_scenarios():
+        if "network policies" in scenario.only and not scenario.symptom:
+            assert re.search("await_policies|expect_traffic no", scenario.prepare[-1].do), (
+                scenario.id
+            )
