@@ -218,6 +218,9 @@ Teaching:
     limits: "A restart of the Docker daemon stands in for a reboot. Not covered: the systemd unit"
   Grading a class while an API server is down:
     tests: [test_real_grades]
+  The grading buttons of the trainer's and students' pages:
+    tests: [test_grading_pages]
+    substitute: Simulated nodes
   The commands of the class tutorial:
     tests: [test_class_tutorial]
 kubeadm:

@@ -18,7 +18,7 @@ from labtool.model.state import lab
 from labtool.provision.providers.docker import DockerProvider
 from labtool.training.classroom import batch, exams, record, scores, tasks
 from labtool.training.classroom.record import Student
-from labtool.training.scenarios.exam import Examiner, compose
+from labtool.training.scenarios.exam import Examiner
 
 _DRAW_OPTIONS = [p for p in exam_command.start.params if p.name not in {"lab", "lang"}]
 
@@ -47,12 +47,8 @@ def assign(
         exams.require_none_open(classroom)
     students = _class.students(classroom, who, console)
     tasks.require_supported(lab.find(students[0].lab), provider, task)
-    _confirm_reset(
-        students,
-        lambda name: tasks.has_unsolved(name) and not tasks.is_open(name, task),
-        console,
-        yes=yes,
-    )
+    others = _matching(students, lambda name: not tasks.is_open(name, task))
+    _confirm_reset(others, console, yes=yes)
     operation = batch.Operation(
         "Start the task",
         lambda s: tasks.start(lab.find(s.lab), provider, task, console, offline=offline),
@@ -79,10 +75,8 @@ def _matching(students: Sequence[Student], test: Callable[[str], object]) -> lis
     return matches
 
 
-def _confirm_reset(
-    students: Sequence[Student], loses_work: Callable[[str], bool], console: Console, *, yes: bool
-) -> None:
-    if working := _matching(students, loses_work):
+def _confirm_reset(students: Sequence[Student], console: Console, *, yes: bool) -> None:
+    if working := _matching(students, tasks.has_unsolved):
         console.confirm(f"Reset the unsolved tasks of {_class.names(working)}?", yes=yes)
 
 
@@ -109,19 +103,19 @@ def start(
     repeats = classroom.open_exam or (who and not draws and classroom.exams)
     class_exam, drawn = classroom.exams[-1] if repeats else None, None
     if draws or class_exam is None:
-        scenarios = exam_command.candidates(options.pop("only"), options.pop("extra_dirs"))
         if class_exam and options["seed"] is None:
             options["seed"] = class_exam.seed
-        first = lab.find(students[0].lab)
-        drawn = compose(first, provider, scenarios, console, **options)
+        drawn = exam_command.draw(lab.find(students[0].lab), provider, console, **options)
         # The options of the open exam resume an interrupted start.
         if class_exam and (drawn.tasks, drawn.minutes) != (class_exam.tasks, class_exam.minutes):
             exams.require_none_open(classroom)
     if class_exam:
         done = {"in progress", "not graded"} | (set() if who else {"finished"})
-        skipped = {score.lab for score in scores.read(classroom).scores if score.state in done}
-        students = [student for student in students if student.lab not in skipped]
-    _confirm_reset(students, tasks.has_unsolved, console, yes=yes)
+        by_lab = {score.lab: score for score in scores.read(classroom).scores}
+        students = [student for student in students if by_lab[student.lab].state not in done]
+        for score in (by_lab[s.lab] for s in students if by_lab[s.lab].state == "finished"):
+            console.warn(f"this attempt replaces the score of {score.student} ({score.per_cent}%)")
+    _confirm_reset(students, console, yes=yes)
     if drawn and not class_exam:
         exams.announce(name, drawn)
     class_exam = record.read(name).open_exam or exams.set_ended(name, ended=False).exams[-1]
@@ -174,7 +168,7 @@ def end(
             next_step=f"labtool class start {name}; then labtool class exam end {name}",
         )
     if not who:
-        _show_scores(console, scores.read(exams.set_ended(name, ended=True)))
+        _show_scores(console, scores.read(exams.close(classroom)))
 
 
 @exam.command("scores")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import click
 from rich.text import Text
@@ -25,7 +26,7 @@ from labtool.training.scenarios import (
 )
 from labtool.training.scenarios import exam as exams
 from labtool.training.scenarios.exam import Exam, Examiner
-from labtool.training.scenarios.model import Scenario, read
+from labtool.training.scenarios.model import read
 
 _LAB = click.argument("lab", required=False)
 _TASK = click.argument("args", nargs=-1, metavar="[LAB] [NUMBER]")
@@ -80,30 +81,10 @@ def command() -> None:
     "--seed", type=int, help="Set the random seed, to draw the same tasks on identical labs."
 )
 @click.pass_obj
-def start(  # noqa: PLR0913 - one per option
-    console: Console,
-    lab: str | None,
-    extra_dirs: tuple[Path, ...],
-    lang: str | None,
-    *,
-    certification: str,
-    tasks: int,
-    minutes: float | None,
-    only: Path | None,
-    seed: int | None,
-) -> None:
+def start(console: Console, /, lab: str | None, lang: str | None, **options: Any) -> None:
     """Draw the tasks and open the first one."""
     topology, provider = _labs.find(lab)
-    exam = exams.compose(
-        topology,
-        provider,
-        candidates(only, extra_dirs),
-        console,
-        tasks=tasks,
-        minutes=minutes,
-        seed=seed,
-        certification=certification,
-    )
+    exam = draw(topology, provider, console, **options)
     _show_task(console, topology, Examiner(topology, provider, console).start(exam), lang)
 
 
@@ -307,11 +288,11 @@ def table_(console: Console, files: tuple[Path, ...]) -> None:
     console.show(table(("task", "solved by"), hardest))
 
 
-def candidates(only: Path | None, extra_dirs: tuple[Path, ...]) -> list[Scenario]:
-    """Return the scenarios that an exam draws from."""
-    if only:
-        return [read(directory) for directory in library.scenario_dirs(only)]
-    return library.all_scenarios(extra_dirs)
+def draw(topology: Topology, provider: Provider, console: Console, **options: Any) -> Exam:
+    """Draw the exam that the options of `exam start` describe."""
+    only, extra = options.pop("only"), options.pop("extra_dirs")
+    scenarios = [*map(read, library.scenario_dirs(only))] if only else library.all_scenarios(extra)
+    return exams.compose(topology, provider, scenarios, console, **options)
 
 
 def _parse_task(args: tuple[str, ...]) -> tuple[Topology, Provider, int]:

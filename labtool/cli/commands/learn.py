@@ -192,8 +192,7 @@ class _Practice:
     def _candidates(self) -> tuple[list[Scenario], list[Scenario]]:
         """Return the exam's scenarios, and those of them that the lab supports."""
         scenarios = library.for_exam(self._exam, self._extra_dirs)
-        # `ScriptRunner` tests the lab against a scenario's requirements, which needs no namespace.
-        runner = ScriptRunner(self._topology, self._provider, "")
+        runner = ScriptRunner(self._topology, self._provider)
         return scenarios, [s for s in scenarios if not runner.unmet_requirements(s)]
 
     def _next_scenario(self) -> Scenario:

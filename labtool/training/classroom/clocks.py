@@ -6,6 +6,8 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+from labtool.errors import UsageError
+from labtool.provision.providers import Provider
 from labtool.training.classroom import record
 from labtool.training.courses import attempts as course_attempts
 from labtool.training.scenarios import attempts, exam, failed_check
@@ -18,8 +20,12 @@ def _heartbeat(name: str, lab: str) -> Path:
     return record.directory(name) / f".{lab}.served"
 
 
+def _last_served(name: str, lab: str) -> float:
+    return file.stat().st_mtime if (file := _heartbeat(name, lab)).exists() else 0.0
+
+
 def resume(name: str, lab: str, paused: float) -> None:
-    """Move a lab's clocks back by the time since the Unix time `paused`.
+    """Move a lab's clocks back to the Unix time `paused`, or to when its exam was last served.
 
     Raises:
         LabtoolError: an exam command is running, or the lab's state is damaged.
@@ -31,6 +37,8 @@ def resume(name: str, lab: str, paused: float) -> None:
 
     with exam.lock(lab, seconds=0):
         if (running := exam.current(lab)) and not running.ended:
+            if running.supervised:
+                paused = _last_served(name, lab) or paused
             exam.save(lab, replace(running, began=later(running.began), idle=later(running.idle)))
         _heartbeat(name, lab).touch(0o600)
     if attempt := attempts.current(lab):
@@ -41,13 +49,14 @@ def resume(name: str, lab: str, paused: float) -> None:
         failed_check.save(lab, replace(failure, since=later(failure.since)))
 
 
-def note_served(name: str, lab: str) -> None:
+def note_served(name: str, lab: str, provider: Provider) -> None:
     """Record that a lab's exam is being served, and give back any time in which it was not."""
-    file = _heartbeat(name, lab)
-    last = file.stat().st_mtime if file.exists() else 0.0
-    if time.time() - last > _OUTAGE_SECONDS:
+    if time.time() - (last := _last_served(name, lab)) > _OUTAGE_SECONDS:
+        # After a reboot, the server may start before the lab. The outage then continues.
+        if not record.is_running(lab, provider):
+            raise UsageError(f"lab {lab} is stopped")
         resume(name, lab, last)
-    file.touch(0o600)
+    _heartbeat(name, lab).touch(0o600)
 
 
 def forget(name: str, lab: str) -> None:

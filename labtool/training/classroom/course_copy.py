@@ -20,19 +20,6 @@ _MAX_FILES, _MAX_GIB = 50_000, 2
 _GIT = ".git"
 
 
-def _store(name: str) -> Path:
-    return Path(os.path.realpath(record.directory(name))) / "course"
-
-
-def _top(source: Path) -> Path:
-    return loader.repository(source) or source.parent
-
-
-def location(name: str, source: Path) -> Path:
-    """Return the directory that holds the copy of the course in `source`."""
-    return _store(name) / source.relative_to(_top(source).parent)
-
-
 def _entries(root: Path) -> list[Path]:
     """Return the files, links and `.git` entries below a directory, relative to it.
 
@@ -86,14 +73,16 @@ def changes(copy: Path, source: Path) -> list[str]:
 
 def write(name: str, source: Path) -> Path:
     """Replace the copy of a class's course, and return its directory."""
-    store, entries = _store(name), _entries(source)
+    store, entries = Path(os.path.realpath(record.directory(name))) / "course", _entries(source)
+    top = loader.repository(source) or source.parent
+    relative = source.relative_to(top.parent)
     staging, previous = store.with_suffix(".new"), store.with_suffix(".old")
     for leftover in (staging, previous):
         shutil.rmtree(leftover, ignore_errors=True)
-    (root := staging / location(name, source).relative_to(store)).mkdir(parents=True)
+    (root := staging / relative).mkdir(parents=True)
     (root / ORIGINAL).symlink_to(source)
     if loader.repository(source):
-        (staging / _top(source).name / _GIT).touch()
+        (staging / top.name / _GIT).touch()
     for path in entries:
         (root / path).parent.mkdir(parents=True, exist_ok=True)
         if path.name == _GIT:
@@ -106,4 +95,4 @@ def write(name: str, source: Path) -> Path:
         store.rename(previous)
     staging.rename(store)
     shutil.rmtree(previous, ignore_errors=True)
-    return location(name, source)
+    return store / relative

@@ -9,12 +9,12 @@ import time
 from dataclasses import asdict
 
 from labtool.console import Console
-from labtool.errors import UsageError
+from labtool.errors import LabtoolError, UsageError
 from labtool.model.plan.topology import Topology
 from labtool.provision.providers import Provider
 from labtool.training.classroom import record, tasks
 from labtool.training.classroom.record import ClassExam, Classroom
-from labtool.training.scenarios import exam, phrases, score_history
+from labtool.training.scenarios import exam, library, phrases, score_history
 from labtool.training.scenarios.exam import Exam, Examiner
 
 
@@ -55,9 +55,15 @@ def start(topology: Topology, provider: Provider, class_exam: ClassExam, console
     if running(topology.name, class_exam):
         return
     if (own := exam.current(topology.name)) and own.started:
-        end(Examiner(topology, provider, console))
+        try:
+            end(Examiner(topology, provider, console))
+        except LabtoolError as error:
+            error.next_step = f"labtool exam end {topology.name} --accept-zero; then retry"
+            raise
     topology = tasks.end(topology, provider, console)
     fields = class_exam.model_dump(exclude={"started", "ended"})
+    # labtool 0.4 stored the tasks' own directories, which can be edited.
+    fields["tasks"] = tuple(library.freeze(library.read_started(t)) for t in class_exam.tasks)
     Examiner(topology, provider, console).start(Exam(**fields, supervised=True))
 
 
@@ -65,6 +71,15 @@ def end(examiner: Examiner) -> None:
     """Grade a lab's exam, and store the score."""
     score_history.store(examiner.finish(), examiner.lab, phrases.language(None))
     exam.end(examiner.lab)
+
+
+def close(classroom: Classroom) -> Classroom:
+    """End the class's exam. A student for whom it failed to start can no longer open its tasks."""
+    for lab in (student.lab for student in classroom.students):
+        if (own := exam.of_class(lab)) and not own.started:
+            with exam.lock(lab, seconds=0):
+                exam.end(lab)
+    return set_ended(classroom.name, ended=True)
 
 
 def set_ended(name: str, *, ended: bool) -> Classroom:

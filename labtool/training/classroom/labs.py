@@ -49,7 +49,7 @@ def check(planned: Classroom, console: Console) -> Sequence[Student]:
     for student in missing:
         _require_free_name(planned.name, student, provider)
     # An incomplete lab is deleted first, which frees its memory.
-    if count := sum(not _has_nodes(student.lab, provider) for student in missing):
+    if count := sum(not record.is_running(student.lab, provider) for student in missing):
         spec = blueprint.lab_spec(planned.spec, missing[0].lab)
         capacity.require(spec, count, len(planned.students), console)
     return missing
@@ -172,10 +172,6 @@ def complete(classroom: Classroom) -> Sequence[Student]:
 def _without_lab(classroom: Classroom) -> Sequence[Student]:
     others = complete(classroom)
     return [student for student in classroom.students if student not in others]
-
-
-def _has_nodes(lab_name: str, provider: DockerProvider) -> bool:
-    return any("running" in provider.states(t).values() for t in lab.known() if t.name == lab_name)
 
 
 def _class_lock(name: str) -> AbstractContextManager[object]:

@@ -19,6 +19,8 @@ from labtool.errors import LabBusyError, UsageError
 from labtool.model.spec import names
 from labtool.model.spec.untrusted import Rule
 from labtool.model.state import operations
+from labtool.model.state.lab import known as known_labs
+from labtool.provision.providers import Provider
 from labtool.training.classroom import roster
 from labtool.training.ui.security import new_token
 
@@ -281,6 +283,11 @@ def claim_lab(name: str, lab: str) -> None:
     """Mark a lab as belonging to a class."""
     paths.private_dir(paths.lab_dir(lab))
     paths.write_private(_marker(lab), name.encode(), durable=True)
+
+
+def is_running(lab: str, provider: Provider) -> bool:
+    """Return whether any node of a lab is running."""
+    return any("running" in provider.states(t).values() for t in known_labs() if t.name == lab)
 
 
 def has_lab(name: str, lab: str) -> bool:

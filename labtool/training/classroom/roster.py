@@ -22,9 +22,13 @@ _MAX_BYTES = 1 << 18
 # Control characters, those that change the direction of the text after the name, and surrogates,
 # which stand for the bytes of an argument that is not UTF-8.
 _CONTROLS = re.compile("[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
-# Column titles, in lowercase and with only their letters.
-_FULL_NAME = re.compile("(full|student|display)name|students?|names|фио|студент")
-_NAME_PART = re.compile("(first|given|middle|last|family|sur|vor|nach)name|имя|фамилия|отчество")
+# Column titles, in lowercase and with only their letters, digits and number signs.
+_FULL_NAME = re.compile("(full|student|display|nameoriginal)name|students?|names|фио|студент")
+_NAME_PART = re.compile(
+    "(student)?(first|given|middle|last|family|sur|vor|nach)name|student(first(middle)?|last)"
+    "|имя|фамилия|отчество"
+)
+_ONLY_COLUMN = re.compile("email(address)?|username|login|participants?|attendees?")
 
 
 def key(name: str) -> str:
@@ -92,7 +96,9 @@ def parse(count_or_file: str, existing: Sequence[str] = ()) -> list[str]:
 
 
 def _name_columns(header: list[str]) -> list[int]:
-    titles = ["".join(filter(str.isalpha, key(cell))) for cell in header]
+    titles = [re.sub(r"[^\w#№]|_", "", key(cell)) for cell in header]
+    if _ONLY_COLUMN.fullmatch(",".join(titles).rstrip(",")):
+        return [0]
     full = [n for n, title in enumerate(titles) if _FULL_NAME.fullmatch(title)]
     parts = [n for n, title in enumerate(titles) if _NAME_PART.fullmatch(title)]
     # In GitHub Classroom, `name` is optional. Beside one part of a name, it is the other part.
@@ -118,7 +124,7 @@ def _names_by_line(text: str, *, is_table: bool) -> dict[int, str]:
     if text.count('"') % 2:
         raise ValueError("a quotation mark is not closed")
     # In a Canvas gradebook, this row ends the header, and a test student is added.
-    start = next((n for n, name in names.items() if name == "Points Possible"), 0)
+    start = next((n for n, name in names.items() if name.strip() == "Points Possible"), 0)
     return {n: name for n, name in names.items() if n > start and name != "Student, Test"}
 
 

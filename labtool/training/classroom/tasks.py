@@ -68,7 +68,7 @@ def _lacking(topology: Topology, provider: Provider, task: Task) -> str:
     """Return the command that provides a lab for a task, or "" if this one is suitable."""
     if isinstance(task, CourseScenario):
         return tour.remedy(topology, task) if task.lesson else ""
-    runner = ScriptRunner(topology, provider, "")
+    runner = ScriptRunner(topology, provider)
     return runner.remedy(task) if runner.unmet_requirements(task) else ""
 
 

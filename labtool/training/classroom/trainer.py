@@ -128,11 +128,11 @@ class Trainer:
         if (class_exam := self._classroom.open_exam) is None:
             return
         for student in (s for s in self._classroom.students if s.ready and not s.stopped):
-            with suppress(LabtoolError, OSError):  # the lab is busy, or its state is damaged
+            with suppress(LabtoolError, OSError):  # the lab is busy, stopped or damaged
                 own = exams.running(student.lab, class_exam)
                 if not own or (own.ended and not own.final):  # the trainer decides
                     continue
-                clocks.note_served(self._classroom.name, student.lab)
+                clocks.note_served(self._classroom.name, student.lab, self._provider)
                 with exam.lock(student.lab, seconds=0):  # a running command may give time back
                     is_due = exam.require(student.lab).is_over
                 # Grading everyone at once could overload the host, so that checks time out.

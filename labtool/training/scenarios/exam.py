@@ -250,6 +250,14 @@ def _from_dict(lab: str, data: dict[str, Any]) -> Exam:
     return _EXAM.validate_python(data)
 
 
+def of_class(lab: str) -> Exam | None:
+    """Return the lab's running exam if it is a class's, and its state is not damaged."""
+    try:
+        return exam if (exam := current(lab)) and exam.supervised else None
+    except UsageError:
+        return None
+
+
 def is_running(lab: str) -> bool:
     """Return whether the lab has a running exam, even if its state is damaged."""
     return (paths.lab_dir(lab) / _FILE).exists()
@@ -308,7 +316,7 @@ def compose(  # noqa: PLR0913 - the options of `exam start`
     exam = Exam(
         seed,
         minutes or outline.minutes * len(drawn) / FULL_LENGTH,
-        tuple(str(library.freeze(scenario.directory)) for scenario in drawn),
+        tuple(map(library.freeze, drawn)),
         certification=certification,
         missing=dict(Counter(outline.apportion(tasks)) - domains),
     )
@@ -336,8 +344,7 @@ def _supported(
             f"none of the scenarios counts for the {name}",
             next_step="select another exam with --exam",
         )
-    # `ScriptRunner` tests the lab against a scenario's requirements, which needs no namespace.
-    runner, supported = ScriptRunner(topology, provider, ""), []
+    runner, supported = ScriptRunner(topology, provider), []
     skipped: dict[str, list[str]] = {}
     for scenario in candidates:
         if runner.unmet_requirements(scenario):
@@ -434,6 +441,8 @@ class Examiner:
             except LabtoolError:
                 save(self.lab, replace(require(self.lab), ended=ended))
                 raise
+            if exam.supervised:  # any further time was a wait for the grading
+                exam = replace(exam, spent=min(exam.spent, exam.minutes * 60))
             exam = save(self.lab, replace(exam, ended=ended, final=True))
             try:
                 self._leave_task(exam)
@@ -457,7 +466,7 @@ class Examiner:
         task, masters = exam.task, [node.name for node in self.topology.masters]
         attempt, unready = play.start(self.topology, self.provider, task, self.console), []
         if task.blank or (task.faults and not task.isolated):  # it may begin without an API server
-            runner = ScriptRunner(self.topology, self.provider, "")
+            runner = ScriptRunner(self.topology, self.provider)
             unready = grading.unready_api_servers(runner, masters)
         attempt = replace(attempt, api_servers=tuple(n for n in masters if n not in unready))
         results = self._check(attempt)

@@ -13,10 +13,9 @@ from enum import StrEnum
 
 from labtool import verify
 from labtool.console import Console
-from labtool.errors import LabBusyError, PreflightError, ProviderError
+from labtool.errors import LabtoolError, ProviderError
 from labtool.training.scenarios.model import TaskCheck
 from labtool.training.scenarios.script_runner import TIMED_OUT, ScriptRunner
-from labtool.verify.model import VerifyError
 
 CHECK_SECONDS = 30
 # Describes the implicit check that the objects listed in a scenario's `keeps` still exist.
@@ -68,7 +67,7 @@ def run_check(runner: ScriptRunner, check: TaskCheck) -> CheckResult:
     """Run a check without changing the lab."""
     try:
         return _run_verify(runner, check) if check.verify else _run_script(runner, check)
-    except (ProviderError, VerifyError, LabBusyError, PreflightError) as error:
+    except LabtoolError as error:
         return CheckResult(check, CheckState.UNKNOWN, error.what)
 
 

@@ -73,12 +73,12 @@ def copy_to_lab(lab: str, directory: Path) -> None:
     shutil.copyfile(directory / FILE, copy / FILE)
 
 
-def freeze(directory: Path) -> Path:
-    """Return a copy of a scenario that never changes. Exams share the copies of equal files."""
-    content = (directory / FILE).read_bytes()
-    copy = paths.state_dir() / "exam-tasks" / hashlib.sha256(content).hexdigest() / directory.name
+def freeze(scenario: Scenario) -> str:
+    """Return the directory of a copy that never changes. Exams share the copies of equal files."""
+    content = (scenario.directory / FILE).read_bytes()
+    copy = paths.state_dir() / "exam-tasks" / hashlib.sha256(content).hexdigest() / scenario.id
     paths.write_private(paths.private_dir(copy) / FILE, content, durable=True)
-    return copy
+    return str(copy)
 
 
 def _copy_path(lab: Path, directory: Path) -> Path:

@@ -12,21 +12,13 @@ from labtool.training.scenarios import pages
 from labtool.training.scenarios.exam import Exam, TaskGrade
 
 
-def by_domain(exam: Exam) -> dict[str, list[TaskGrade]]:
-    """Group the exam's results by domain."""
-    grouped: dict[str, list[TaskGrade]] = {}
-    for result in exam.results:
-        grouped.setdefault(result.scenario.topic(exam.certification), []).append(result)
-    return grouped
-
-
 def as_dict(exam: Exam, lab: str) -> dict[str, Any]:
     """Return the score report for `--json`, which `labtool exam table` reads."""
     return {
         "lab": lab,
         "exam": exam.certification,
         "seed": exam.seed,
-        "supervised": exam.supervised,
+        "supervised": exam.supervised and exam.started,
         "per_cent": exam.per_cent,
         "passed": exam.passed,
         "passing_percent": exam.passing_percent,
@@ -80,13 +72,10 @@ def as_text(exam: Exam, language: str) -> Text:
 
 def documents(exam: Exam, lab: str, language: str) -> tuple[str, str]:
     """Return the score report as JSON and as HTML."""
-    page = pages.render(
-        "score.html.j2",
-        exam=exam,
-        lab=lab,
-        language=language,
-        domains=by_domain(exam),
-    )
+    domains: dict[str, list[TaskGrade]] = {}
+    for result in exam.results:
+        domains.setdefault(result.scenario.topic(exam.certification), []).append(result)
+    page = pages.render("score.html.j2", exam=exam, lab=lab, language=language, domains=domains)
     return json.dumps(as_dict(exam, lab)) + "\n", page
 
 

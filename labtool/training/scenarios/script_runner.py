@@ -89,7 +89,7 @@ class ScriptRunner:
 
     topology: Topology
     provider: Provider
-    namespace: str
+    namespace: str = ""
 
     @property
     def previous(self) -> Versions | None:

@@ -61,8 +61,8 @@ def _scenario_id(parameters: Parameters) -> str:
 
 
 def _check_class_exam_rules(session: UiSession, action: str) -> None:
-    own, attempt = exam.current(session.topology.name), attempts.current(session.topology.name)
-    if own and own.supervised and own.ended:
+    own, attempt = exam.of_class(session.topology.name), attempts.current(session.topology.name)
+    if own and own.ended:
         raise UsageError("your exam has ended", next_step="wait for the trainer to grade it")
     is_exam_task = attempt and exam.task_id(attempt.folder) in map(exam.task_id, session.exam_tasks)
     if is_exam_task and action in {"check", "hint", "solve"}:

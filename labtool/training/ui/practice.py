@@ -30,6 +30,7 @@ from labtool.training.ui import courses
 from labtool.training.ui.session import Parameters, UiSession
 
 _DIAGNOSING_VIEWS = ("cluster", "trace", "reports")
+_MAX_REPORTS = 20
 
 
 def hidden_views(lab: str) -> tuple[str, ...]:
@@ -61,8 +62,7 @@ def accept_zero(parameters: Parameters) -> list[str]:
 def catalog(session: UiSession, parameters: Parameters) -> Json:
     """List an exam's scenarios with what the lab lacks for them, and the lab's results in it."""
     lab, selected = session.topology.name, selected_exam(parameters)
-    # `ScriptRunner` tests the lab against a scenario's requirements, which needs no namespace.
-    runner = ScriptRunner(session.topology, session.provider, "")
+    runner = ScriptRunner(session.topology, session.provider)
     solved, scenarios = progress.solved(lab), library.for_exam(selected)
     runnable = [scenario for scenario in scenarios if not runner.unmet_requirements(scenario)]
     # During an exam, earlier reports could reveal answers.
@@ -93,7 +93,7 @@ def catalog(session: UiSession, parameters: Parameters) -> Json:
 
 
 def _scores(files: list[Path], selected: str) -> list[Json]:
-    """Return the score reports of one exam, newest first."""
+    """Return the latest score reports of one exam, newest first."""
     scores = []
     for file in reversed(files):
         with suppress(LabtoolError, OSError):  # `labtool exam scores` reports a damaged one
@@ -106,7 +106,7 @@ def _scores(files: list[Path], selected: str) -> list[Json]:
                     "report": file.with_suffix(".html").read_text("utf-8", "replace"),
                 }
             )
-    return scores
+    return scores[:_MAX_REPORTS]
 
 
 def state(session: UiSession, parameters: Parameters) -> Json:
@@ -117,6 +117,8 @@ def state(session: UiSession, parameters: Parameters) -> Json:
     if task and attempt:
         selected = running_exam.certification if running_exam else selected_exam(parameters)
         task["domain"] = attempt.scenario.topic(selected)
+        if running_exam and not running_exam.began:  # work on it would not be graded
+            task["ready"] = False
     return {
         "task": task,
         "exam": exam.overview(running_exam, language) if running_exam else None,

@@ -15,11 +15,13 @@ from tornado.web import HTTPError
 from tornado.websocket import WebSocketHandler
 
 from labtool.errors import LabtoolError
+from labtool.training.scenarios import exam
 from labtool.training.ui.security import Guarded
 from labtool.training.ui.session import UiSession
 from labtool.training.ui.shell import Shell
 
 _NORMAL_CLOSURE = 1000
+_EXAM_OVER = b"\r\x1b[KYour exam has ended. Input is disabled until it is graded."
 
 
 class Terminal(Guarded, WebSocketHandler):
@@ -68,7 +70,10 @@ class Terminal(Guarded, WebSocketHandler):
         if self._shell is None or self._shell.ended or self._shell.page is not self:
             return
         if isinstance(message, bytes):
-            await self._shell.write(message)
+            if (class_exam := exam.of_class(self.settings["lab"])) and class_exam.is_over:
+                self.write_message(_EXAM_OVER, binary=True)
+            else:
+                await self._shell.write(message)
         elif size := re.fullmatch(r"(\d{1,4})x(\d{1,4})", message):
             self._shell.resize(int(size[1]), int(size[2]))
 

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
 import random
 import re
 import time
 from collections import Counter
 from contextlib import suppress
+from dataclasses import replace
 from itertools import count
 from types import SimpleNamespace
 
@@ -21,7 +23,7 @@ from labtool.errors import UsageError
 from labtool.model.state import lab, operations
 from labtool.operations.saves import catalog, restore, state_directory
 from labtool.process import ExecResult
-from labtool.training.classroom import labs, record, scores
+from labtool.training.classroom import clocks, exams, labs, record, scores
 from labtool.training.classroom.trainer import Trainer
 from labtool.training.scenarios import attempts, exam, score_history
 from labtool.training.scenarios.script_runner import ScriptRunner
@@ -125,6 +127,7 @@ class World:
         topology = lab.find(name)
         data = json.loads(topology.as_json())
         self.saves[name] = SimpleNamespace(lab=name, name="s", topology=topology, lab_data=data)
+        self.saves[name].show_host_paths = lambda _: None
 
     def restore(self, save, *_, **__):
         state_directory.unpack(save)
@@ -339,6 +342,130 @@ def test_student_cannot_grade_again_after_the_trainer_ended_the_exam(world):
     for action in ("exam-end", "exam-next", "reset"):
         with pytest.raises(UsageError, match="has ended"):
             actions.COMMANDS["practice"](session, Parameters(action=action))
+
+
+def touch_at(world):
+    """Return a `Path.touch` that uses the simulated time."""
+
+    def touch(file, *_):
+        file.open("a").close()
+        os.utime(file, (world.now, world.now))
+
+    return touch
+
+
+def test_clock_waits_for_the_lab_if_the_server_starts_first_after_a_reboot(world, monkeypatch):
+    monkeypatch.setattr(Jobs, "start", lambda *_: pytest.fail("a stopped lab was graded"))
+    monkeypatch.setattr(clocks.Path, "touch", touch_at(world))
+    world.start()
+    trainer = Trainer(record.read("k8s"), world.provider, "en")
+    trainer.supervise_exam()
+    world.sleep(120)
+    with monkeypatch.context() as stopped:
+        stopped.setattr(world.provider, "states", lambda _: {"m1": "exited"})
+        for _ in range(30):
+            trainer.supervise_exam()
+            world.sleep(10)
+    trainer.supervise_exam()
+    assert 3590 < exam.require(LAB).left <= 3600
+
+
+def test_outage_before_class_stop_is_given_back_exactly_once(world, monkeypatch):
+    monkeypatch.setattr(clocks.Path, "touch", touch_at(world))
+    world.start()
+    trainer = Trainer(record.read("k8s"), world.provider, "en")
+    for _ in range(61):
+        world.sleep(10)
+        trainer.supervise_exam()
+    world.sleep(900)
+    stopped = world.now
+    world.sleep(9000)
+    for _ in range(2):  # an interrupted `class start` is repeated
+        clocks.resume("k8s", LAB, stopped)
+        assert exam.require(LAB).left == pytest.approx(3000, abs=2)
+
+
+def test_wait_for_grading_is_not_reported_as_time_spent(world):
+    world.start()
+    world.sleep(90_000)
+    world.run(END)
+    assert results()[LAB].minutes == 60
+
+
+def test_page_hides_a_task_whose_work_would_not_be_graded(world):
+    world.outages[LAB] = 75
+    world.start()
+    session = UiSession(lab.find(LAB), world.provider, "en", None)
+    assert not practice.state(session, Parameters())["task"]["ready"]
+    world.outages.clear()
+    world.run(f"exam next {LAB}")
+    assert practice.state(session, Parameters())["task"]["ready"]
+
+
+def test_exam_that_failed_to_start_cannot_be_taken_after_its_end(world):
+    world.outages[LAB] = 75
+    world.start()
+    world.outages.clear()
+    assert world.run(END) == 0
+    assert world.run(f"exam next {LAB}") == 2
+    assert results()[LAB].state == "not started"
+
+
+def test_ending_an_exam_that_failed_to_start_gives_no_class_score(world):
+    world.outages[LAB] = 75
+    world.start()
+    world.outages.clear()
+    world.run(f"exam end {LAB}")
+    assert results()[LAB].state == "not started"
+    world.start()
+    assert results()[LAB].state == "in progress"
+
+
+def test_new_attempt_names_the_score_that_it_replaces(world):
+    world.start()
+    world.solve()
+    world.run(END)
+    assert world.run(f"class exam start --student={LAB}") == 0
+    assert "replaces the score of Student 1 (33%)" in world.output
+
+
+def test_ungradable_practice_exam_names_the_command_that_unblocks_the_class_exam(world):
+    world.run(f"exam start {LAB} --only={world.directory}")
+    world.outages[LAB] = 75
+    assert world.start() == 1
+    advice = f"exam end {LAB} --accept-zero"
+    assert advice in world.output
+    world.run(advice)
+    assert exam.current(LAB) is None
+
+
+def test_check_on_a_removed_node_can_be_accepted_as_zero(world, monkeypatch):
+    world.start()
+    monkeypatch.setattr(ScriptRunner, "existing_nodes", lambda *_: [])
+    assert world.run(END) != 0
+    assert world.run(f"{END} --accept-zero") == 0
+
+
+def test_tasks_that_labtool_0_4_drew_are_fixed_when_a_student_starts(world):
+    drawn = exam.Exam(1, 60, tuple(str(world.directory / name) for name in TASKS))
+    exams.announce("k8s", drawn)
+    world.run("class exam start --yes")
+    for name in TASKS:
+        write_task(world.directory / name, ["unharmed"])
+    world.run(END)
+    assert results()[LAB].per_cent == 0
+
+
+def test_page_lists_only_the_latest_score_reports(world, monkeypatch):
+    monkeypatch.setattr(practice.library, "all_scenarios", list)
+    world.start()
+    own = exam.require(LAB)
+    exam.end(LAB)
+    for seed in range(22):
+        score_history.store(replace(own, seed=seed), LAB, "en")
+    session = UiSession(lab.find(LAB), world.provider, "en", None)
+    reports = practice.catalog(session, Parameters())["scores"]
+    assert [json.loads(report["output"])["seed"] for report in reports] == [*range(21, 1, -1)]
 
 
 def resume_class(world):

@@ -87,6 +87,12 @@ EXPORTS = {
     '"Student, Test",2,\n',
     "GitHub Classroom": '"identifier","github_username","github_id","name"\n"Ada Kim","","",""\n',
     "Russian": "№;Фамилия;Имя;Отчество;Балл, %\n1;Ada;Kim;;4,5\n",
+    "student number": "Student #,Student Name\n17,Ada Kim\n",
+    "student number and parts": "Student #,First name,Last name\n17,Ada,Kim\n",
+    "prefixed parts": "Student First Name,Student Last Name,Student ID\nAda,Kim,17\n",
+    "registrar": "Perm #,Student Last,Student First Middle\n17,Ada,Kim\n",
+    "Zoom": "Name (Original Name),User Email\nAda Kim,a@example.test\n",
+    "quoted Canvas": '"Student","ID"\n"    Points Possible",""\n"Ada Kim","1"\n',
     "German": "Name;Vorname\nAda;Kim\n",
 }
 
@@ -113,6 +119,20 @@ def test_ambiguous_roster_is_rejected(tmp_path, text, message):
     (file := tmp_path / "roster.csv").write_text(text)
     with pytest.raises(UsageError, match=message):
         roster.parse(str(file))
+
+
+@pytest.mark.parametrize("suffix", ["txt", "csv"])
+@pytest.mark.parametrize("form", ["Student {}", "student0{}", "Студент {}", "name-{}"])
+def test_first_numbered_student_is_not_mistaken_for_a_header(tmp_path, suffix, form):
+    names = [form.format(number) for number in (1, 2, 3)]
+    (file := tmp_path / f"names.{suffix}").write_bytes("\n".join(names).encode())
+    assert roster.parse(str(file)) == names
+
+
+@pytest.mark.parametrize("title", ["Email", "E-mail address", "Username", "Participants"])
+def test_title_of_the_only_column_is_not_a_student(tmp_path, title):
+    (file := tmp_path / "roster.csv").write_text(f"{title}\nada\n")
+    assert roster.parse(str(file)) == ["ada"]
 
 
 def test_any_exported_roster_gives_the_same_class_as_a_list(tmp_path):

@@ -26,7 +26,7 @@ from labtool.model.state import lab
 from labtool.training.classroom import record
 from labtool.training.classroom.server import STATIC, ClassServer
 from labtool.training.classroom.trainer import ENDPOINTS as TRAINER_ENDPOINTS
-from labtool.training.scenarios import progress
+from labtool.training.scenarios import exam, progress
 from labtool.training.ui import site
 from labtool.training.ui.security import path_prefix
 from labtool.training.ui.server import ENDPOINTS, listen
@@ -173,6 +173,37 @@ def test_new_link_ends_the_old_links_terminal_even_if_the_reset_fails(ask, token
                 await asyncio.sleep(0.02)
 
     asyncio.run(check())
+
+
+@pytest.mark.parametrize(
+    ("state", "echo"),
+    [
+        ({"supervised": True, "spent": 301}, b"exam has ended"),
+        ({"supervised": True, "ended": 1}, b"exam has ended"),
+        ({"supervised": True, "spent": 299}, b"work"),
+        ({"spent": 301}, b"work"),
+    ],
+)
+def test_terminal_takes_no_input_while_a_class_exam_awaits_grading(ask, tokens, host, state, echo):
+    host.provider.argv = lambda *_, **__: ["cat"]
+    host.provider.execute = lambda *_: None
+    url = f"ws{ask.origin[4:]}{path_prefix(tokens[1])}/terminal?node=m1"
+    headers = {"Origin": ask.origin, "Authorization": f"Bearer {tokens[1]}"}
+
+    async def type_before_and_after_grading():
+        terminal, replies = await websocket_connect(HTTPRequest(url, headers=headers)), []
+        exam.save("k8s-1", exam.Exam(1, 5, ("task",), **state))
+        for text in (b"work", b"later"):
+            await terminal.write_message(text, binary=True)
+            replies.append(await asyncio.wait_for(terminal.read_message(), 20))
+            exam.end("k8s-1")
+        terminal.close()
+        await terminal.read_message()
+        return replies
+
+    before, after = asyncio.run(type_before_and_after_grading())
+    assert echo in before
+    assert after == b"later"
 
 
 def test_request_that_started_before_its_link_was_replaced_is_not_run(ask, tokens):

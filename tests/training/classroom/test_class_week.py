@@ -337,15 +337,15 @@ def test_scores_are_those_of_the_selected_exam_only(run, examined):
     assert "only 2 of 3" in run("exam", "scores", "--number=3", code=2).err
 
 
-def test_outage_of_the_server_costs_no_exam_time_or_points(examined):
-    clocks.note_served("k8s", "k8s-1")
+def test_outage_of_the_server_costs_no_exam_time_or_points(examined, host):
+    clocks.note_served("k8s", "k8s-1", host.provider)
     own = exam.save("k8s-1", replace(exam.current("k8s-1"), began=time.time() - 1000))
     assert exams.running("k8s-1", record.read("k8s").open_exam) == own
-    clocks.note_served("k8s", "k8s-1")
+    clocks.note_served("k8s", "k8s-1", host.provider)
     assert exam.current("k8s-1") == own
     os.utime(record.directory("k8s") / ".k8s-1.served", (0, time.time() - 900))
     for _ in range(2):
-        clocks.note_served("k8s", "k8s-1")
+        clocks.note_served("k8s", "k8s-1", host.provider)
         assert 99 < exam.current("k8s-1").seconds < 130
     overdue = replace(own, spent=own.minutes * 60)
     assert (overdue.late, replace(overdue, supervised=False).late) == (False, True)

@@ -440,7 +440,7 @@ def test_exam_tasks_are_scored_after_their_directories_are_deleted(
         for scenario in (SERVICE, VOLUME)
     ]
     desk = FakeExam(monkeypatch, *(read(directory) for directory in directories))
-    frozen = tuple(str(library.freeze(directory)) for directory in directories)
+    frozen = tuple(library.freeze(library.read(directory)) for directory in directories)
     desk.examiner.start(replace(desk.exam, tasks=frozen))
     for directory in directories:
         shutil.rmtree(directory)
