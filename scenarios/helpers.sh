@@ -39,6 +39,16 @@ any_api() {
 found() { echo "$*"; exit 1; }
 cannot() { echo "$*"; exit 75; }
 
+# _print_uids KIND/NAME...: print each object with its UID, which is empty if the object or its CRD is gone
+_print_uids() {
+  local object output
+  for object; do
+    output=$(kc -n "$NS" get "$object" --ignore-not-found -o 'jsonpath=uid={.metadata.uid}{"\n"}' 2>&1) ||
+      [[ $output == *"doesn't have a resource type"* ]] || cannot "$output"
+    echo "$object $(sed -n 's/^uid=//p' <<<"$output")"
+  done
+}
+
 # soon SECONDS 'COMMAND': wait until a shell command succeeds
 soon() {
   local tries=0

@@ -165,8 +165,7 @@ def _uids(runner: ScriptRunner, keeps: Sequence[str]) -> dict[str, str]:
     """Return the UID of each object, or an empty string if it does not exist."""
     if not keeps:
         return {}
-    get_uid = "kc -n \"$NS\" get $one -o 'jsonpath={.metadata.uid}'"
-    script = f'any_api\nfor one in {" ".join(keeps)}; do echo "$one $({get_uid})"; done'
+    script = f"any_api; _print_uids {' '.join(keeps)}"
     result = runner.run(runner.topology.masters[0], script, CHECK_SECONDS)
     if result.code:
         raise LabtoolError("failed to read the scenario's objects", cause=result.output.strip())

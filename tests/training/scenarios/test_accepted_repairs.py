@@ -531,3 +531,17 @@ def test_every_network_policy_task_waits_for_enforcement():
             assert re.search("await_policies|expect_traffic no", scenario.prepare[-1].do), (
                 scenario.id
             )
+
+
+@pytest.mark.parametrize(
+    ("response", "code", "output"),
+    [
+        ("echo Warning: deprecated >&2; echo uid=7", 0, "toy/a 7"),
+        ("true", 0, "toy/a"),
+        ('echo "the server doesn\'t have a resource type"; false', 0, "toy/a"),
+        ("echo request timed out >&2; false", 75, "request timed out"),
+    ],
+)
+def test_failed_request_is_not_a_deleted_protected_object(tmp_path, response, code, output):
+    result = run_script(tmp_path, f"kc() {{ {response}; }}", "_print_uids toy/a")
+    assert (result.returncode, result.stdout.strip()) == (code, output)
