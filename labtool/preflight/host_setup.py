@@ -69,13 +69,13 @@ def ensure_engine(console: Console, *, install: bool) -> None:
     if facts.answer is PingResult.READY:
         return
     if facts.answer is PingResult.DENIED:
-        raise denied_error(engine.url())
+        raise denied_error(endpoint.url())
     if not engine.is_default():
         context = endpoint.context()
         set_by = f"context {context}" if context else "DOCKER_HOST"
         use_local = "DOCKER_CONTEXT=default" if context else "unset DOCKER_HOST"
         raise PreflightError(
-            f"cannot connect to the Docker daemon at {engine.url()} (set by {set_by})",
+            f"cannot connect to the Docker daemon at {endpoint.url()} (set by {set_by})",
             cause=facts.detail,
             next_step=f"start that daemon, or use the local one: {use_local}",
         )
@@ -232,16 +232,16 @@ def _start_daemon(console: Console) -> None:
         console.info("Starting the Docker daemon: systemctl start docker")
         process.run(["systemctl", "start", "docker"], check=False)
         with console.step("Wait for the Docker daemon"):
-            wait_for_engine(engine.url(), hint="journalctl -u docker --no-pager | tail")
+            wait_for_engine(endpoint.url(), hint="journalctl -u docker --no-pager | tail")
         return
     if _dockerd_is_running():  # the package's init script may have started it already
-        wait_for_engine(engine.url(), hint="cat /var/log/docker.log")
+        wait_for_engine(endpoint.url(), hint="cat /var/log/docker.log")
         return
     log = paths.private_dir(paths.log_dir()) / "dockerd.log"
     console.info(f"No service manager found: starting dockerd in the background (log: {log})")
     with console.step("Wait for the Docker daemon"):
         pid = start_dockerd(log)
-        wait_for_engine(engine.url(), hint=f"tail {log}", log=log, pid=pid)
+        wait_for_engine(endpoint.url(), hint=f"tail {log}", log=log, pid=pid)
     console.info(f"The Docker daemon is running with PID {pid}. To stop it: kill {pid}")
 
 

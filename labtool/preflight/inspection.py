@@ -37,17 +37,6 @@ from labtool.provision.host.kernel import KernelFacts
 from labtool.provision.host.resources import ResourceFacts
 from labtool.provision.in_container import vm
 
-__all__ = [
-    "Finding",
-    "Level",
-    "apply_fixes",
-    "checks",
-    "enforce",
-    "inspect",
-    "require",
-    "restore_settings",
-]
-
 
 def inspect(
     topology: Topology, host: HostFacts, engine: EngineFacts, *, image_present: bool

@@ -190,7 +190,7 @@ def family_of(topology: Topology, label: str) -> str:
 
 def with_pods(where: RowSelector) -> RowSelector:
     """Keep the rows only if the lab has a pod network."""
-    return lambda topology: where(topology) if has_pod_network(topology) else ()
+    return lambda topology: where(topology) if topology.pod_network else ()
 
 
 def with_direct_access(where: RowSelector) -> RowSelector:
@@ -211,11 +211,6 @@ def with_network(network: PodNetwork, where: RowSelector) -> RowSelector:
 def with_add_on(add_on: AddOn, where: RowSelector) -> RowSelector:
     """Keep the rows only if the lab has this add-on."""
     return lambda topology: where(topology) if add_on in topology.addons else ()
-
-
-def has_pod_network(topology: Topology) -> bool:
-    """Return whether the lab has a CNI plugin. Without one, nodes never become Ready."""
-    return bool(topology.pod_network)
 
 
 def resolve_component(topology: Topology, component: str) -> str:

@@ -106,14 +106,13 @@ class Budget:
             return value
         raise CheckTimeout(what, time.monotonic() - started_at, show(value))
 
-    def wait(  # noqa: PLR0913 - most are optional
+    def wait(
         self,
         what: str,
         poll: Callable[[], Value | None],
         *,
         seconds: float,
         last: Callable[[], object] = str,
-        give_up: Callable[[], bool] = bool,
         peer: Part | None = None,
     ) -> Value:
         """Poll until a function returns a true value, and return that value.
@@ -123,15 +122,14 @@ class Budget:
             poll: the function to poll.
             seconds: the timeout.
             last: returns the last observed state, for the failure message.
-            give_up: returns true to stop before the timeout.
             peer: the part at the other end of the polled request.
 
         Raises:
             CheckTimeout: the deadline passed.
         """
         started_at = time.monotonic()
-        # The defaults of `last` and `give_up`, str() and bool(), return "" and False.
-        if value := self.poll(poll, bool, seconds=seconds, give_up=give_up):
+        # The default of `last`, str(), returns "".
+        if value := self.poll(poll, bool, seconds=seconds):
             return value
         raise CheckTimeout(what, time.monotonic() - started_at, last(), peer)
 

@@ -15,7 +15,7 @@ from plans import plan
 from labtool.errors import PreflightError
 from labtool.model.plan.topology import Topology
 from labtool.preflight import image_access, inspection
-from labtool.preflight.inspection import Level
+from labtool.preflight.findings import Level
 from labtool.provision.artifacts.container_images import imported_images
 from labtool.provision.artifacts.container_images.imported_images import ImportedImage
 

@@ -20,10 +20,10 @@ from labtool.console import Console
 from labtool.errors import PreflightError
 from labtool.model.plan.topology import Topology
 from labtool.preflight import image_access, inspection, resource_checks, software_checks
-from labtool.preflight.inspection import Finding, Level
+from labtool.preflight.findings import Finding, Level
 from labtool.provision import artifacts
 from labtool.provision.artifacts.digests import rootfs_entry
-from labtool.provision.host import engine, host_facts, kernel, packages, resources
+from labtool.provision.host import endpoint, engine, host_facts, kernel, packages, resources
 from labtool.provision.host.engine import EngineFacts, PingResult
 from labtool.provision.host.kernel import FEATURES, KernelFacts
 from labtool.provision.host.resources import ResourceFacts
@@ -485,7 +485,7 @@ def test_missing_docker_socket_is_reported_with_os_error(tmp_path: Path) -> None
 def test_docker_host_variable_overrides_default_socket(monkeypatch: pytest.MonkeyPatch) -> None:
     assert engine.is_default()
     monkeypatch.setenv("DOCKER_HOST", "tcp://127.0.0.1:1")
-    assert engine.url() == "tcp://127.0.0.1:1"
+    assert endpoint.url() == "tcp://127.0.0.1:1"
     assert not engine.is_default()
     assert engine.ping(timeout=1)[0] is PingResult.SILENT
 

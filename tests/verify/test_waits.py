@@ -54,10 +54,9 @@ def test_verify_wait_deadline_is_extended_while_cluster_is_busy() -> None:
     assert time.monotonic() > end
 
 
-def test_verify_wait_stops_early_if_told_to_give_up() -> None:
+def test_verify_poll_stops_early_if_told_to_give_up() -> None:
     started_at = time.monotonic()
-    with pytest.raises(CheckFailed):
-        Budget(9).wait("a pod is ready", lambda: None, seconds=60, give_up=lambda: True)
+    assert Budget(9).poll(lambda: None, bool, seconds=60, give_up=lambda: True) is None
     assert time.monotonic() - started_at < 10
 
 

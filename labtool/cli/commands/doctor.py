@@ -20,7 +20,7 @@ from labtool.model.plan.topology import Topology
 from labtool.model.spec import lab_yaml
 from labtool.model.state import lab
 from labtool.preflight import inspection, proxy_mode
-from labtool.preflight.inspection import Finding, Level
+from labtool.preflight.findings import Finding, Level
 from labtool.provision.artifacts import node_image_tag
 from labtool.provision.host import engine, host_facts, owners
 from labtool.provision.providers import host_ports

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from functools import partial
 
 import click
 
@@ -17,7 +18,9 @@ from labtool.operations import lookup
 
 _ROLES = (Role.MASTER, Role.WORKER, Role.ETCD)
 SYNC_SECONDS = 180.0
-_TIMEOUT = click.FloatRange(min=0, min_open=True)
+_timeout_option = partial(
+    click.option, "--timeout", show_default=True, type=click.FloatRange(min=0, min_open=True)
+)
 
 
 @click.group()
@@ -43,13 +46,7 @@ Examples:
     "--count", type=click.IntRange(min=1), help="Nodes to add (default: 1, or one for each --name)."
 )
 @click.option("--name", "names", multiple=True, help="Name of a new node (repeatable).")
-@click.option(
-    "--timeout",
-    default=SYNC_SECONDS,
-    show_default=True,
-    type=_TIMEOUT,
-    help="Seconds to wait for a new etcd member to catch up.",
-)
+@_timeout_option(default=SYNC_SECONDS, help="Seconds to wait for a new etcd member to catch up.")
 @click.pass_obj
 def add_command(
     console: Console,
@@ -92,13 +89,7 @@ Examples:
 )
 @click.argument("args", metavar="[LAB] NODE", nargs=-1)
 @click.option("-y", "--yes", is_flag=True, help="Skip confirmation.")
-@click.option(
-    "--timeout",
-    default=DRAIN_SECONDS,
-    show_default=True,
-    type=_TIMEOUT,
-    help="Seconds to wait for the node to drain.",
-)
+@_timeout_option(default=DRAIN_SECONDS, help="Seconds to wait for the node to drain.")
 @click.option("--force", is_flag=True, help="Also evict pods that have no controller.")
 @click.pass_obj
 def remove_command(
@@ -132,11 +123,8 @@ Examples:
 )
 @click.argument("args", metavar="[LAB] NODE", nargs=-1)
 @click.option("-y", "--yes", is_flag=True, help="Skip confirmation.")
-@click.option(
-    "--timeout",
+@_timeout_option(
     default=SYNC_SECONDS,
-    show_default=True,
-    type=_TIMEOUT,
     help="Seconds to wait for the drain and for the new etcd member to catch up.",
 )
 @click.option("--force", is_flag=True, help="Also evict pods that have no controller.")

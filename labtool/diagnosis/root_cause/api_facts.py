@@ -17,9 +17,10 @@ from labtool import parallel
 from labtool.clients.kube.json_client import JsonClient, message_of
 from labtool.diagnosis.drift import objects
 from labtool.diagnosis.drift.managed_objects import managed_objects
+from labtool.diagnosis.root_cause.model import NO_RESPONSE_KINDS
 from labtool.diagnosis.root_cause.observation import ApiFacts
 from labtool.diagnosis.root_cause.parts import TEST_NAMESPACE, namespaces
-from labtool.diagnosis.root_cause.upstream_errors import CONNECTION_KINDS, classify, failed_policy
+from labtool.diagnosis.root_cause.upstream_errors import classify, failed_policy
 from labtool.errors import LabtoolError
 from labtool.model import Json
 from labtool.model.merge import ABSENT
@@ -82,7 +83,7 @@ def collect(
         deadline = time.monotonic() + 2.5 * timeout
         pending = {name: parallel.start(queries[name]) for name in names}
         facts = _nodes(api, topology.cni.tunnel, is_balanced=len(topology.masters) > 1)
-        is_unreachable = classify(facts.error) in CONNECTION_KINDS
+        is_unreachable = classify(facts.error) in NO_RESPONSE_KINDS
         wait(pending.values(), max(0 if is_unreachable else deadline - time.monotonic(), 0.1))
         for name, future in pending.items():
             with suppress(*_FAILURES):

@@ -384,7 +384,7 @@ def _exit_errors(part: Part, facts: NodeFacts, instance: Instance) -> Iterator[Q
             )
     crash = upstream_errors.crash(instance, facts.time)
     for number, line in enumerate(crash):
-        is_reason = upstream_errors.classify(line) not in upstream_errors.CONNECTION_KINDS
+        is_reason = upstream_errors.classify(line) not in NO_RESPONSE_KINDS
         yield Quote(f"{source} {'logs' if number else 'exits with'}", line, part, is_reason)
     if not (crash or instance.process or instance.unit) and (
         kubelet := facts.components.get(KUBELET)

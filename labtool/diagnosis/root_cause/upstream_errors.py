@@ -13,7 +13,7 @@ from contextlib import suppress
 from http import HTTPStatus
 from typing import Any
 
-from labtool.diagnosis.root_cause.model import ADMISSION, API, Kind, Part
+from labtool.diagnosis.root_cause.model import ADMISSION, API, NO_RESPONSE_KINDS, Kind, Part
 from labtool.diagnosis.root_cause.observation import Instance
 
 # A lasting error is logged again within this time. Those right after a start are usually transient.
@@ -76,7 +76,6 @@ _KINDS = {
         r"|election lost"
     ),
 }
-CONNECTION_KINDS = frozenset({Kind.REFUSED, Kind.TIMEOUT})
 _STATUSES = {401: Kind.REJECTED, 403: Kind.REJECTED, 503: Kind.TIMEOUT, 504: Kind.TIMEOUT}
 # The exit codes of timeout(1), and of a shell that cannot find a command.
 _EXIT_CODES = {124: Kind.TIMEOUT, 127: Kind.ABSENT}
@@ -204,7 +203,7 @@ def crash(instance: Instance, now: float) -> list[str]:
     run = [line for logged, line in lines if abs(exited - logged) < _RUN_SECONDS and line != error]
     if _FALLBACK.search(error):
         error = next((line for line in reversed(run) if _BEFORE_FALLBACK.search(line)), error)
-    requests = _by_kind(run)[:1] if classify(error) in CONNECTION_KINDS else []
+    requests = _by_kind(run)[:1] if classify(error) in NO_RESPONSE_KINDS else []
     return [readable(line) for line in (error, *requests)]
 
 
@@ -226,7 +225,7 @@ def _fatal(lines: list[tuple[float, str]]) -> list[tuple[float, str]]:
             _LEADER_STOPPED.search(following)
             and ended - logged <= 1
             and not any(
-                classify(other) in CONNECTION_KINDS and not _LEADER_STOPPED.search(other)
+                classify(other) in NO_RESPONSE_KINDS and not _LEADER_STOPPED.search(other)
                 for other_logged, other in lines
                 if other_logged > ended - _RENEW_SECONDS
             )

@@ -74,11 +74,6 @@ class EngineFacts:
         return frozenset(lab for _, lab in self.owners if lab)
 
 
-def url() -> str:
-    """Return the daemon's address, as determined by `endpoint.url`."""
-    return endpoint.url()
-
-
 def client(timeout: int = 120) -> docker.DockerClient:
     """Return a Docker SDK client.
 
@@ -86,14 +81,16 @@ def client(timeout: int = 120) -> docker.DockerClient:
         DockerException: the daemon is unreachable.
         OSError: the daemon's address is not supported.
     """
-    if reason := suitability.address_problem(url()):
+    if reason := suitability.address_problem(endpoint.url()):
         raise OSError(reason)
     import docker  # noqa: PLC0415 - takes half a second, and most callers do not need it
     from docker.utils.proxy import ProxyConfig  # noqa: PLC0415 - as above
 
     from labtool.provision.host.credentials import OptionalHelpers  # noqa: PLC0415 - as above
 
-    sdk_client = docker.DockerClient(base_url=url(), version=api_version(), timeout=timeout)
+    sdk_client = docker.DockerClient(
+        base_url=endpoint.url(), version=api_version(), timeout=timeout
+    )
     # ~/.docker/config.json may configure proxies for containers. On a node, they would intercept
     # the components' health checks. The SDK has no public option to disable them globally.
     vars(sdk_client.api)["_proxy_configs"] = ProxyConfig()
@@ -103,13 +100,13 @@ def client(timeout: int = 120) -> docker.DockerClient:
 
 def is_default() -> bool:
     """Return whether the daemon is this host's own, which labtool may install and start."""
-    return url() in endpoint.SYSTEM_URLS
+    return endpoint.url() in endpoint.SYSTEM_URLS
 
 
 def ping(address: str | None = None, *, timeout: float = 5) -> tuple[PingResult, str]:
     """Ping the daemon once, and return the result and any error message."""
     try:
-        endpoint.request("/_ping", address=address or url(), timeout=timeout)
+        endpoint.request("/_ping", address=address or endpoint.url(), timeout=timeout)
     except PermissionError as error:
         return PingResult.DENIED, str(error)
     except (OSError, http.client.HTTPException) as error:
@@ -122,12 +119,12 @@ def api_version() -> str:
 
     The SDK would query `/version`, which makes the daemon run two binaries on every request.
     """
-    return _ping_header("Api-Version", url(), timeout=5) or "auto"
+    return _ping_header("Api-Version", endpoint.url(), timeout=5) or "auto"
 
 
 def is_podman(address: str | None = None) -> bool:
     """Return whether the daemon is Podman's Docker-compatible service."""
-    return bool(_ping_header("Libpod-Api-Version", address or url(), timeout=10))
+    return bool(_ping_header("Libpod-Api-Version", address or endpoint.url(), timeout=10))
 
 
 def _ping_header(name: str, address: str, timeout: float) -> str | None:
@@ -140,7 +137,7 @@ def _ping_header(name: str, address: str, timeout: float) -> str | None:
 
 def facts(address: str | None = None, *, timeout: float = 10) -> EngineFacts:
     """Query everything that the host checks need. Errors are reported in the result."""
-    daemon_url = address or url()
+    daemon_url = address or endpoint.url()
     if reason := suitability.address_problem(daemon_url):
         return EngineFacts(url=daemon_url, answer=PingResult.SILENT, detail=reason, unsuited=reason)
     status, detail = ping(daemon_url, timeout=timeout)
@@ -208,17 +205,17 @@ def require_supported() -> EngineFacts:
 def require_rootful() -> None:
     """Fail unless the daemon responds and can run the controller container."""
     try:
-        reason = suitability.address_problem(url()) or suitability.privilege_problem(
-            _get(url(), "/info", 30)
+        reason = suitability.address_problem(endpoint.url()) or suitability.privilege_problem(
+            _get(endpoint.url(), "/info", 30)
         )
     except (OSError, http.client.HTTPException, ValueError) as error:
         raise PreflightError(
-            f"cannot connect to the Docker daemon at {url()}",
+            f"cannot connect to the Docker daemon at {endpoint.url()}",
             cause=str(error),
             next_step="start Docker Desktop or run colima start, then check docker context ls",
         ) from error
     if reason:
-        raise unsupported_error(EngineFacts(url(), PingResult.READY, unsuited=reason))
+        raise unsupported_error(EngineFacts(endpoint.url(), PingResult.READY, unsuited=reason))
 
 
 def unsupported_error(daemon: EngineFacts) -> PreflightError:
@@ -232,7 +229,7 @@ def unsupported_error(daemon: EngineFacts) -> PreflightError:
 
 def architecture() -> str:
     """Return the daemon's CPU architecture, as `uname -m` prints it."""
-    name = str(_get(url(), "/info", 10)["Architecture"])
+    name = str(_get(endpoint.url(), "/info", 10)["Architecture"])
     return {"amd64": "x86_64", "arm64": "aarch64"}.get(name, name)  # Podman uses Go's names
 
 
@@ -244,7 +241,7 @@ def short_name(image: str) -> str:
 def has_image(tag: str) -> bool:
     """Return whether the daemon has an image with this name."""
     try:
-        _get(url(), f"/images/{tag}/json", 10)
+        _get(endpoint.url(), f"/images/{tag}/json", 10)
     # the image is missing or the daemon is unreachable
     except (OSError, http.client.HTTPException):
         return False

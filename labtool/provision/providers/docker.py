@@ -24,7 +24,7 @@ from labtool.model.plan.topology import Topology
 from labtool.process import ExecResult
 from labtool.provision.artifacts import older_releases
 from labtool.provision.artifacts.node import vm_image
-from labtool.provision.host import container_exec, engine, owners, uploads
+from labtool.provision.host import container_exec, endpoint, engine, owners, uploads
 from labtool.provision.host.owners import Owner
 from labtool.provision.providers import (
     cri_o,
@@ -73,7 +73,7 @@ class DockerProvider:
         except (DockerException, OSError) as error:
             status, reason = engine.ping()
             raise ProviderError(
-                f"cannot connect to the Docker daemon at {engine.url()}: {status}",
+                f"cannot connect to the Docker daemon at {endpoint.url()}: {status}",
                 cause=reason or str(error),
                 next_step="labtool doctor",
             ) from error

@@ -308,10 +308,9 @@ def test_service(node: NodeView) -> None:
     expect_reached(node["service_address"], url, f"the Service kubernetes, from {node.name},")
 
 
-@check(
+@api_server_check(
     "APISERVER-POD-PROXY",
     "the API server can proxy requests to a pod on the node",
-    component="kube-apiserver",
     on=with_pods(cluster_nodes),
     uses=["probes"],
 )
@@ -388,10 +387,9 @@ def _restricted_jobs(node: ProbeTarget) -> Jobs:
     }
 
 
-@check(
+@api_server_check(
     "APISERVER-ADMISSION-NODE",
     "NodeRestriction prevents a kubelet from modifying other Nodes and reserved labels",
-    component="kube-apiserver",
     on=cluster_nodes,
     probe_jobs=lambda node: own_node_job(node) | _restricted_jobs(node),
 )

@@ -39,6 +39,7 @@ def _routing(topology: Topology) -> str:
 
 
 with_calico = partial(with_network, CALICO)
+calico_check = partial(check, component="calico-node", on=with_calico(per_family(cluster)))
 
 
 def with_tunnel(where: RowSelector) -> RowSelector:
@@ -51,10 +52,9 @@ def with_bgp(where: RowSelector) -> RowSelector:
     return lambda topology: where(topology) if _routing(topology) == "bgp" else ()
 
 
-@check(
+@calico_check(
     "CNI-CALICO-READY",
     "Felix reports that it is ready",
-    component="calico-node",
     on=with_calico(cluster),
     health=True,
     probe_jobs=cni_ready_jobs,
@@ -64,12 +64,7 @@ def test_ready(node: NodeView) -> None:
     expect_ok(node["ready:calico-node"], url, f"Felix on {node.name}")
 
 
-@check(
-    "CNI-CALICO-NODE-ADDRESS",
-    "Calico uses the node's InternalIP",
-    component="calico-node",
-    on=with_calico(per_family(cluster)),
-)
+@calico_check("CNI-CALICO-NODE-ADDRESS", "Calico uses the node's InternalIP")
 def test_node_address(node: NodeView, where: str, api: CheckApi) -> None:
     family = family_of(node.topology, where)
     annotations = api.get(f"/api/v1/nodes/{node.name}")["metadata"].get("annotations", {})
@@ -83,10 +78,9 @@ def test_node_address(node: NodeView, where: str, api: CheckApi) -> None:
     )
 
 
-@check(
+@calico_check(
     "CNI-CALICO-POOL",
     "Calico's IPPool matches the pod CIDR and the configured encapsulation",
-    component="calico-node",
     on=with_calico(per_family(once)),
 )
 def test_pool(where: str, lab: Lab, api: CheckApi) -> None:
@@ -107,10 +101,9 @@ def test_pool(where: str, lab: Lab, api: CheckApi) -> None:
     expect(pool.get("natOutgoing"), f"IPPool {cidr} has natOutgoing disabled", got=pool)
 
 
-@check(
+@calico_check(
     "CNI-CALICO-VXLAN",
     "the VXLAN device is up with Calico's VNI and port, and its MTU leaves room for the header",
-    component="calico-node",
     on=with_calico(with_tunnel(per_family(cluster))),
     probe_jobs=lambda node: vxlan_jobs(node) | device_job(node),
 )
@@ -127,10 +120,9 @@ def test_vxlan(node: NodeView, where: str) -> None:
     )
 
 
-@check(
+@calico_check(
     "CNI-CALICO-POD-MTU",
     "the pod MTU allows for the encapsulation overhead",
-    component="calico-node",
     on=with_calico(cluster),
     uses=["probes"],
     probe_jobs=device_job,
@@ -150,11 +142,9 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     )
 
 
-@check(
+@calico_check(
     "CNI-CALICO-POD-ADDRESS",
     "pod IPs are in the pod CIDR and in an IPAM block of their node",
-    component="calico-node",
-    on=with_calico(per_family(cluster)),
     uses=["probes"],
 )
 def test_pod_address(node: NodeView, where: str, cluster: Cluster) -> None:

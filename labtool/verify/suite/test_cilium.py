@@ -32,13 +32,12 @@ _OBJECTS = "/apis/cilium.io/v2"
 
 
 with_cilium = partial(with_network, CILIUM)
+agent_check = partial(check, component="cilium-agent", on=with_cilium(cluster))
 
 
-@check(
+@agent_check(
     "CNI-CILIUM-READY",
     "the Cilium agent reports that it is healthy",
-    component="cilium-agent",
-    on=with_cilium(cluster),
     health=True,
     probe_jobs=cni_ready_jobs,
 )
@@ -47,10 +46,9 @@ def test_ready(node: NodeView) -> None:
     expect_ok(node["ready:cilium-agent"], url, f"the Cilium agent on {node.name}")
 
 
-@check(
+@agent_check(
     "CNI-CILIUM-NODE-ADDRESS",
     "Cilium uses the node's InternalIP",
-    component="cilium-agent",
     on=with_cilium(per_family(cluster)),
 )
 def test_node_address(node: NodeView, where: str, api: CheckApi) -> None:
@@ -65,11 +63,9 @@ def test_node_address(node: NodeView, where: str, api: CheckApi) -> None:
     )
 
 
-@check(
+@agent_check(
     "CNI-CILIUM-VXLAN",
     "the VXLAN device is up on port 8472 in external mode",
-    component="cilium-agent",
-    on=with_cilium(cluster),
     probe_jobs=vxlan_jobs,
 )
 def test_vxlan(node: NodeView) -> None:
@@ -83,11 +79,9 @@ def test_vxlan(node: NodeView) -> None:
     )
 
 
-@check(
+@agent_check(
     "CNI-CILIUM-POD-MTU",
     "the MTU of a pod's default route allows for the VXLAN header",
-    component="cilium-agent",
-    on=with_cilium(cluster),
     uses=["probes"],
     probe_jobs=device_job,
 )
@@ -108,10 +102,9 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     )
 
 
-@check(
+@agent_check(
     "CNI-CILIUM-POD-ADDRESS",
     "pod IPs are in the node's podCIDR and match their CiliumEndpoints",
-    component="cilium-agent",
     on=with_cilium(per_family(cluster)),
     uses=["probes"],
 )

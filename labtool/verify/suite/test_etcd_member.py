@@ -175,10 +175,9 @@ def test_data(node: NodeView) -> None:
     expect_private(node, path, 0o700, any_owner=True)
 
 
-@check(
+@member_check(
     "ETCD-UNIT",
     "etcd.service is running and enabled on an external etcd node",
-    component="etcd",
     on=etcd_nodes,
     presence=True,
 )

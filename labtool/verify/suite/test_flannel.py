@@ -27,6 +27,7 @@ FAMILY_KEYS = {
 
 
 with_flannel = partial(with_network, FLANNEL)
+flannel_check = partial(check, component="flannel", on=with_flannel(per_family(cluster)))
 
 
 def subnet_env(text: str) -> dict[str, str]:
@@ -34,11 +35,9 @@ def subnet_env(text: str) -> dict[str, str]:
     return dict(line.partition("=")[::2] for line in text.split())
 
 
-@check(
+@flannel_check(
     "CNI-FLANNEL-CIDR",
     "Flannel's configuration and subnet match the pod CIDR and the node's podCIDR",
-    component="flannel",
-    on=with_flannel(per_family(cluster)),
 )
 def test_cidr(node: NodeView, where: str, api: CheckApi) -> None:
     family = family_of(node.topology, where)
@@ -65,11 +64,9 @@ def test_cidr(node: NodeView, where: str, api: CheckApi) -> None:
     )
 
 
-@check(
+@flannel_check(
     "CNI-FLANNEL-VXLAN",
     "the VXLAN device is up with VNI 1 on port 8472, and its MTU leaves room for the header",
-    component="flannel",
-    on=with_flannel(per_family(cluster)),
     probe_jobs=lambda node: vxlan_jobs(node) | device_job(node),
 )
 def test_vxlan(node: NodeView, where: str) -> None:
@@ -87,10 +84,9 @@ def test_vxlan(node: NodeView, where: str) -> None:
     )
 
 
-@check(
+@flannel_check(
     "CNI-FLANNEL-POD-MTU",
     "pods have the MTU of the VXLAN device",
-    component="flannel",
     on=with_flannel(cluster),
     uses=["probes"],
     probe_jobs=vxlan_jobs,
@@ -107,11 +103,9 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     )
 
 
-@check(
+@flannel_check(
     "CNI-FLANNEL-POD-ADDRESS",
     "pod IPs are in the node's podCIDR",
-    component="flannel",
-    on=with_flannel(per_family(cluster)),
     uses=["probes"],
 )
 def test_pod_address(node: NodeView, where: str, cluster: Cluster) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import http.client
+from functools import partial
 
 from labtool.model.plan.addons.gateway import GATEWAY
 from labtool.model.plan.topology import Topology
@@ -25,6 +26,8 @@ from labtool.verify.waits import wait_for
 
 # Routes are applied within a second, but a busy host takes longer to start the pods.
 SECONDS = 20
+
+traefik_check = partial(check, component="traefik", uses=["probes", "node-ports", "routes"])
 
 
 def _traefik_nodes(topology: Topology) -> tuple[str, ...]:
@@ -63,23 +66,19 @@ def _expect_route(address: str, kind: str, route: routes.Route, certificate: str
     )
 
 
-@check(
+@traefik_check(
     "GATEWAY-INGRESS",
     "an Ingress routes HTTP requests by host and path on port 80 of the node",
-    component="traefik",
     on=_with_gateway(per_family(_traefik_nodes)),
-    uses=["probes", "node-ports", "routes"],
 )
 def test_ingress(node: NodeView, where: str, cluster: Cluster) -> None:
     _expect_routes(cluster, node.address_for(where), routes.INGRESS)
 
 
-@check(
+@traefik_check(
     "GATEWAY-TLS",
     "an Ingress serves HTTPS on port 443 with the certificate from its Secret",
-    component="traefik",
     on=_with_gateway(once),
-    uses=["probes", "node-ports", "routes"],
 )
 def test_tls(cluster: Cluster) -> None:
     _expect_routes(cluster, _address(cluster), routes.INGRESS, tls=True)
@@ -104,12 +103,10 @@ def test_class(cluster: Cluster) -> None:
     )
 
 
-@check(
+@traefik_check(
     "GATEWAY-ROUTE",
     "a Gateway with HTTPRoutes routes HTTP and HTTPS requests by host and path",
-    component="traefik",
     on=_with_gateway(once),
-    uses=["probes", "node-ports", "routes"],
 )
 def test_route(cluster: Cluster) -> None:
     # Create these here, so that missing Gateway API CRDs fail only this check.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+from functools import partial
 
 from testinfra.host import Host
 
@@ -20,13 +21,13 @@ CLOCK_SECONDS = 1.0
 FORWARD = {IPV4: "net.ipv4.ip_forward", IPV6: "net.ipv6.conf.all.forwarding"}
 BRIDGE = {IPV4: "net.bridge.bridge-nf-call-iptables", IPV6: "net.bridge.bridge-nf-call-ip6tables"}
 
+host_check = partial(check, component="kubelet", subject=NODE)
 
-@check(
+
+@host_check(
     "HOST-HOSTNAME",
     "the hostname matches the node name and resolves to the node IP",
-    component="kubelet",
     on=all_nodes,
-    subject=NODE,
 )
 def test_hostname(host: Host, node: NodeView) -> None:
     name = host.check_output("hostname")
@@ -44,12 +45,10 @@ def test_hostname(host: Host, node: NodeView) -> None:
         )
 
 
-@check(
+@host_check(
     "HOST-UNITS",
     "systemd has no failed units",
-    component="kubelet",
     on=all_nodes,
-    subject=NODE,
 )
 def test_units(host: Host, node: NodeView) -> None:
     listed = host.check_output("systemctl --failed --plain --no-legend --no-pager")
@@ -64,12 +63,7 @@ def test_units(host: Host, node: NodeView) -> None:
     )
 
 
-@check(
-    "HOST-MACHINE-ID",
-    "every node has a unique machine-id",
-    component="kubelet",
-    subject=NODE,
-)
+@host_check("HOST-MACHINE-ID", "every node has a unique machine-id")
 def test_machine_id(lab: Lab) -> None:
     owners: dict[str, str] = {}
     for node in lab.nodes.values():
@@ -148,12 +142,10 @@ def _expect_sysctl_enabled(host: Host, name: str, message_if_absent: str) -> Non
         raise CheckFailed(f"{name} is {host.sysctl(name)}, not 1", tried=tried, final=True)
 
 
-@check(
+@host_check(
     "HOST-IPV6",
     "a node of an IPv6-only lab has no IPv4 connections",
-    component="kubelet",
     on=lambda topology: all_nodes(topology) if topology.families == (IPV6,) else (),
-    subject=NODE,
 )
 def test_ipv6(node: NodeView) -> None:
     # Docker connects to the published API port over IPv4.

@@ -9,6 +9,7 @@ import hmac
 import re
 import secrets
 import urllib.parse
+from functools import partial
 from typing import Any
 
 import yaml
@@ -53,6 +54,8 @@ REVIEW = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 # may differ per node, and kubeadm adds fields with zero values whenever it writes the ConfigMap.
 CLUSTER_WIDE_KEYS = ("cgroupDriver", "clusterDomain")
 _SWITCHED_CONTEXT = re.compile(r"file (\S*admin\.conf) does not have an embedded client")
+
+kubeadm_check = partial(check, component="kube-apiserver", subject=KUBEADM)
 
 
 @check(
@@ -111,12 +114,7 @@ def _expect_unexpired(node: NodeView, names: tuple[str, ...]) -> None:
         )
 
 
-@check(
-    "KUBEADM-CONFIG",
-    "the kubeadm-config ConfigMap matches the cluster",
-    component="kube-apiserver",
-    subject=KUBEADM,
-)
+@kubeadm_check("KUBEADM-CONFIG", "the kubeadm-config ConfigMap matches the cluster")
 def test_config(api: CheckApi, lab: Lab) -> None:
     data = api.get(f"{SYSTEM}/configmaps/kubeadm-config")["data"]
     config = yaml.safe_load(data["ClusterConfiguration"])
@@ -194,12 +192,10 @@ def test_kubelet_config(api: CheckApi, lab: Lab) -> None:
         )
 
 
-@check(
+@kubeadm_check(
     "KUBEADM-CLUSTER-INFO",
     "the cluster-info ConfigMap has a working API endpoint and the cluster CA, for joining nodes",
-    component="kube-apiserver",
     uses=["namespace"],
-    subject=KUBEADM,
 )
 def test_cluster_info(lab: Lab, cluster: Cluster) -> None:
     first = cluster.topology.masters[0]
@@ -285,12 +281,7 @@ def test_token(cluster: Cluster) -> None:
     )
 
 
-@check(
-    "KUBEADM-RBAC",
-    "kubeadm's RBAC rules for administrators and joining nodes exist",
-    component="kube-apiserver",
-    subject=KUBEADM,
-)
+@kubeadm_check("KUBEADM-RBAC", "kubeadm's RBAC rules for administrators and joining nodes exist")
 def test_rbac(api: CheckApi) -> None:
     _expect_allowed(api, "kubeadm:cluster-admins", "* *", group="*")
     _expect_allowed(api, BOOTSTRAP_GROUP, "get nodes")

@@ -19,7 +19,7 @@ from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.pod_state import is_ready
-from labtool.verify.model import POD_NETWORK, cluster, expect, has_pod_network, is_master, masters
+from labtool.verify.model import POD_NETWORK, cluster, expect, is_master, masters
 from labtool.verify.node import cert_checks
 from labtool.verify.node.http_assertions import (
     expect_ok,
@@ -199,7 +199,7 @@ def test_node(node: NodeView, api: CheckApi) -> None:
     node_object = api.get(f"/api/v1/nodes/{node.name}")
     status = node_object["status"]
     ready: Json = next((c for c in status["conditions"] if c["type"] == "Ready"), {})
-    if has_pod_network(node.topology):
+    if node.topology.pod_network:  # without a CNI plugin, nodes never become Ready
         no_network = NO_NETWORK.search(ready.get("message", ""))
         expect(
             ready.get("status") == "True",
@@ -244,10 +244,9 @@ def test_lease(node: NodeView, api: CheckApi) -> None:
     )
 
 
-@check(
+@kubelet_check(
     "KUBELET-STATIC-PODS",
     "every control-plane static pod is running and its mirror pod is Ready",
-    component="kubelet",
     on=masters,
     probe_jobs={"cri_containers": command("crictl", "ps", "-o", "json")},
 )

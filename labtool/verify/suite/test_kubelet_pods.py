@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 import urllib.parse
 from functools import partial
 
@@ -15,6 +14,7 @@ from labtool.verify.model import cluster, expect, once, with_pods
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import CORE, HTTP, READY_FILE, pod_on
 from labtool.verify.waits import LISTEN_SECONDS, STEP, wait, wait_for
+from labtool.wait import poll
 
 pod_check = partial(check, component="kubelet", on=with_pods(cluster), uses=["probes"])
 
@@ -50,13 +50,11 @@ def test_port_forward(node: NodeView, cluster: Cluster) -> None:
     name = pod_on("probe", node.name)
     cluster.ready_pod(name)
     request = "GET /hostname HTTP/1.1\r\nHost: pod\r\nConnection: close\r\n\r\n"
-    deadline = time.monotonic() + cluster.listen_seconds
-    while True:
+    for _ in poll(cluster.listen_seconds, every=STEP):
         response = cluster.api.forward(f"{CORE}/pods/{name}", HTTP, request)
         # A container is running shortly before its server listens.
-        if "connection refused" not in response or time.monotonic() > deadline:
+        if "connection refused" not in response:
             break
-        time.sleep(STEP)
     expect(
         response.startswith("HTTP/1.1 200") and response.rstrip().endswith(name),
         f"pod {name} did not respond on a forwarded port",
@@ -66,10 +64,9 @@ def test_port_forward(node: NodeView, cluster: Cluster) -> None:
     )
 
 
-@check(
+@pod_check(
     "KUBELET-LIVENESS",
     "a container is restarted when its liveness probe fails",
-    component="kubelet",
     on=with_pods(once),
     uses=["liveness"],
 )
@@ -92,10 +89,9 @@ def test_liveness(cluster: Cluster) -> None:
     cluster.api.delete(f"{CORE}/pods/liveness")
 
 
-@check(
+@pod_check(
     "KUBELET-READINESS",
     "a pod becomes Ready only after its readiness probe succeeds",
-    component="kubelet",
     on=with_pods(once),
     uses=["gate"],
 )

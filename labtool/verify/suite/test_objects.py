@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from functools import partial
 
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.fixtures import Cluster
@@ -16,12 +17,12 @@ from labtool.verify.resources.objects import (
 )
 from labtool.verify.waits import wait, wait_for
 
+pod_check = partial(check, component="kubelet", on=with_pods(once))
 
-@check(
+
+@pod_check(
     "OBJECTS-POD",
     "a pod can be scheduled, started and deleted",
-    component="kubelet",
-    on=with_pods(once),
     uses=["scheduled"],
 )
 def test_pod(cluster: Cluster) -> None:
@@ -58,11 +59,9 @@ def test_service(cluster: Cluster) -> None:
     )
 
 
-@check(
+@pod_check(
     "OBJECTS-CONFIGMAP",
     "a pod reads a ConfigMap from an environment variable and a volume, and sees updates",
-    component="kubelet",
-    on=with_pods(once),
     uses=["config"],
 )
 def test_config_map(cluster: Cluster) -> None:
@@ -85,11 +84,9 @@ def test_config_map(cluster: Cluster) -> None:
     )
 
 
-@check(
+@pod_check(
     "OBJECTS-SECRET",
     "a pod reads a Secret from an environment variable and a tmpfs volume with mode 0400",
-    component="kubelet",
-    on=with_pods(once),
     uses=["config"],
 )
 def test_secret(cluster: Cluster) -> None:

@@ -143,10 +143,9 @@ def test_egress(where: str, cluster: Cluster) -> None:
     )
 
 
-@check(
+@rule_check(
     "NETPOL-PROBE",
     "kubelet probes reach a pod whose policy denies all ingress",
-    component=POLICY_ENFORCER,
     on=with_policies(once),
     uses=["policies"],
 )
@@ -154,12 +153,10 @@ def test_probe(cluster: Cluster) -> None:
     cluster.ready_pod(ISOLATED, seconds=READY_SECONDS)
 
 
-@check(
+@rule_check(
     "NETPOL-REMOVED",
     "deleting a NetworkPolicy allows traffic, and recreating it blocks traffic again",
-    component=POLICY_ENFORCER,
     on=with_policies(once),
-    uses=["probes", "policies"],
 )
 def test_removed(cluster: Cluster) -> None:
     client = pod_on("probe", cluster.topology.cluster_nodes[0].name)

@@ -115,11 +115,9 @@ def test_source(node: NodeView, where: str, cluster: Cluster) -> None:
     )
 
 
-@check(
+@service_check(
     "PROXY-NODE-PORT",
     "a NodePort on the node is reachable from every node",
-    component="kube-proxy",
-    on=with_pods(per_family(cluster)),
     uses=["probes", "node-ports"],
 )
 def test_node_port(node: NodeView, where: str, cluster: Cluster) -> None:
@@ -206,10 +204,9 @@ def test_balance(node: NodeView, where: str, cluster: Cluster) -> None:
     )
 
 
-@check(
+@service_check(
     "PROXY-ENDPOINTS",
     "a Service routes to a pod only while the pod is Ready",
-    component="kube-proxy",
     on=with_pods(once),
     uses=["gate", "probes"],
 )

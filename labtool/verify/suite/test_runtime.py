@@ -11,7 +11,7 @@ from labtool.model.plan.runtimes import CRI_O
 from labtool.model.plan.skew import is_at_least, is_patch
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.fixtures import Cluster
-from labtool.verify.model import POD_NETWORK, RUNTIME, cluster, expect, has_pod_network, with_pods
+from labtool.verify.model import POD_NETWORK, RUNTIME, cluster, expect, with_pods
 from labtool.verify.node.inspection import (
     kubelet_config,
 )
@@ -41,7 +41,7 @@ def test_cri(node: NodeView) -> None:
     )
     conditions = node.json("cri_info")["status"]["conditions"]
     states = {c["type"]: c for c in conditions}
-    required = ["RuntimeReady", *(["NetworkReady"] if has_pod_network(node.topology) else [])]
+    required = ["RuntimeReady", *(["NetworkReady"] if node.topology.pod_network else [])]
     for name in required:
         state = states.get(name, {})
         expect(
@@ -142,10 +142,9 @@ def test_sandbox(node: NodeView) -> None:
     )
 
 
-@check(
+@runtime_check(
     "RUNTIME-CONTAINER",
     "the runtime starts a new container with a seccomp filter",
-    component=RUNTIME,
     on=with_pods(cluster),
     uses=["probes"],
 )

@@ -78,12 +78,10 @@ def test_waits(cluster: Cluster) -> None:
         )
 
 
-@check(
+@storage_check(
     "STORAGE-NODE",
     "a pod gets a local volume, and its data is stored on the node",
-    component="local-path-provisioner",
     on=with_add_on(STORAGE, cluster),
-    uses=["volumes"],
 )
 def test_node(node: NodeView, cluster: Cluster) -> None:
     name = pod_on("volume", node.name)

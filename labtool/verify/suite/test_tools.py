@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
 from labtool.clients.nodes.probe_job import command
@@ -16,6 +17,8 @@ from labtool.model.plan.topology import Topology
 from labtool.verify.check_registry import check
 from labtool.verify.model import cluster, expect, with_add_on
 from labtool.verify.node.node_view import NodeView
+
+tool_check = partial(check, component="kubelet")
 
 
 def _with_managed_bashrc(topology: Topology) -> tuple[str, ...]:
@@ -50,10 +53,9 @@ helm template rendered "$chart"
 """
 
 
-@check(
+@tool_check(
     "TOOLS-HELM",
     "helm renders a local chart on the node",
-    component="kubelet",
     on=with_add_on(TOOLS, cluster),
     probe_jobs={"tools:helm": command("sh", "-c", _CHART)},
 )
@@ -62,10 +64,9 @@ def test_helm(node: NodeView) -> None:
     _expect_output(node["tools:helm"], "rendered-map", problem, "helm template rendered DIR")
 
 
-@check(
+@tool_check(
     "TOOLS-YQ",
     "yq reads YAML on the node",
-    component="kubelet",
     on=with_add_on(TOOLS, cluster),
     probe_jobs={"tools:yq": command("sh", "-c", "echo '{a: {b: 3}}' | yq .a.b")},
 )
@@ -92,10 +93,9 @@ tab k descr
 _COMPLETED = ("helm install", "yq eval-all", "k describe")
 
 
-@check(
+@tool_check(
     "TOOLS-TAB",
     "Bash completion works for helm, yq and k on the node",
-    component="kubelet",
     on=with_add_on(TOOLS, _with_managed_bashrc),
     # Only an interactive shell loads completion. It has no terminal for job control.
     probe_jobs={"tools:tab": command("bash", "+m", "-ic", _TAB)},
@@ -124,10 +124,9 @@ podman run --rm --network=none $image /busybox echo container started
 """
 
 
-@check(
+@tool_check(
     "BUILDER-IMAGE",
     "Buildah builds an image on the node, and Podman runs it",
-    component="kubelet",
     on=with_add_on(BUILDER, cluster),
     probe_jobs={"builder:image": command("sh", "-c", _BUILD)},
 )
@@ -140,10 +139,9 @@ _PROGRAMS = (*SECURITY_TOOLS.binaries, *SECURITY_TOOLS.packaged)
 _SANDBOX = "runsc --network=none --ignore-cgroups do dmesg"
 
 
-@check(
+@tool_check(
     "SECURITY-TOOLS-START",
     "the security tools start on the node",
-    component="kubelet",
     on=with_add_on(SECURITY_TOOLS, cluster),
     probe_jobs={f"security:{name}": command(name, "--help") for name in _PROGRAMS},
 )
@@ -153,10 +151,9 @@ def test_start(node: NodeView) -> None:
         _expect_output(node[f"security:{name}"], name, problem, f"{name} --help")
 
 
-@check(
+@tool_check(
     "GVISOR-SANDBOX",
     "runsc runs a command in a sandbox on the node",
-    component="kubelet",
     on=with_add_on(GVISOR, cluster),
     probe_jobs={"gvisor:dmesg": command(*_SANDBOX.split())},
 )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 
 from testinfra.host import Host
 
@@ -24,6 +25,8 @@ TRACK_SCRIPT_USER = "haproxy"
 # `IP 172.30.0.6 > 172.30.0.7: VRRPv3, Advertisement, vrid 51, prio 101, ...`
 _ADVERTISEMENT = re.compile(r"^\S+ IP (\S+) > (\S+): VRRPv3, Advertisement", re.MULTILINE)
 
+keepalived_check = partial(check, component="keepalived", on=with_virtual_ip(balancers))
+
 
 def _addresses(host: Host) -> list[str]:
     """Return a node's IPv4 addresses, except those on loopback."""
@@ -36,21 +39,18 @@ def advertisements(text: str) -> set[tuple[str, str]]:
     return {(match[1], match[2]) for match in _ADVERTISEMENT.finditer(text)}
 
 
-@check(
+@keepalived_check(
     "LB-KEEPALIVED",
     "keepalived.service is running and enabled",
-    component="keepalived",
-    on=with_virtual_ip(balancers),
     presence=True,
 )
 def test_keepalived(node: NodeView) -> None:
     expect_service(node, "keepalived")
 
 
-@check(
+@keepalived_check(
     "LB-ADDRESS",
     "exactly one load balancer has the virtual IP",
-    component="keepalived",
     on=with_virtual_ip(once),
 )
 def test_address(lab: Lab) -> None:
@@ -65,11 +65,9 @@ def test_address(lab: Lab) -> None:
     )
 
 
-@check(
+@keepalived_check(
     "LB-VRRP",
     "the load balancer sees VRRP advertisements only from the owner of the virtual IP",
-    component="keepalived",
-    on=with_virtual_ip(balancers),
     # The holder of the virtual IP captures the packets it sends, the backup those it receives.
     # IP protocol 112 is VRRP.
     probe_jobs={
@@ -99,11 +97,9 @@ def test_vrrp(where: str, lab: Lab) -> None:
     )
 
 
-@check(
+@keepalived_check(
     "LB-TRACK",
     "keepalived's HAProxy health check succeeds and runs as a non-root user",
-    component="keepalived",
-    on=with_virtual_ip(balancers),
     probe_jobs={
         "tracked": command("runuser", "-u", TRACK_SCRIPT_USER, "--", *TRACK_SCRIPT.split())
     },
@@ -126,10 +122,9 @@ def test_track(node: NodeView) -> None:
     node.output("tracked")
 
 
-@check(
+@keepalived_check(
     "LB-ENDPOINT",
     "the node reaches the API through the virtual IP",
-    component="keepalived",
     on=with_virtual_ip(cluster),
     probe_jobs=lambda node: {
         "endpoint": web(

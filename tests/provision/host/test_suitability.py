@@ -33,16 +33,16 @@ def test_docker_daemon_url_follows_docker_cli_precedence(
     docker_config: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The order is DOCKER_HOST, DOCKER_CONTEXT, then `docker context use`."""
-    assert engine.url() == endpoint.DEFAULT_URL
+    assert endpoint.url() == endpoint.DEFAULT_URL
     (docker_config / "config.json").write_text('{"currentContext": "colima"}')
-    assert engine.url() == "unix:///colima.sock"
+    assert endpoint.url() == "unix:///colima.sock"
     assert not engine.is_default()
     monkeypatch.setenv("DOCKER_CONTEXT", "default")
-    assert engine.url() == endpoint.DEFAULT_URL
+    assert endpoint.url() == endpoint.DEFAULT_URL
     monkeypatch.setenv("DOCKER_CONTEXT", "colima")
-    assert engine.url() == "unix:///colima.sock"
+    assert endpoint.url() == "unix:///colima.sock"
     monkeypatch.setenv("DOCKER_HOST", "unix:///mine.sock")
-    assert engine.url() == "unix:///mine.sock"
+    assert endpoint.url() == "unix:///mine.sock"
 
 
 def test_missing_docker_context_fails_instead_of_using_default(
@@ -52,7 +52,7 @@ def test_missing_docker_context_fails_instead_of_using_default(
     del docker_config
     monkeypatch.setenv("DOCKER_CONTEXT", "gone")
     with pytest.raises(PreflightError, match="Docker context, gone") as caught:
-        engine.url()
+        endpoint.url()
     assert "docker context use default" in caught.value.next_step
 
 
@@ -103,7 +103,7 @@ def test_another_users_docker_socket_suggests_unsetting_docker_host(
 ) -> None:
     """After `su`, DOCKER_HOST may still point to the previous user's rootless daemon."""
     monkeypatch.setenv("DOCKER_HOST", "unix:///run/user/1000/docker.sock")
-    denied = EngineFacts(engine.url(), PingResult.DENIED)
+    denied = EngineFacts(endpoint.url(), PingResult.DENIED)
     finding = software_checks.check_engine(denied)
     assert finding.what == "permission denied on /run/user/1000/docker.sock"
     assert "unset DOCKER_HOST" in finding.advice

@@ -19,6 +19,7 @@ from labtool.diagnosis.root_cause.model import (
     EVERYTHING,
     KUBECTL,
     KUBELET,
+    NO_RESPONSE_KINDS,
     Clue,
     Part,
     Weight,
@@ -238,11 +239,7 @@ def _kubeconfig_problem(view: NodeView, path: str) -> str:
         return f"has the wrong server, {unusual[0]}, instead of https://{endpoints[0]}"
     if upstream_errors.has_no_server(error):
         return "has no server for its current context; check the names and the indentation"
-    if (
-        kind in upstream_errors.CONNECTION_KINDS
-        or not facts["recent"]
-        or upstream_errors.is_server_error(error)
-    ):
+    if kind in NO_RESPONSE_KINDS or not facts["recent"] or upstream_errors.is_server_error(error):
         return ""
     chain = _parse(facts["pem"][:1])
     if problem := chain and _issuer_problem(view, chain, _CAS[0]):
