@@ -18,7 +18,7 @@ from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
-from labtool.model.spec import downloads, lab_yaml
+from labtool.model.spec import downloads, lab_yaml, removed, untrusted
 from labtool.model.state import lab
 from labtool.operations import lifecycle, lookup, timed_faults
 from labtool.operations.saves import catalog, restore
@@ -75,6 +75,10 @@ class Lab:
                 f"lab {name} already exists",
                 next_step=f"use Lab.open({name!r}), or choose another name",
             )
+        untrusted.show_host_paths(spec.model_dump(), "the configuration", console.warn)
+        spec, warnings = removed.omit(spec, spec.release)
+        for warning in warnings:
+            console.warn(warning)
         downloads.use(spec.downloads)
         with ExitStack() as on_failure:
             on_failure.callback(lifecycle.delete, spec.lab_name, providers, console)
@@ -184,6 +188,7 @@ class Lab:
             quick: revert the running lab if possible, instead of recreating its nodes.
         """
         save = catalog.find(self.name, name)
+        save.show_host_paths(self._console.warn)
         self._end_faults()
         score_history.store_unfinished(self.name, self._console)
         loaded = restore.load(save, self._console, quick=quick)

@@ -29,6 +29,7 @@ from jinja2.runtime import Context
 from jinja2.utils import missing
 
 from labtool.errors import LabtoolError
+from labtool.model.flags import REPEATED
 from labtool.model.spec.fields import merged
 from labtool.model.spec.networks import in_url
 from labtool.model.spec.node_settings import tolerations
@@ -208,12 +209,16 @@ def render_tree(
             and line.
     """
     roots = [asset("templates")]
-    if (state := context.get("lab", {}).get("state_dir")) and Path(
-        state, STATE_TEMPLATES, name
-    ).is_dir():
+    state = context.get("lab", {}).get("state_dir")
+    if state and Path(state, STATE_TEMPLATES, name).is_dir():
         roots.insert(0, Path(state, STATE_TEMPLATES))
+    if overrides and not Path(overrides).is_dir():
+        raise LabtoolError(
+            f"overrides directory not found: {overrides}",
+            next_step="restore it, or change overrides in lab.yaml and run labtool create again",
+        )
     if overrides:
-        roots.insert(0, _require_overrides_dir(Path(overrides)))
+        roots.insert(0, Path(overrides))
     # Search the role's directory first, then the root, so that a role can include another's files.
     environment = _environment(*(root / name for root in roots), *roots)
     files = []
@@ -247,15 +252,6 @@ class _Source:
 
     path: Path
     relative: str
-
-
-def _require_overrides_dir(directory: Path) -> Path:
-    if directory.is_dir():
-        return directory
-    raise LabtoolError(
-        f"overrides directory not found: {directory}",
-        next_step="restore it, or change overrides in lab.yaml and run labtool create again",
-    )
 
 
 def _sources(name: str, roots: list[Path]) -> dict[str, _Source]:
@@ -299,7 +295,7 @@ def _render(environment: jinja2.Environment, source: _Source, context: Mapping[s
     # Imported macros do not see the context.
     _ACTIVE.set(context.get(EXTENSION))
     try:
-        return environment.get_template(source.relative).render(context)
+        text = environment.get_template(source.relative).render(context)
     except jinja2.TemplateError as error:
         line = getattr(error, "lineno", None)
         location = f"{source.path}" + (f":{line}" if line else "")
@@ -307,6 +303,12 @@ def _render(environment: jinja2.Environment, source: _Source, context: Mapping[s
             f"failed to render template {location}: {error}",
             next_step="fix the template, or define the variable in the inventory",
         ) from error
+    if flag := next((flag for flag in REPEATED if f"--{flag}=['" in text), ""):
+        raise LabtoolError(
+            f"template {source.path} prints the list of values for --{flag} as one value",
+            next_step=f"copy the loop over the flags from {asset('templates')}/control_plane",
+        )
+    return text
 
 
 def _digest_below(
@@ -350,17 +352,12 @@ def _is_public(environment: jinja2.Environment, path: str, directories: list[Pat
 
 def _reads_secrets(environment: jinja2.Environment, text: str) -> bool:
     """Return whether a template, or one that it includes, uses `secrets` in any branch."""
-    tree = environment.parse(text)
+    tree, loader = environment.parse(text), environment.loader or jinja2.BaseLoader()
     included = meta.find_referenced_templates(tree)
     return "secrets" in meta.find_undeclared_variables(tree) or any(
-        name is None or _reads_secrets(environment, _template_source(environment, name))
+        name is None or _reads_secrets(environment, loader.get_source(environment, name)[0])
         for name in included
     )
-
-
-def _template_source(environment: jinja2.Environment, template: str) -> str:
-    loader = environment.loader
-    return loader.get_source(environment, template)[0] if loader else ""
 
 
 def _mode(path: str, source: Path, modes: Mapping[str, int]) -> int:

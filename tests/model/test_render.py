@@ -586,6 +586,23 @@ def test_repeated_flag_reaches_the_manifests_and_the_kubeadm_config() -> None:
         assert values == flags["tls-sni-cert-key"]
 
 
+@pytest.mark.parametrize("issuers", ["a", ["a", "b"]])
+def test_override_that_prints_a_list_as_one_flag_is_rejected(issuers: Any, tmp_path: Path) -> None:
+    override = tmp_path / "control_plane/etc/flags.j2"
+    override.parent.mkdir(parents=True)
+    override.write_text(
+        "{% for flag, value in lab.spec.extra_args.apiserver.items() %}\n"
+        "- {{ ('--' ~ flag ~ '=' ~ value) | yaml_text }}\n{% endfor %}\n"
+    )
+    planned = plan("1-node", extra_args={"apiserver": {"service-account-issuer": issuers}})
+    run = functools.partial(render_node, planned, planned.masters[0], ROOT, str(tmp_path))
+    if isinstance(issuers, list):
+        with pytest.raises(LabtoolError, match=r"flags\.j2 .* --service-account-issuer"):
+            run()
+    else:
+        assert b"- --service-account-issuer=a\n" in [file.content for file in run().files]
+
+
 def test_two_load_balancers_share_virtual_ip_over_unicast_vrrp(
     trees: dict[str, list[Rendered]],
 ) -> None:

@@ -195,6 +195,7 @@ def _requested(
     if save and (others := _given_lab_options("--for")):
         raise UsageError(f"--save defines the lab, so it cannot be used with {', '.join(others)}")
     if save:
+        save.show_host_paths(console.warn)
         spec = from_save.lab_spec(save)
     else:
         spec = create.spec_from_options(dict.fromkeys(_NOT_FOR_CLASSES) | options, console)

@@ -24,7 +24,7 @@ from labtool.model.plan.host import in_controller
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import downloads, host_access, lab_yaml, removed, versions
 from labtool.model.spec.lab_spec import LabSpec
-from labtool.model.spec.untrusted import access_notice
+from labtool.model.spec.untrusted import show_host_paths
 from labtool.model.state import lab
 from labtool.operations import lifecycle, lookup
 from labtool.operations.lifecycle import dry_run
@@ -125,6 +125,8 @@ def command(console: Console, /, *, no_kubeconfig: bool, nodes_only: bool, **opt
     TOPOLOGY is 1-node or N-master[-M-worker][-K-etcd] (default: 3-master). The command is
     idempotent and resumes after an interruption.
     """
+    if options["as_json"] and not options["dry_run"]:
+        raise UsageError("--json requires --dry-run", next_step="labtool list --json")
     started = time.monotonic()
     spec = spec_from_options(options, console)
     if options["dry_run"]:
@@ -192,8 +194,6 @@ def spec_from_options(options: Mapping[str, Any], console: Console | None = None
     Raises:
         UsageError: the options are invalid. The error lists every problem.
     """
-    if options["as_json"] and not options["dry_run"]:
-        raise UsageError("--json requires --dry-run", next_step="labtool list --json")
     values = {field: options[field] for field in _FIELDS if options[field] is not None}
     _apply_settings(values, options["settings"])
     if ssh := {key: options[key] for key in ("inventory", "accept_new", "groups") if options[key]}:
@@ -216,8 +216,11 @@ def spec_from_options(options: Mapping[str, Any], console: Console | None = None
     routes = () if values.get("provider") == "ssh" else host_facts.routes()
     confirm = partial(_confirm_external, options, console)
     spec = lab_yaml.load(file, values, console, confirm=confirm, routes=routes)
-    if console and (notice := access_notice(spec.model_dump(), "the configuration")):
-        console.warn(notice)
+    if console:
+        show_host_paths(spec.model_dump(), "the configuration", console.warn)
+        if spec.ssh.inventory and "inventory" not in values.get("ssh", ()):
+            inventory = str(Path(spec.ssh.inventory).resolve())
+            console.warn(f"loading the inventory {inventory!r}, which can run commands")
     return _without_removed_settings(spec, console)
 
 

@@ -15,7 +15,6 @@ from labtool.cli.commands.kubeconfig import report
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.kubeconfig import user_config
-from labtool.model.spec.untrusted import access_notice
 from labtool.model.state import lab
 from labtool.operations.saves import catalog
 from labtool.operations.saves.catalog import Save
@@ -60,9 +59,9 @@ def command(  # noqa: PLR0913 - one for each option
         save = archive.import_save(file, console)
     else:
         save = find_save(args)
-        if notice := access_notice(save.lab_data["spec"], "loading this save"):
-            console.warn(notice)
-    _confirm_discard(console, save, yes=yes)
+        save.show_host_paths(console.warn)
+    if not yes and lab.state(save.topology).exists():
+        console.confirm(f"Discard the current state of lab {save.lab}?")
     score_history.store_unfinished(save.lab, console)
     loaded = restore.load(save, console, quick=quick)
     topology = loaded.topology
@@ -78,12 +77,6 @@ def command(  # noqa: PLR0913 - one for each option
     else:
         console.info(f"Not ready when the lab was saved: {'; '.join(save.lacks)}.")
         console.info(f"next: labtool status {save.lab}")
-
-
-def _confirm_discard(console: Console, save: Save, *, yes: bool) -> None:
-    """Ask for confirmation if the load would discard the state of an existing lab."""
-    if not yes and lab.state(save.topology).exists():
-        console.confirm(f"Discard the current state of lab {save.lab}?")
 
 
 def find_save(args: Sequence[str]) -> Save:

@@ -5,11 +5,13 @@ from __future__ import annotations
 import datetime as dt
 import ipaddress
 from collections.abc import Iterable
+from typing import TypeVar
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+_Extension = TypeVar("_Extension", bound=x509.ExtensionType)
 _USAGES = {
     ExtendedKeyUsageOID.SERVER_AUTH: "serverAuth",
     ExtendedKeyUsageOID.CLIENT_AUTH: "clientAuth",
@@ -33,12 +35,8 @@ def days_left(certificate: x509.Certificate) -> float:
 
 def names(certificate: x509.Certificate) -> set[str]:
     """Return the DNS names and IP addresses in a certificate's subjectAltName."""
-    try:
-        sans = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except x509.ExtensionNotFound:
-        return set()
-    addresses = {str(a) for a in sans.get_values_for_type(x509.IPAddress)}
-    return set(sans.get_values_for_type(x509.DNSName)) | addresses
+    sans = _extension(certificate, x509.SubjectAlternativeName([]))
+    return {str(san.value) for san in sans if isinstance(san, x509.DNSName | x509.IPAddress)}
 
 
 def missing_names(certificate: x509.Certificate, expected: Iterable[str]) -> list[str]:
@@ -55,11 +53,7 @@ def unexpected_names(certificate: x509.Certificate, expected: Iterable[str]) -> 
 
 def usages(certificate: x509.Certificate) -> set[str]:
     """Return the extended key usages, such as `serverAuth` (RFC 5280, 4.2.1.12)."""
-    try:
-        oids = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
-    except x509.ExtensionNotFound:
-        return set()
-    return usage_names(oids)
+    return usage_names(_extension(certificate, x509.ExtendedKeyUsage([])))
 
 
 def usage_names(oids: Iterable[x509.ObjectIdentifier]) -> set[str]:
@@ -79,10 +73,12 @@ def organisation(certificate: x509.Certificate) -> str:
 
 def is_ca(certificate: x509.Certificate) -> bool:
     """Return whether the certificate's basic constraints mark it as a CA."""
-    try:
-        return certificate.extensions.get_extension_for_class(x509.BasicConstraints).value.ca
-    except x509.ExtensionNotFound:
-        return False
+    return _extension(certificate, x509.BasicConstraints(ca=False, path_length=None)).ca
+
+
+def _extension(certificate: x509.Certificate, default: _Extension) -> _Extension:
+    values = (extension.value for extension in certificate.extensions)
+    return next((value for value in values if isinstance(value, type(default))), default)
 
 
 def _canonical(name: str) -> str:

@@ -17,6 +17,7 @@ from pydantic import AfterValidator, Field
 
 from labtool.model.spec import component_fields
 from labtool.model.spec.settings import stringify
+from labtool.model.spec.validation_errors import ERRORS_MAX
 
 # The kubelet settings that labtool's probes and checks depend on, and their equivalent flags.
 KUBELET_FLAGS = {
@@ -32,7 +33,6 @@ KUBELET_FLAGS = {
     "authentication.anonymous.enabled": "anonymous-auth",
 }
 _PROXY_PORTS = {"metricsBindAddress": 10249, "healthzBindAddress": 10256}
-_ERRORS_MAX = 20  # suggesting a field is slow
 _RESERVED = {
     "featureGates": "use feature_gates",
     "registerWithTaints": "use nodes.NAME.taints",
@@ -132,7 +132,7 @@ def _validate(fields: Mapping[str, str], config: dict[str, Any]) -> dict[str, An
             converted = _convert(fields, name, value)
         except ValueError as error:
             errors.append(f"{name}: {error}")
-            if len(errors) == _ERRORS_MAX:
+            if len(errors) == ERRORS_MAX:
                 break
             continue
         *parents, key = name.split(".")

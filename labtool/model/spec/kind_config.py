@@ -10,18 +10,12 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from labtool.model.spec import (
-    kind_containerd,
-    kind_gates,
-    kind_kubeadm,
-    kind_patches,
-    names,
-    versions,
-)
+from labtool.model.spec import kind_containerd, kind_gates, kind_kubeadm, kind_patches, versions
 from labtool.model.spec.kind_schema import WILDCARDS, KindConfig, Networking, Node, Patched
 from labtool.model.spec.kind_translation import Field, Translation, scalars
+from labtool.model.spec.names import suggestion
 from labtool.model.spec.topology_name import NODES_MAX
-from labtool.model.spec.validation_errors import format_error
+from labtool.model.spec.validation_errors import ERRORS_MAX, format_error
 
 _IMAGE = re.compile(r"(?:.+/)?kindest/node:(v[\d.]+)(?:@sha256:\w+)?")
 _PROXY_MODES = ("iptables", "ipvs", "nftables", "none")
@@ -67,7 +61,7 @@ def _parse(result: Translation, values: dict[str, Any]) -> KindConfig | None:
     try:
         return KindConfig.model_validate(values)
     except ValidationError as error:
-        items = error.errors()
+        items = error.errors()[:ERRORS_MAX]
     result.errors += [format_error(item, result.positions, KindConfig) for item in items]
     # Clear each invalid field, so that the rest can be validated. A field is three keys deep in
     # `nodes` (such as nodes.0.role), two in `networking`, and otherwise at the top level.
@@ -95,7 +89,7 @@ def _named(config: KindConfig) -> Iterator[tuple[str, tuple[Field, Node]]]:
 
 
 def _name(result: Translation, name: str) -> None:
-    if re.fullmatch(r"[\w.-]+", name) and (valid := names.suggestion(name)) not in ("", name):
+    if re.fullmatch(r"[\w.-]+", name) and (valid := suggestion(name)) not in ("", name):
         result.warn(("name",), f"{name} is not a valid lab name; using {valid}")
         name = valid
     result.set(("name",), ("name",), name)

@@ -46,7 +46,7 @@ class Translation:
     """
 
     positions: Positions = field(default_factory=dict)
-    limit: yaml_file.Limit = field(default_factory=lambda: yaml_file.Limit(5000, 8192))
+    limit: yaml_file.Limit = field(default_factory=lambda: yaml_file.Limit(5000))  # for `parse`
     values: dict[str, Any] = field(default_factory=dict)
     sources: dict[Field, Field] = field(default_factory=dict)
     errors: list[str] = field(default_factory=list)

@@ -30,7 +30,9 @@ from labtool.model.spec.validation_errors import Positions, record_positions
 _FILES = "/etc/kubernetes/files"
 _CIDR_FLAGS = {"cluster-cidr": "pods", "service-cluster-ip-range": "services"}
 _ALGORITHMS = {"RSA-2048": "rsa", "ECDSA-P256": "ecdsa"}
-_EXTERNAL_MAX = 30
+_EXTERNAL_MAX = 100
+_SETTINGS_MAX_KIB = 64
+_LOG_DIRECTORY = re.compile(r"(?!/etc/).{0,255}/logs?(/[\w/-]*+)?")
 _HOST = re.compile(r"(?:[\da-f]{0,4}:){2,7}[\da-f]+|[\w.-]+")
 # The parts of the real cluster's addresses that do not identify it.
 _COMMON = re.compile(r"https?|\d+|kubernetes(\.default.*)?|localhost|(127|0)\..+")
@@ -57,7 +59,7 @@ class Cluster:
 
     def translate(
         self, documents: list[yaml_file.Document], confirm: Callable[[list[str]], bool]
-    ) -> Translation:
+    ) -> None:
         """Translate as much as possible, so that all errors are reported together."""
         result = self.result
         self._apply(list(self._read(documents)))
@@ -75,7 +77,6 @@ class Cluster:
             if version and flag not in removed.RENAMED:
                 result.skipped[source, name] = f"removed in {version}"
         result.report_unused()
-        return result
 
     def _read(self, documents: list[yaml_file.Document], parent: Field = ()) -> Iterator[Patch]:
         """Yield the documents of the file, or those in the ConfigMap key `parent`."""
@@ -101,16 +102,25 @@ class Cluster:
             case {"kind": "ConfigMap", "data": dict(data)}:
                 for key, text in data.items():
                     field = (*source, "data", str(key))
-                    yield from self._read(self.result.parse(field, str(text), "ConfigMap"), field)
+                    if any(kind in f"{key} {text}" for kind in KINDS):
+                        documents = self.result.parse(field, str(text), "ConfigMap")
+                        yield from self._read(documents, field)
+                    else:
+                        self.result.skip(field, f"the ConfigMap key {key}", NO_EQUIVALENT)
             case _:
                 yield from_document(source, values if isinstance(values, dict) else {})
 
     def _apply(self, patches: list[Patch]) -> None:
         """Apply each JoinConfiguration to one node. The last of a role gets all that remain."""
+        if sum(len(str(p)) for p in patches if p.kind in KINDS) > _SETTINGS_MAX_KIB * 1024:
+            self.result.reject((), f"the kubeadm settings are larger than {_SETTINGS_MAX_KIB} KiB")
+            return
         roles = [p.kind == JOIN and ("m" if "controlPlane" in p.fields else "w") for p in patches]
         for index, (patch, role) in enumerate(zip(patches, roles, strict=True)):
-            free = [n for n in self.nodes[1:] if n[0] == role][roles[:index].count(role) :]
-            nodes = (free[:1] if role in roles[index + 1 :] else free) if role else ["m1"]
+            nodes = ["m1"]
+            if role:
+                free = [n for n in self.nodes[1:] if n[0] == role][roles[:index].count(role) :]
+                nodes = free[:1] if role in roles[index + 1 :] else free
             if patch.kind not in KINDS or not nodes:
                 reason = "ignored, because the topology has no such node" if role else NO_EQUIVALENT
                 self.result.skip(
@@ -241,7 +251,7 @@ class _Applier(kind_kubeadm.Applier):
 
     def _translate(self, name: str, value: Any) -> None:
         if name == "kubernetesVersion":
-            version = re.search(r"\d+\.\d+(\.\d+)?", str(value))
+            version = re.search(r"(?<!\d)\d+\.\d+(\.\d+)?", str(value))
             if version and "kubernetes" not in self.cluster.given:
                 super()._field(name, f"v{version[0]}")
             else:
@@ -267,6 +277,8 @@ class _Applier(kind_kubeadm.Applier):
         if reason == rules.UNCONFIRMED and target:
             if len(self.cluster.external) == _EXTERNAL_MAX:
                 raise ValueError(f"more than {_EXTERNAL_MAX} settings refer to files or addresses")
+            if (earlier := self.cluster.external.get(name)) and earlier[0] != self.source:
+                self.result.skip(earlier[0], name, OVERRIDDEN)
             self.cluster.external[name] = self.source, target, value
         elif re.search(r"Endpoint|SANs|external|discovery|advertise|etcd-servers|node-ip", name):
             self.cluster.hosts.update(_HOST.findall(re.sub(r"'\w+':", "", str(value).lower())))
@@ -292,7 +304,7 @@ class _Applier(kind_kubeadm.Applier):
     def _log_volumes(self, name: str, volumes: Any) -> Iterator[dict[str, Any]]:
         """Yield the writable directories for logs. Other volumes would be empty in a lab."""
         for volume in map(as_mapping, as_list(volumes)):
-            is_log = re.fullmatch(r"(?!/etc/).*/logs?(/[\w/-]*)?", str(volume.get("mountPath")))
+            is_log = _LOG_DIRECTORY.fullmatch(str(volume.get("mountPath")))
             if is_log and not volume.get("readOnly") and "File" not in str(volume.get("pathType")):
                 yield volume | {"pathType": "DirectoryOrCreate"}
             else:

@@ -33,7 +33,7 @@ _REASONS = {
         | apiserver\ --(advertise-address | secure-port | external-hostname | anonymous-auth
           | token-auth-file | etcd-(servers.*|.+file) | peer-.+ | proxy-client-.+ | .+-endpoint
           | requestheader-allowed-names | kubelet-(client-.+|certificate-authority|port))
-        | etcd\ --(name | .+-(urls|dir|file) | .*initial-(cluster.*|corrupt-check) | discovery.*
+        | etcd\ --(name | .+-(urls|dir|file) | initial-(cluster.*|corrupt-check) | discovery.*
           | .*auto-tls | .+-allowed-.+ | force-new-cluster | auth-token | experimental-watch-.+)
         | kubelet\ --(node-ip | hostname-override | provider-id | .+-endpoint | root-dir | pod-cidr
           | cluster-(dns|domain) | resolv-conf | address | port | healthz-.+ | config(-dir)?)

@@ -14,16 +14,11 @@ from typing import TYPE_CHECKING, Any
 from pydantic import ValidationError
 
 from labtool.errors import SpecError, UsageError
-from labtool.model.spec import host_access, names, yaml_file
+from labtool.model.spec import host_access, names, validation_errors, yaml_file
 from labtool.model.spec.fields import merged
 from labtool.model.spec.kind_translation import LAB_NAME, Field, Translation
 from labtool.model.spec.lab_spec import LabSpec
-from labtool.model.spec.validation_errors import (
-    Positions,
-    format_error,
-    position_of,
-    record_positions,
-)
+from labtool.model.spec.validation_errors import Positions, position_of, record_positions
 
 if TYPE_CHECKING:
     from labtool.console import Console
@@ -59,7 +54,7 @@ def load(
     """
     source, given, translation = str(path), overrides or {}, Translation()
     try:
-        documents = yaml_file.parse_all(yaml_file.read_text(path), translation.limit)
+        documents = yaml_file.parse_all(yaml_file.read_text(path), yaml_file.Limit(50_000))
         is_kubeadm = any(_is_kubeadm(values) for _, values in documents)
         root, values = (None, None) if is_kubeadm else yaml_file.single(documents)
     except ValueError as error:
@@ -88,11 +83,10 @@ def load(
         return _from_translation(translation, given, source, console)
     values = merged(values or {}, given)
     spec = _validated(values, source, {"base_dir": path.parent}, positions, duplicates)
-    inventory = spec.ssh.inventory
-    if not inventory or Path(inventory).is_absolute():
+    if not spec.ssh.inventory:
         return spec
-    absolute_path = str((path.parent / inventory).absolute())
-    return spec.model_copy(update={"ssh": spec.ssh.model_copy(update={"inventory": absolute_path})})
+    inventory = str((path.parent / spec.ssh.inventory).absolute())
+    return spec.model_copy(update={"ssh": spec.ssh.model_copy(update={"inventory": inventory})})
 
 
 def _is_kubeadm(document: Any) -> bool:
@@ -143,7 +137,8 @@ def _validated(  # noqa: PLR0913, PLR0917 - the last three describe the file
     try:
         spec = LabSpec.model_validate(values, context=context)
     except ValidationError as error:
-        errors += (format_error(item, positions, LabSpec, aliases) for item in error.errors())
+        items = error.errors()[: validation_errors.ERRORS_MAX]
+        errors += (validation_errors.format_error(i, positions, LabSpec, aliases) for i in items)
         raise SpecError(source, errors) from None
     if name_error := names.name_error(spec.lab_name):
         errors.append(f"name: {name_error}")

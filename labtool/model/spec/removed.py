@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from labtool.model.spec import versions
+from labtool.model.spec import settings, versions
 from labtool.model.spec.lab_spec import LabSpec
 
 _WITH_LOGGING_FLAGS = {"apiserver", "controller_manager", "scheduler", "kubelet", "kube_proxy"}
@@ -36,8 +36,11 @@ def omit(spec: LabSpec, kubernetes: str) -> tuple[LabSpec, list[str]]:
     def keep(section: str, label: str, values: dict[str, Any]) -> dict[str, Any]:
         kept = {}
         for name, value in values.items():
-            version = since(section, name, kubernetes)
-            if version and (new := RENAMED.get(name, name)) not in values:
+            version, new = since(section, name, kubernetes), RENAMED.get(name, name)
+            if version and section == "etcd" and new[0].isupper():
+                reason = f"became the etcd feature gate {new}, so the lab omits the flag"
+                reasons[label + name] = f"{reason}; {settings.ETCD_GATES}"
+            elif version and new not in values:
                 kept[new], reasons[label + name] = value, f"was renamed, so the lab uses --{new}"
             elif version:
                 reasons[label + name] = f"was removed in {version}, so the lab omits it"

@@ -27,7 +27,7 @@ from pydantic import (
 
 from labtool.errors import LabtoolError
 from labtool.model.flags import REPEATED
-from labtool.model.spec import fixed_ports
+from labtool.model.spec import fixed_ports, untrusted
 from labtool.model.spec.fields import (
     LoginFile,
     ProxyUrl,
@@ -108,6 +108,7 @@ Overrides: TypeAlias = Annotated[
 # Flags and feature gates
 
 _FLAG = re.compile(r"[a-zA-Z][a-zA-Z0-9-]*")
+ETCD_GATES = "to change etcd's gates, override etcd/flags.j2 (docs/reference/overrides.md)"
 _GATE = re.compile(r"[A-Z][A-Za-z0-9]*")
 # The flags that kube-proxy honors with --config (kubernetes, cmd/kube-proxy/app/options.go).
 _KUBE_PROXY_FLAGS = re.compile(r"v|vmodule|log-.+|logging-format")
@@ -115,7 +116,7 @@ _KUBE_PROXY_FLAGS = re.compile(r"v|vmodule|log-.+|logging-format")
 
 def _flag(name: str) -> str:
     if name == "feature-gates":
-        raise ValueError("use the feature_gates field, which applies to every component")
+        raise ValueError(f"use the feature_gates field for Kubernetes; {ETCD_GATES}")
     if not _FLAG.fullmatch(name):
         raise ValueError("write flags without leading dashes, such as v or max-pods")
     return name
@@ -315,14 +316,7 @@ def _report_unreadable(subject: str, field: str) -> Iterator[None]:
 
 def referenced_files(spec: dict[str, Any]) -> list[Path]:
     """Return all user files that a stored spec refers to."""
-    paths = [
-        Path(registry[name])
-        for registry in spec["registries"].values()
-        for name in ("ca", "credentials")
-        if registry[name]
-    ]
-    if login := spec["proxy"].get("credentials"):
-        paths.append(Path(login))
+    paths = [Path(file) for file in untrusted.secret_files(spec)]
     if spec["overrides"]:
         paths += [p for p in Path(spec["overrides"]).rglob("*") if p.is_file()]
     return sorted(paths)

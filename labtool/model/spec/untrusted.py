@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Callable
 from enum import Enum
 from typing import Any
 
@@ -32,6 +33,7 @@ class Rule(Enum):
     # A file of a cached part, an image or a save.
     BUNDLE_ENTRY = "entry name", rf"(parts/{_FILE}|images|saves)/{_FILE}"
     RELATIVE_PATH = "relative path", rf"(?!/){_NO_PARENT}[^\0]{{1,4096}}"
+    HOST_PATH = "host path", rf"{_NO_PARENT}(?!(?>.*?/proc/).*/cwd)/[^\0]*"  # same in any process
 
     def require(self, *values: object) -> None:
         """Raise ValueError unless every value is a string that follows this rule."""
@@ -41,15 +43,19 @@ class Rule(Enum):
                 raise ValueError(f"invalid {label} {ascii(value)[:_SHOWN_MAX]}")
 
 
-def host_paths(spec: dict[str, Any]) -> list[str]:
-    """Return the real paths on this host that a stored spec mounts in nodes or copies to them."""
+def secret_files(spec: dict[str, Any]) -> list[str]:
+    """Return the CA and credentials files of a stored spec."""
     logins = (*spec["registries"].values(), spec["proxy"])
-    paths = [mount["host_path"] for mount in spec.get("mounts", ())]
-    paths += [spec["overrides"], *(entry.get(k) for entry in logins for k in ("ca", "credentials"))]
-    return sorted({os.path.realpath(path) for path in paths if path})
+    return [entry[key] for entry in logins for key in ("ca", "credentials") if entry.get(key)]
 
 
-def access_notice(spec: dict[str, Any], subject: str) -> str:
-    """Return a message that lists the host paths of a stored spec, or "" if it has none."""
-    paths = ", ".join(map(repr, host_paths(spec)))
-    return f"{subject} gives the nodes access to {paths}" if paths else ""
+def host_paths(spec: dict[str, Any]) -> list[str]:
+    """Return the paths on this host that a stored spec mounts in nodes or copies to them."""
+    mounts = [mount["host_path"] for mount in spec.get("mounts", ())]
+    return [path for path in (*mounts, spec["overrides"], *secret_files(spec)) if path]
+
+
+def show_host_paths(spec: dict[str, Any], subject: str, warn: Callable[[str], None]) -> None:
+    """Report the real host paths of a stored spec, if it has any."""
+    if paths := sorted(set(map(os.path.realpath, host_paths(spec)))):
+        warn(f"{subject} gives the nodes access to {', '.join(map(repr, paths))}")

@@ -14,7 +14,8 @@ import yaml
 from labtool.model.spec.text_file import TextFile
 
 _MAX_KIB = 256
-_MAX_DEPTH = 50
+_MAX_DEPTH = 100
+_FAST_PARSER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _CHARACTERS_PER_VALUE = 64
 # A document's node tree, which has positions, and its values.
 Document: TypeAlias = tuple[Any, Any]
@@ -22,10 +23,9 @@ Document: TypeAlias = tuple[Any, Any]
 
 @dataclass
 class Limit:
-    """The size limit that a file shares with the documents that are embedded in it."""
+    """A size limit, which several documents can share."""
 
     values: int = 100_000
-    line_length: int = _MAX_KIB * 1024
     used: int = 0
 
     def add(self, count: int) -> None:
@@ -42,20 +42,15 @@ class _Loader(yaml.SafeLoader):
     Numeric fields parse the string themselves.
     """
 
-    def construct_verbatim(self, node: yaml.ScalarNode) -> str:
-        """Return the scalar's text unchanged."""
-        return str(self.construct_scalar(node))
-
-
-for _kind in ("int", "float", "timestamp"):
-    _Loader.add_constructor(f"tag:yaml.org,2002:{_kind}", _Loader.construct_verbatim)
-
 
 class _ManifestLoader(yaml.SafeLoader):
     """A loader that keeps only dates as strings."""
 
 
-_ManifestLoader.add_constructor("tag:yaml.org,2002:timestamp", lambda _, node: node.value)
+_verbatim: Any = _Loader.construct_scalar
+for _kind in ("int", "float", "timestamp"):
+    _Loader.add_constructor(f"tag:yaml.org,2002:{_kind}", _verbatim)
+_ManifestLoader.add_constructor("tag:yaml.org,2002:timestamp", _verbatim)
 
 
 def read(path: Path) -> tuple[yaml.Node | None, Any]:
@@ -94,12 +89,18 @@ def parse_all(
     text: str, limit: Limit | None = None, loader: type[yaml.SafeLoader] = _Loader
 ) -> list[Document]:
     """Return the documents that are not empty. Raises ValueError, like `read`."""
+    limit = limit or Limit()
     with _translate_errors(text):
-        composer = _Composer(text, limit or Limit())
-        roots = [composer.get_node() for _ in iter(composer.check_node, False)]  # noqa: FBT003
-        # Parse the text a second time, because constructing values modifies the nodes.
-        documents = zip(roots, yaml.load_all(text, loader), strict=True)
-        return [(root, values) for root, values in documents if values is not None]
+        parser, used = _FAST_PARSER, limit.used
+        try:
+            _measure(yaml.parse(text, parser), limit)
+        except yaml.YAMLError:  # Python's parser accepts more, and has clearer errors
+            parser, limit.used = yaml.SafeLoader, used
+            _measure(yaml.parse(text, parser), limit)
+        # Compose the text twice, because constructing values modifies the nodes.
+        values = map(loader("").construct_document, yaml.compose_all(text, parser))
+        documents = zip(yaml.compose_all(text, parser), values, strict=True)
+        return [(root, value) for root, value in documents if value is not None]
 
 
 def read_manifests(file: IO[bytes]) -> list[Any]:
@@ -127,32 +128,28 @@ def _translate_errors(text: str) -> Iterator[None]:
         yield
     except yaml.YAMLError as error:
         raise ValueError(_format_error(error, text)) from error
+    except (KeyError, OverflowError) as error:  # from `!!bool` or an escape sequence
+        raise ValueError(f"invalid YAML value: {error}") from error
     except RecursionError as error:
         raise ValueError("the YAML is nested too deeply, or an alias refers to itself") from error
 
 
-class _Composer(yaml.SafeLoader):
-    """Builds node trees, and stops at the limit. An alias counts as what it refers to."""
-
-    def __init__(self, text: str, limit: Limit) -> None:
-        super().__init__(text)
-        self.limit = limit
-        self.sizes: dict[yaml.Node, int] = {}
-
-    def compose_node(self, parent: yaml.Node | None, index: int) -> Any:
-        if self.flow_level > _MAX_DEPTH:
+def _measure(events: Iterator[Any], limit: Limit) -> None:
+    """Count the keys and values of a text. An alias counts as what it refers to."""
+    sizes: dict[str | None, int] = {}
+    parents: list[tuple[str | None, int]] = []  # each open node's anchor, and the count before it
+    for event in events:
+        is_alias = isinstance(event, yaml.AliasEvent)
+        if len(parents) > _MAX_DEPTH or (is_alias and event.anchor in dict(parents)):
             raise RecursionError
-        before = self.limit.used
-        node: Any = super().compose_node(parent, index)
-        if node.end_mark is None:  # an alias within its own anchor
-            raise RecursionError
-        text = node.value if isinstance(node, yaml.ScalarNode) else ""
-        if max(map(len, text.split("\n"))) > self.limit.line_length:
-            problem = f"the value is longer than {self.limit.line_length} characters"
-            raise yaml.MarkedYAMLError(problem=problem, problem_mark=node.start_mark)
-        self.limit.add(self.sizes.get(node, 1 + len(text) // _CHARACTERS_PER_VALUE))
-        self.sizes[node] = self.limit.used - before
-        return node
+        if is_alias:
+            limit.add(sizes.get(event.anchor, 1))
+        elif isinstance(event, yaml.NodeEvent):
+            parents.append((event.anchor, limit.used))
+            limit.add(1 + len(getattr(event, "value", "")) // _CHARACTERS_PER_VALUE)
+        if isinstance(event, yaml.ScalarEvent | yaml.CollectionEndEvent):
+            anchor, before = parents.pop()
+            sizes[anchor] = limit.used - before
 
 
 def _format_error(error: yaml.YAMLError, text: str) -> str:

@@ -20,7 +20,7 @@ from typing import IO
 from labtool import paths
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
-from labtool.model.spec.untrusted import access_notice
+from labtool.model.spec.untrusted import Rule, host_paths
 from labtool.operations.saves import catalog
 from labtool.operations.saves.catalog import FileEntry, Save
 from labtool.provision.host.resources import require_disk_space
@@ -122,14 +122,14 @@ def import_save(file: Path, console: Console, *, replace: bool = False) -> Save:
     """
     with console.step(f"Read {file.name}") as step, open_save(file) as (save, tar):
         step.update(f"save {save.name} of lab {save.lab}, {save.size / 1e6:.0f} MB")
+        Rule.HOST_PATH.require(*host_paths(save.topology.spec))
         if not _is_already_imported(save, replace=replace):
             require_disk_space(paths.private_dir(paths.state_dir()), save.size, "the save")
             with catalog.new_save(save.lab, save.name) as directory:
                 extract(tar, save.kept, directory, step.update)
                 paths.write_private(directory / catalog.METADATA_FILE, save.as_json().encode())
                 paths.write_private(directory / catalog.IMPORTED_MARKER, b"")
-    if notice := access_notice(save.lab_data["spec"], "loading this save"):
-        console.warn(notice)
+    save.show_host_paths(console.warn)
     return save
 
 

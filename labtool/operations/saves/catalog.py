@@ -12,7 +12,7 @@ import hashlib
 import json
 import os
 import shutil
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
@@ -22,7 +22,7 @@ from labtool import parallel, paths
 from labtool.errors import LabtoolError, PreflightError, UsageError
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
-from labtool.model.spec.untrusted import Rule, host_paths
+from labtool.model.spec.untrusted import Rule, host_paths, show_host_paths
 
 SCHEMA = 1
 METADATA_FILE = "save.json"
@@ -125,10 +125,9 @@ class Save:
         """The names of the nodes that were running."""
         return tuple(name for name, state in self.states.items() if state == "running")
 
-    @property
-    def host_paths(self) -> list[str]:
-        """The real paths on this host that the lab's nodes get access to."""
-        return host_paths(self.lab_data["spec"])
+    def show_host_paths(self, warn: Callable[[str], None]) -> None:
+        """Report the real paths on this host that the lab's nodes get access to."""
+        show_host_paths(self.lab_data["spec"], "loading this save", warn)
 
     def as_json(self) -> str:
         """Return the text of `save.json`."""
@@ -173,7 +172,7 @@ class Save:
             raise ValueError("it is not a save of a container lab")
         if not all(dt.datetime.fromisoformat(time).tzinfo for time in (self.made, self.expires)):
             raise ValueError("a timestamp has no time zone")
-        if not all(isinstance(text, str) for text in (*self.lacks, *self.host_paths)):
+        if not all(isinstance(text, str) for text in (*self.lacks, *host_paths(topology.spec))):
             raise ValueError("expected strings in lacks and mounts")
 
 

@@ -23,13 +23,16 @@ _DISABLED = ".disabled"
 
 def sanitize(directory: Path, destination: Path) -> None:
     """Delete or disable such files in a directory that will be renamed to `destination`."""
+    # A save can name any of its directories in `overrides`, and Jinja evaluates included files.
+    root = asset("templates")
+    templates = tuple(str(f.relative_to(root)).casefold() for f in root.rglob("*") if f.is_file())
     for file in sorted(filter(Path.is_file, directory.rglob("*"))):
         relative = file.relative_to(directory)
         name = relative.as_posix().casefold()  # the file system may ignore case
-        if not name.startswith(_VARIABLES):
-            if _EXECUTABLE.fullmatch(name):
-                file.unlink()
-        elif file.suffix != _DISABLED and not _has_only_literal_role_variables(file):
+        is_variables = name.startswith(_VARIABLES)
+        if name.endswith(templates) or (not is_variables and _EXECUTABLE.fullmatch(name)):
+            file.unlink()
+        elif is_variables and file.suffix != _DISABLED and not _has_only_role_literals(file):
             file.rename(f"{file}{_DISABLED}")
             Console().warn(
                 f"ignored {str(destination / relative)!r} of the imported save, because templates "
@@ -38,7 +41,7 @@ def sanitize(directory: Path, destination: Path) -> None:
             )
 
 
-def _has_only_literal_role_variables(file: Path) -> bool:
+def _has_only_role_literals(file: Path) -> bool:
     try:
         variables = yaml_file.read(file)[1] or {}
     except ValueError:

@@ -12,11 +12,13 @@ from pathlib import Path
 import pytest
 import yaml
 
+from labtool import Lab
 from labtool.cli.commands import create
 from labtool.console import Console
 from labtool.errors import SpecError, UsageError
 from labtool.model import merge
 from labtool.model.spec import kind_kubeadm, lab_yaml, removed
+from labtool.operations import lifecycle, lookup
 
 CLUSTER = "kind: ClusterConfiguration\n"
 KIND = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
@@ -242,6 +244,13 @@ OVERSIZED = {
     "lab.yaml nesting": "images: " + "[" * 200_000,
     "lab.yaml unknown fields": f"kubelet_config: {mapping(2400, '')}",
     "lab.yaml aliased keys": f"a: &a {'x' * 8000}\nb: [{'{*a : 1},' * 1000}]",
+    "many unknown fields": mapping(14_000, ""),
+    "kind unknown fields": KIND + f"networking: {mapping(14_000, '')}",
+    "kubeadm documents": "kind: JoinConfiguration\n---\n" * 9000,
+    "kubeadm names": CLUSTER + f"apiServer: {{certSANs: [{'a,' * 30_000}]}}",
+    "long version": CLUSTER + f"kubernetesVersion: {'1' * 60_000}\nscheduler: {{extraArgs: a}}",
+    "long log path": CLUSTER
+    + f"scheduler: {{extraArgs: a, extraVolumes: [{{mountPath: {'/log' * 15_000}.}}]}}",
     "documents": "---\n" * 60_000,
     "kind nodes": KIND + "nodes:\n" + "- role: worker\n" * 15_000,
     "kind patches": KIND + f"kubeadmConfigPatches: [&a 'a: [{'b,' * 1000}]'{', *a' * 99}]",
@@ -297,3 +306,99 @@ def test_generator_finds_removed_and_locked_gates():
     """
     rows = script["rows"]({36: {"Kept": "", "Gone": ""}, 37: script["parse"](source)})
     assert list(rows) == ["feature_gates\t37\tGone", "locked\t37\tKept=false"]
+
+
+@pytest.mark.parametrize(
+    ("head", "item"),
+    [
+        ("ports:\n", "- {host_port: @, node_port: @}\n"),
+        (
+            KIND + "nodes:\n- extraPortMappings:\n",
+            "  - {containerPort: @, hostPort: @, protocol: TCP, listenAddress: 127.0.0.1}\n",
+        ),
+    ],
+)
+def test_whole_node_port_range_can_be_published(load, head, item):
+    ports = range(30000, 32768)
+    spec, _ = load(head + "".join(item.replace("@", str(port)) for port in ports))
+    assert [port.host_port for port in spec.ports] == list(ports)
+
+
+@every_format
+def test_long_base64_value_is_applied(load, wrap):
+    value = "QUJD" * 10_000
+    assert load(wrap(flags(("data", value))))[0].extra_args.apiserver == {"data": value}
+
+
+@pytest.mark.parametrize(
+    "others", [["a: b"] * 1500, ["QUJD" * 40_000], ["a: b: c"]], ids=["many", "long", "not YAML"]
+)
+def test_unrelated_config_maps_of_a_dump_cause_one_warning(load, others):
+    spec, warnings = load(as_dump(flags(("v", "2")), *others))
+    assert spec.extra_args.apiserver == {"v": "2"}
+    assert warnings.count("warning:") == 1
+    assert warnings.endswith("the ConfigMap key key")
+
+
+def test_forty_flags_with_files_are_all_mentioned(load):
+    _, warnings = load(flags(*((f"f{n}-file", f"/f{n}") for n in range(40))))
+    assert warnings.count("until you copy") == 40
+
+
+def test_overridden_external_flag_does_not_ask_for_the_option_again(load):
+    documents = [flags(("oidc-client-id", name)) for name in "ab"]
+    spec, warnings = load(as_kubeadm(*documents), "--allow-external")
+    assert spec.extra_args.apiserver == {"oidc-client-id": "b"}
+    assert warnings.endswith("another setting in the file: apiserver --oidc-client-id")
+
+
+@pytest.mark.parametrize("value", ["!!bool maybe", r'"\UFFFFFFFF"'])
+def test_invalid_scalar_is_an_error_in_the_file(load, value):
+    with pytest.raises(SpecError):
+        load(f"name: {value}")
+
+
+@every_format
+@pytest.mark.parametrize(
+    ("flag", "version", "gate"),
+    [
+        ("compact-hash-check-enabled", "v1.37", "CompactHashCheck"),
+        ("enable-lease-checkpoint", "v1.37", "LeaseCheckpoint"),
+        ("initial-corrupt-check", "v1.37", "InitialCorruptCheck"),
+        # etcd 3.6 rejects this flag together with the gate, which every lab sets.
+        ("initial-corrupt-check", "v1.34", "InitialCorruptCheck"),
+    ],
+)
+def test_etcd_flag_that_became_a_gate_names_the_gate(load, wrap, flag, version, gate):
+    text = CLUSTER + f"etcd: {{local: {{extraArgs: {{experimental-{flag}: true}}}}}}"
+    spec, warnings = load(wrap(text), "--kubernetes", version)
+    assert spec.extra_args.etcd == {}
+    assert f"became the etcd feature gate {gate}," in warnings
+
+
+def test_error_about_etcd_gates_names_the_template(load):
+    with pytest.raises(SpecError, match=r"etcd/flags\.j2"):
+        load("extra_args: {etcd: {feature-gates: CompactHashCheck=true}}")
+
+
+def test_inventory_that_a_file_names_is_shown(load, tmp_path):
+    (tmp_path / "real.yml").touch()
+    (link := tmp_path / "hosts.yml").symlink_to("real.yml")
+    text = "provider: ssh\nssh: {inventory: hosts.yml}"
+    assert "'/real.yml', which can run commands" in load(text)[1]
+    assert load(text, "--inventory", str(link))[1] == ""
+
+
+def test_python_api_shows_mounts_and_omits_removed_gates(tmp_path, monkeypatch, capsys):
+    def stop(spec, _console):
+        raise UsageError(f"gates: {len(spec.feature_gates)}")
+
+    monkeypatch.setattr(lookup, "all_providers", list)
+    monkeypatch.setattr(lookup, "labs", list)
+    monkeypatch.setattr(lifecycle, "create", stop)
+    monkeypatch.setattr(lifecycle, "delete", lambda *_: None)
+    with pytest.raises(UsageError, match="gates: 0"):
+        Lab.create(mounts=[f"{tmp_path}:/mnt/a"], feature_gates={"MultiCIDRRangeAllocator": True})
+    warnings = " ".join(capsys.readouterr().err.split())
+    assert f"access to '{tmp_path}'" in warnings
+    assert "MultiCIDRRangeAllocator was removed" in warnings

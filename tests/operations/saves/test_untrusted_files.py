@@ -18,11 +18,13 @@ import pytest
 from mutations import mutate
 from plans import plan
 
-from labtool import cli, paths
+from labtool import Lab, cli, paths
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
+from labtool.model import render
 from labtool.model.state import lab
-from labtool.operations.saves import archive, catalog, offline_bundle, state_directory
+from labtool.operations.saves import archive, catalog, offline_bundle, restore, state_directory
+from labtool.provision.ansible import inventory
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.container_images import engine_images
 from labtool.provision.host import engine
@@ -303,3 +305,46 @@ def test_import_and_load_show_the_real_host_paths_first(metadata, tmp_path, caps
         assert cli.run(argv) == code
         output = " ".join(capsys.readouterr().err.split())
         assert f"access to '{tmp_path}/private', '{tmp_path}/private/key'" in output
+
+
+@pytest.mark.parametrize("directory", ["mine", "inventory/group_vars"])
+def test_imported_save_cannot_supply_an_included_template(metadata, tmp_path, directory):
+    members = {f"{directory}/kubelet/etc/default/kubelet": b"# mark{{ 7*7 }}"}
+    files, state = {"m1.tar": b"node", "state.tar": tar_bytes(members)}, paths.lab_dir("small")
+    metadata["lab_data"]["spec"]["overrides"] = overrides = str(state / directory)
+    (file := tmp_path / "file").write_bytes(
+        packed("save.json", metadata | {"kept": listed(files)}, files)
+    )
+    state_directory.unpack(archive.import_save(file, QUIET))
+    blank = plan("1-node", blank=True)
+    context = {
+        "lab": inventory.lab_variable(blank, state),
+        "node": inventory.node_variable(blank.nodes[0]),
+    }
+    rendered = {f.path: f.content for f in render.render_tree("blank", context, None, overrides)}
+    assert b"mark49" not in rendered["/etc/default/kubelet"]
+
+
+@pytest.mark.parametrize("path", ["../key", "/proc/self/cwd/../key", "//dev/fd/../cwd/key"])
+def test_save_with_a_path_that_depends_on_the_process_is_rejected(metadata, tmp_path, path):
+    """Ansible runs in the state directory, so it would read another file than the one shown."""
+    metadata["lab_data"]["spec"]["registries"] = {"a": {"ca": path}}
+    (file := tmp_path / "file").write_bytes(save_with_node(metadata, "m1"))
+    with pytest.raises(UsageError, match="invalid host path"):
+        archive.import_save(file, QUIET)
+
+
+@pytest.mark.parametrize("entry", ["api", "class"])
+def test_api_and_class_show_the_host_paths_of_a_save(
+    metadata, tmp_path, monkeypatch, capsys, entry
+):
+    metadata["lab_data"]["spec"]["registries"] = {"a": {"ca": f"{tmp_path}/missing"}}
+    (file := tmp_path / "file").write_bytes(save_with_node(metadata, "m1"))
+    topology = archive.import_save(file, QUIET).topology
+    capsys.readouterr()
+    if entry == "api":
+        monkeypatch.setattr(restore, "load", lambda *_, **__: restore.Loaded(topology, waited=True))
+        Lab(topology, None, Console(), owned=False).load("whole")
+    else:  # it stops at the missing file
+        assert cli.run(["class", "create", "c", "--students", "1", "--save", "whole"]) == 2
+    assert f"access to '{tmp_path}/missing'" in " ".join(capsys.readouterr().err.split())
