@@ -82,12 +82,12 @@ def run_in_controller(argv: Sequence[str]) -> int:
             ports -= {(p["host_port"], p["protocol"]) for p in stored.get("ports", ())}
             ports.discard((spec.api_port, "tcp"))
         inspection.require(host_access.check_ports(ports))
-    if spec and spec.mounts:
+    if spec and spec.mounts and "--dry-run" not in options:
         from labtool.model.spec.host_access import create_directories
 
         # The controller sees only the host paths that exist when it starts.
         create_directories(spec.mounts)
-    if spec and spec.images:
+    if spec and spec.images and "--dry-run" not in options:
         from labtool.operations import image_load
 
         # The user's credential helper exists only here. The nodes may already have listed images.

@@ -83,9 +83,13 @@ def load(
         return _from_translation(translation, given, source, console)
     values = merged(values or {}, given)
     spec = _validated(values, source, {"base_dir": path.parent}, positions, duplicates)
-    if not spec.ssh.inventory:
-        return spec
+    return _with_absolute_inventory(spec, path) if spec.ssh.inventory else spec
+
+
+def _with_absolute_inventory(spec: LabSpec, path: Path) -> LabSpec:
     inventory = str((path.parent / spec.ssh.inventory).absolute())
+    if path.resolve().is_relative_to(Path(inventory).resolve()):
+        raise SpecError(str(path), ["ssh.inventory: includes this file; use a separate inventory"])
     return spec.model_copy(update={"ssh": spec.ssh.model_copy(update={"inventory": inventory})})
 
 

@@ -381,6 +381,12 @@ def test_error_about_etcd_gates_names_the_template(load):
         load("extra_args: {etcd: {feature-gates: CompactHashCheck=true}}")
 
 
+@pytest.mark.parametrize("inventory", ["in.yaml", ".", ".."])
+def test_file_cannot_make_ansible_evaluate_it_as_its_own_inventory(load, inventory):
+    with pytest.raises(SpecError, match="includes this file"):
+        load(f"provider: ssh\nssh: {{inventory: {inventory}}}")
+
+
 def test_inventory_that_a_file_names_is_shown(load, tmp_path):
     (tmp_path / "real.yml").touch()
     (link := tmp_path / "hosts.yml").symlink_to("real.yml")

@@ -92,6 +92,7 @@ def test_new_images_are_pulled_with_the_credential_helper_before_the_controller_
     lab.save(plan(images=["listed:1"]))
     monkeypatch.setattr(session, "run", lambda *_, **__: dict(pulls))
     argv = ["create", "--image", "listed:1", "--image", "app:1"]
+    assert dispatch.run_in_controller([*argv, "--dry-run"]) == {}
     assert dispatch.run_in_controller(argv) == {"app": "from the helper"}
 
 
