@@ -114,6 +114,11 @@ def test_file_that_makes_a_wrong_sysctl_permanent_is_named(lab):
             "- --config=/etc/s.yaml",
             "names /etc/s.yaml, which is not mounted into the pod",
         ),
+        (
+            "- --profiling=false",
+            "- --service-account-key-file=/etc/old.pub\n    - --service-account-key-file=new.pub",
+            "names /etc/old.pub, which is not mounted into the pod",
+        ),
     ],
 )
 def test_manifest_that_cannot_work_is_the_cause_of_its_stopped_component(lab, old, new, expected):

@@ -12,7 +12,7 @@ from labtool.diagnosis.root_cause.clues.parsing import InvalidFileError, parse
 from labtool.diagnosis.root_cause.model import ETCD, KUBELET, Clue, Weight
 from labtool.diagnosis.root_cause.observation import Observation
 from labtool.model import Json
-from labtool.model.flags import parse_flags
+from labtool.model.flags import REPEATED, flag_occurrences, parse_flags
 from labtool.model.plan.components import CLUSTER, RunsAs
 from labtool.provision.providers import join_names
 
@@ -173,7 +173,8 @@ def _volume_problems(view: NodeView, manifest: _Manifest) -> Iterator[tuple[str,
         mounts = {str(m.get("mountPath")).rstrip("/"): m for m in _items(container, "volumeMounts")}
         for name in {str(mount.get("name")) for mount in mounts.values()} - volumes.keys():
             yield f"{where} mounts the volume {name}, which it does not define", (name,)
-        for flag, path in parse_flags(_arguments(container)).items():
+        repeated = [pair for pair in flag_occurrences(_arguments(container)) if pair[0] in REPEATED]
+        for flag, path in dict.fromkeys([*parse_flags(_arguments(container)).items(), *repeated]):
             is_input = manifest.name in view.components and _INPUT_FLAG.fullmatch(flag)
             problem = _file_problem(path, mounts, volumes, paths) if is_input else ""
             if manifest.name == ETCD and flag in _DATA_FLAGS and not _containing(path, mounts):
