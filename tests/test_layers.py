@@ -14,6 +14,7 @@ PACKAGE = Path(__file__).resolve().parent.parent / "labtool"
 # Each entry may import only itself and those before it (docs/contributing/architecture.md).
 ORDER = (
     *("_moved", "errors", "paths", "console", "process", "wait", "parallel", "junit", "tls"),
+    "markup",
     *("model", "node_scripts", "provision", "preflight", "clients"),
     *("diagnosis", "verify", "operations", "etcd", "training"),
     *("collections", "api", "cli", "__main__"),

@@ -7,21 +7,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-import jinja2
-
+from labtool import markup
 from labtool.errors import UsageError
 
 
 def html(template: str, **values: Any) -> str:
     """Render a self-contained page from a template in this package."""
-    environment = jinja2.Environment(
-        loader=jinja2.FileSystemLoader(Path(__file__).parent),
-        autoescape=True,
-        undefined=jinja2.StrictUndefined,
-        trim_blocks=True,
-        lstrip_blocks=True,
-    )
-    return environment.get_template(template).render(values)
+    return markup.environment(__file__).get_template(template).render(values)
 
 
 def prepare(directory: Path) -> None:

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import functools
 import math
-from pathlib import Path
 
 import jinja2
 
+from labtool import markup
 from labtool.diagnosis.diagram.diagram_text import watch_list
 from labtool.diagnosis.diagram.layout import Layout, Point, kind_of
 from labtool.diagnosis.diagram.snapshot import LinkState, Snapshot
@@ -30,14 +30,7 @@ def as_svg(snapshot: Snapshot) -> str:
 
 @functools.cache
 def _template() -> jinja2.Template:
-    environment = jinja2.Environment(
-        loader=jinja2.FileSystemLoader(Path(__file__).parent),
-        autoescape=True,
-        undefined=jinja2.StrictUndefined,
-        trim_blocks=True,
-        lstrip_blocks=True,
-        keep_trailing_newline=True,
-    )
+    environment = markup.environment(__file__).overlay(keep_trailing_newline=True)
     environment.filters |= {"kind": kind_of, "path": _path, "watch_list": watch_list}
     return environment.get_template("diagram.svg.j2")
 

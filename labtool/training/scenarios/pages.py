@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import re
 from functools import partial
-from pathlib import Path
 
-import jinja2
 from markupsafe import Markup, escape
 
+from labtool import markup
 from labtool.training.scenarios import solution_text
 from labtool.training.scenarios.model import NAMESPACE
 
@@ -20,13 +19,7 @@ def _with_code(text: str) -> Markup:
 
 def render(template: str, **values: object) -> str:
     """Render a Jinja template from this package."""
-    environment = jinja2.Environment(
-        loader=jinja2.FileSystemLoader(Path(__file__).parent),
-        autoescape=True,
-        undefined=jinja2.StrictUndefined,
-        trim_blocks=True,
-        lstrip_blocks=True,
-    )
+    environment = markup.environment(__file__)
     environment.filters["inline_code"] = _with_code
     environment.filters["expand_shorthands"] = partial(solution_text.expand, namespace=NAMESPACE)
     environment.filters["helpers_used"] = solution_text.helpers_used

@@ -12,9 +12,9 @@ from dataclasses import replace
 from pathlib import Path
 from xml.etree import ElementTree as ET
 
-import jinja2
 from rich.text import Text
 
+from labtool import markup
 from labtool.console import Console, counted
 from labtool.diagnosis.root_cause import display
 from labtool.diagnosis.root_cause.model import Cause
@@ -22,7 +22,6 @@ from labtool.junit import Case, render, suite
 from labtool.provision.providers import join_names
 from labtool.verify.results import Failure, Report, Result
 
-_TEMPLATE = Path(__file__).with_name("report.html.j2")
 _INDENT = "     "
 _MAX_LISTED_IDS = 5
 # How many causes are shown with an example, and how many log lines each example has.
@@ -76,10 +75,7 @@ def _class_name(result: Result) -> str:
 
 def html(report: Report) -> str:
     """Render a self-contained HTML page."""
-    environment = jinja2.Environment(
-        autoescape=True, undefined=jinja2.StrictUndefined, trim_blocks=True, lstrip_blocks=True
-    )
-    template = environment.from_string(_TEMPLATE.read_text(encoding="utf-8"))
+    template = markup.environment(__file__).get_template("report.html.j2")
     return template.render(report=report, areas=by_area(report.results), reach=affected_checks)
 
 
