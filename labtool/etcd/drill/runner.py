@@ -150,7 +150,9 @@ def _run(
         if store:
             store.record_snapshots()
         final = inspect_cluster(injector.target)
-        same_data = _same_data(hashes(final), len(injector.names))
+        # Hashes cover only the revisions that all have, which may precede a split brain.
+        is_split = len({status.cluster for status in final.statuses}) > 1
+        same_data = not is_split and _same_data(hashes(final), len(injector.names))
         with tolerant:
             for workload in workloads.values():
                 retry(workload.clear, retry_seconds, every=CALM_SECONDS)
