@@ -20,6 +20,8 @@ from labtool.node_scripts.helpers import command_output, http_request, pod_uid_o
 CTR = ("ctr", "--namespace=k8s.io")
 SNAPSHOTS = "/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots"
 _CRI = "/var/lib/containerd/io.containerd.grpc.v1.cri"
+# nft prints all iptables extensions as those of the family that it meets first.
+LIST_RULESET = "for family in ip ip6 inet arp bridge netdev; do nft -s list ruleset $family; done"
 # Prints the configuration of a network namespace. Each line starts with its kind.
 _NETWORK = r"""
 show() { kind=$1; shift; "$@" 2>&1 | sed "s|^|$kind |"; }
@@ -168,7 +170,7 @@ def cgroup_limits() -> Iterator[str]:
 def network_facts(pod_cidr: str, pid: int = 1) -> list[str]:
     """Describe the network of the node, or of the pod that a process belongs to."""
     enter = ("nsenter", f"--target={pid}", "--net", "--ipc", "--uts")
-    script = f"{_NETWORK}\necho ---; nft --stateless list ruleset 2>/dev/null"
+    script = f"{_NETWORK}\necho ---; {LIST_RULESET} 2>/dev/null"
     settings, _, ruleset = command_output(*enter, "sh", "-c", script).partition("\n---\n")
     lines = [re.sub(r"^(link|address) \d+:", r"\1", line) for line in settings.splitlines()]
     lines = [_CHANGING.sub("", line) for line in lines]

@@ -8,7 +8,7 @@ import re
 import subprocess
 
 from labtool.node_scripts.helpers import command_output, read_text
-from labtool.node_scripts.kernel_state import DERIVED_RULES, firewall_facts
+from labtool.node_scripts.kernel_state import DERIVED_RULES, LIST_RULESET, firewall_facts
 
 _IPTABLES = {"ip": "iptables", "ip6": "ip6tables"}
 # The kernel changes these by itself, or shares them with the host.
@@ -35,7 +35,7 @@ def restore_sysctls(saved: dict[str, str]) -> None:
 def read_firewall() -> dict[str, tuple[list[str], list[str], str]]:
     """Return each table's facts, and the command and the input that restore it."""
     dumps = {family: command_output(f"{name}-save") for family, name in _IPTABLES.items()}
-    ruleset, tables = command_output("nft", "--stateless", "list", "ruleset"), {}
+    ruleset, tables = command_output("sh", "-c", LIST_RULESET), {}
     for text, table, family, name in re.findall(r"(?ms)^((table (\w+) (\S+)) \{.*?^\})", ruleset):
         command, script = ["nft", "-f", "-"], f"add {table}\ndelete {table}\n{text}\n"
         # nft cannot restore the extensions that iptables uses.
