@@ -6,7 +6,8 @@
 # `paths` lists anything else. The most specific entry applies, in every group that lists it.
 core:
   tests: the tests that always run, which any change to the product can affect
-  labtool: [__init__, __main__, _moved, cli, console, errors, junit, markup, parallel, paths, process, py.typed, tls, wait]
+  labtool: [__init__, __main__, _moved, cli, console, errors, junit, markup, parallel, paths,
+            process, py.typed, tls, wait]
 ha:
   tests: client impact and recovery when a control-plane node or load balancer fails
   labtool:

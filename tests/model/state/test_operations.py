@@ -255,9 +255,7 @@ def ready_lab(monkeypatch: pytest.MonkeyPatch) -> Topology:
     monkeypatch.setattr(
         load,
         "find_save",
-        lambda _: SimpleNamespace(
-            lab=topology.name, name="whole", lab_data={"spec": topology.spec}
-        ),
+        lambda _: SimpleNamespace(lab=topology.name, name="whole", show_host_paths=lambda *_: None),
     )
     return topology
 
