@@ -7,6 +7,7 @@ import runpy
 import shlex
 import textwrap
 import time
+import timeit
 from pathlib import Path
 
 import pytest
@@ -259,11 +260,16 @@ OVERSIZED = {
 
 
 @pytest.mark.parametrize("name", OVERSIZED)
-def test_oversized_input_is_rejected_within_two_seconds(load, name):
-    started = time.process_time()
-    with pytest.raises(SpecError):
-        load(OVERSIZED[name])
-    assert time.process_time() - started < 2
+def test_oversized_input_is_rejected_quickly(load, name):
+    def cost(function):  # timeit pauses garbage collection, whose cost depends on earlier tests
+        return timeit.timeit(function, timer=time.process_time, number=1)
+
+    def reject():
+        with pytest.raises(SpecError):
+            load(OVERSIZED[name])
+
+    small_file = cost(lambda: yaml.safe_load("- role: worker\n" * 1000))
+    assert cost(reject) < 40 * small_file
 
 
 def test_link_to_a_pipe_is_not_opened(load, tmp_path):
