@@ -425,7 +425,8 @@ def _variable_rows(role: str) -> list[str]:
 def role_readme(role: str) -> str:
     """Return the table of variables for a role's README."""
     inventory_row = "| `lab`, `node` | | set by labtool's inventory (docs/reference/inventory.md) |"
-    return "\n".join([*_VARIABLES_HEADER, inventory_row, *_variable_rows(role)]) + "\n"
+    shared = [inventory_row] if "lab" in _spec(role)["options"] else []
+    return "\n".join([*_VARIABLES_HEADER, *shared, *_variable_rows(role)]) + "\n"
 
 
 def role_variables() -> str:

@@ -29,7 +29,9 @@ from labtool.model.spec import networks
 from labtool.provision.ansible import inventory
 
 ROOT = Path(__file__).resolve().parent.parent
-ROLES = sorted(p.name for p in (ROOT / "roles").iterdir() if p.is_dir())
+ALL_ROLES = sorted(p.name for p in (ROOT / "roles").iterdir() if p.is_dir())
+# The roles that configure nodes.
+ROLES = [role for role in ALL_ROLES if role != "class_host"]
 TYPES = {
     "int": int,
     "str": str,
@@ -96,7 +98,7 @@ def test_released_role_template_and_variable_names_still_exist() -> None:
     assert set(released) - current == set()
 
 
-@pytest.mark.parametrize("role", ROLES)
+@pytest.mark.parametrize("role", ALL_ROLES)
 def test_role_variables_are_described_typed_and_prefixed(role: str) -> None:
     """The prefix prevents name collisions between the roles of a play."""
     for name, option in options(role).items():
@@ -107,10 +109,10 @@ def test_role_variables_are_described_typed_and_prefixed(role: str) -> None:
         else:
             assert name.startswith(f"{role}_")
             assert type(option["default"]) is TYPES[option["type"]], name
-    assert options(role).keys() >= INVENTORY_VARIABLES
+    assert role not in ROLES or options(role).keys() >= INVENTORY_VARIABLES
 
 
-@pytest.mark.parametrize("role", ROLES)
+@pytest.mark.parametrize("role", ALL_ROLES)
 def test_role_readme_and_tasks_refer_to_the_roles_templates(role: str) -> None:
     readme = (ROOT / "roles" / role / "README.md").read_text(encoding="utf-8")
     assert readme.startswith(f"# {role}\n")
@@ -123,13 +125,13 @@ def test_role_readme_and_tasks_refer_to_the_roles_templates(role: str) -> None:
 def test_roles_page_lists_all_roles_in_order_with_their_variables() -> None:
     page = (ROOT / "docs/reference/roles.md").read_text(encoding="utf-8")
     named = re.findall(r"^\| \[`([\w*]+)`\]", page, re.MULTILINE)
-    assert named == playbook_roles()
+    assert named == [*playbook_roles(), "class_host"]
     documented = documented_defaults(page)
-    defaults = {k: str(v) for r in ROLES for k, v in read(r, "defaults/main.yml").items()}
+    defaults = {k: str(v) for r in ALL_ROLES for k, v in read(r, "defaults/main.yml").items()}
     assert documented == defaults
 
 
-@pytest.mark.parametrize("role", ROLES)
+@pytest.mark.parametrize("role", ALL_ROLES)
 def test_role_metadata_has_licence_and_description_but_no_dependencies(role: str) -> None:
     """Only the playbook defines the order of the roles."""
     meta = read(role, "meta/main.yml")
@@ -155,8 +157,9 @@ def test_role_tasks_are_named_and_notify_existing_handlers(role: str) -> None:
 
 
 def role_tasks() -> list[dict[str, Any]]:
-    """Return the tasks and handlers of all roles."""
+    """Return the tasks and handlers of the roles that configure nodes."""
     paths = [*ROOT.glob("roles/*/tasks/*.yml"), *ROOT.glob("roles/*/handlers/*.yml")]
+    paths = [path for path in paths if path.parts[-3] in ROLES]
     return [task for path in paths for task in yaml.safe_load(path.read_text(encoding="utf-8"))]
 
 
@@ -285,7 +288,7 @@ def test_example_play_on_the_roles_page_updates_one_member_at_a_time(
 # -- variables ---------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("role", ROLES)
+@pytest.mark.parametrize("role", ALL_ROLES)
 def test_every_documented_variable_is_used_by_its_role(role: str) -> None:
     paths = [*ROOT.glob(f"roles/{role}/tasks/*"), *ROOT.glob(f"templates/{role}/**/*.j2")]
     paths += ROOT.glob(f"labtool/{role}/*/manifests/*")
