@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import errno
 import os
+import resource
 import signal
 import threading
 from collections.abc import Callable, Mapping, Sequence
@@ -102,6 +103,13 @@ def run(  # noqa: PLR0913 - the options of subprocess.run that matter
     if check and result.returncode != 0:
         raise CommandError(args, result.returncode, result.stdout + result.stderr)
     return result
+
+
+def allow_open_files(count: int) -> None:
+    """Raise the limit on open files as far as is permitted. The default of macOS is only 256."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    with suppress(ValueError):
+        resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(count, hard)), hard))
 
 
 def terminate_group(child: subprocess.Popen[str]) -> None:

@@ -62,6 +62,7 @@ class Daemon:
     """A running daemon. `pid` is PID 1 of its namespaces."""
 
     def __init__(self, directory: Path, pid: int):
+        self.pid, self.killed = pid, False
         self.url = f"unix://{directory}/daemon.sock"
         self.enter = ("nsenter", f"--target={pid}", "--net", "--uts")
         self.api = docker.APIClient(self.url, timeout=600)
@@ -71,6 +72,11 @@ class Daemon:
         script = 'pid=$(cat /run/docker.pid); kill "$pid"; tail --pid="$pid" -f /dev/null'
         subprocess.run([*self.enter, "--mount", "--pid", "sh", "-ec", script], check=True)
         host_setup.wait_for_engine(self.url, hint="")
+
+    def kill(self):
+        """Kill every process in its namespaces. Start it again to remove its containers."""
+        self.killed = True
+        os.kill(self.pid, signal.SIGKILL)
 
     def copy_image(self, tag):
         """Copy an image from the host's daemon."""
@@ -120,11 +126,12 @@ def running(binary: str, directory: Path):
                 try:
                     yield daemon
                 finally:  # their cgroups would outlive the namespaces
-                    for container in daemon.api.containers(all=True):
+                    for container in () if daemon.killed else daemon.api.containers(all=True):
                         daemon.api.remove_container(container, force=True)
         finally:
             for pid in children.read_text().split():
-                os.kill(int(pid), signal.SIGKILL)
+                with suppress(ProcessLookupError):
+                    os.kill(int(pid), signal.SIGKILL)
 
 
 def as_user(home: Path, group: int = UID) -> tuple[str, ...]:

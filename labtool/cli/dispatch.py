@@ -48,7 +48,9 @@ def uses_controller(argv: Sequence[str]) -> bool:
     has_inventory = any(option.startswith(("-i", "--inventory")) for option in options)
     if has_inventory and positionals[0] in {"diagram", "etcd", "explain", "status"}:
         return False
-    if positionals[0] == "etcd" and _targets_external_etcd(positionals[1:], options):
+    if (positionals[0] == "etcd" and _targets_external_etcd(positionals[1:], options)) or (
+        positionals[0] == "class" and ("--hosts" in options or _has_hosts(positionals[1:]))
+    ):
         return False
     from labtool.provision.host import location
 
@@ -165,6 +167,16 @@ def _targets_external_etcd(args: Sequence[str], options: set[str]) -> bool:
         return False
     labs = _labs()
     return not labs or (labs.keys().isdisjoint(args) and bool(options & _ETCD_CONNECTION))
+
+
+def _has_hosts(args: Sequence[str]) -> bool:
+    """Return whether a class command is about a class whose labs are on other hosts."""
+    classes = {}
+    for file in paths.state_dir().glob("classes/*/class.json"):
+        with suppress(OSError, ValueError, AttributeError):  # the command reports it
+            classes[file.parent.name] = bool(json.loads(file.read_bytes()).get("hosts"))
+    default = "create" not in args[:1] and any(classes.values())
+    return next((classes[arg] for arg in args[1:] if arg in classes), default)
 
 
 def _targets_ssh(argv: Sequence[str]) -> bool:

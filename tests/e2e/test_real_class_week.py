@@ -120,11 +120,15 @@ def tunnel(daemon, port, path):
     return inner, ["socat", listen, f"UNIX:{path}"]
 
 
-@pytest.fixture
-def week(cli, built):
+def require_socat():
     if not shutil.which("socat"):
         assert packages.is_apt(), packages.how_to_install(["socat"])
         execute("sh", "-c", "apt-get update -qq && apt-get install -y socat")
+
+
+@pytest.fixture
+def week(cli, built):
+    require_socat()
     with ExitStack() as stack:
         root = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp")))
         daemon = stack.enter_context(isolated_daemon.running("dockerd", root))
@@ -311,8 +315,7 @@ def reset_a_lab(week):
     assert [name for name, now in week.containers().items() if now != before[name]] == ["/k8s-3-m1"]
 
 
-def give_an_exam(week):
-    """Anna hands in, the second student runs out of time, and the trainer ends it for Boris."""
+def start_an_exam(week):
     for name in ("set-namespace-limits", "job-never-completes"):
         shutil.copytree(ROOT / "scenarios" / name, week.directory / "exam" / name)
     only = ("--only", str(week.directory / "exam"), "--tasks=2", "--minutes=60", "--seed=1")
@@ -323,6 +326,11 @@ def give_an_exam(week):
         expect(page.get_by_role("button", name="End exam")).to_be_visible()
         expect(page.locator(".exam-tasks button")).to_have_count(2)
     week.await_trainer()
+
+
+def give_an_exam(week):
+    """Anna hands in, the second student runs out of time, and the trainer ends it for Boris."""
+    start_an_exam(week)
     anna, other, _ = week.pages.values()
     shows(anna, f"{LIMITS}; {QUOTA}; sleep 3; echo done-$?", "done-0")
     shows(other, f"{LIMITS}; echo done-$?", "done-0")

@@ -9,12 +9,17 @@ from click.core import ParameterSource
 
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.training.classroom import labs, record
+from labtool.provision.providers import Provider
+from labtool.provision.providers.docker import DockerProvider
+from labtool.provision.providers.ssh import SshProvider
+from labtool.training.classroom import batch, labs, record
+from labtool.training.classroom.hosts import remote, share
 from labtool.training.classroom.record import Classroom, Student
 
 NO_BOUNDARY = (
     "container nodes are not a security boundary between students: root on a node can become root "
-    "on this host and reach every lab. Give links only to people you trust (docs/security.md)"
+    "on its host and reach all labs there. Give links only to people you trust "
+    "(docs/security.md)"
 )
 
 argument = click.argument("name", metavar="[CLASS]", required=False)
@@ -31,14 +36,36 @@ def is_given(parameter: str) -> bool:
     return source is ParameterSource.COMMANDLINE
 
 
-def split(args: tuple[str, ...], second: str) -> tuple[Classroom, str]:
+def load(name: str | None, console: Console) -> Classroom:
+    """Return a class, with the current state of any labs that are on other hosts."""
+    classroom = remote.sync(record.select(name), console, retry=True)
+    share.use_scenarios(classroom)
+    return classroom
+
+
+def provider(classroom: Classroom) -> Provider:
+    """Return the provider for a class. One with hosts needs no Docker daemon on this computer."""
+    return SshProvider() if classroom.hosts else DockerProvider()
+
+
+def run(
+    classroom: Classroom, operation: batch.Operation, group: Sequence[Student], console: Console
+) -> None:
+    """Apply an operation to these students' labs, wherever they are."""
+    if classroom.hosts:
+        remote.run(classroom, operation.title, operation.arguments, group, console)
+    else:
+        batch.run(operation, group, console)
+
+
+def split(args: tuple[str, ...], second: str, console: Console) -> tuple[Classroom, str]:
     """Parse `[CLASS] ARGUMENT`. `second` names that argument in the error."""
     if len(args) not in {1, 2}:
         raise UsageError(
             f"expected [CLASS] {second}; quote a name that has spaces",
             next_step="labtool class status",
         )
-    return record.read(record.select(args[0] if args[1:] else None)), args[-1]
+    return load(args[0] if args[1:] else None, console), args[-1]
 
 
 def students(
@@ -56,6 +83,10 @@ def students(
         UsageError: a named student's lab is unavailable, or all labs are.
     """
     wanted = list(dict.fromkeys(map(classroom.student, who))) or classroom.students
+    if lost := remote.lost(classroom, wanted):
+        if who or not (wanted := [student for student in wanted if student not in lost]):
+            raise remote.lost_error(classroom.name, lost)
+        console.warn(f"skipping these students, whose hosts are unavailable: {names(lost)}")
     available = [s for s in labs.complete(classroom) if s in wanted and (stopped or not s.stopped)]
     others = [student for student in wanted if student not in available]
     verb = "start" if others and others[0].stopped and others[0].ready else "create"

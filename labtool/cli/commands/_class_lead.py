@@ -15,9 +15,9 @@ from labtool.cli.commands import exam as exam_command
 from labtool.console import Console, counted, table
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.state import lab
-from labtool.provision.providers.docker import DockerProvider
-from labtool.training.classroom import batch, exams, record, scores, tasks
-from labtool.training.classroom.record import Student
+from labtool.training.classroom import batch, blueprint, exams, record, scores, tasks
+from labtool.training.classroom.hosts import mirror, remote
+from labtool.training.classroom.record import Classroom, Student
 from labtool.training.scenarios.exam import Examiner
 
 _DRAW_OPTIONS = [p for p in exam_command.start.params if p.name not in {"lab", "lang"}]
@@ -39,18 +39,26 @@ def assign(
     console: Console, args: tuple[str, ...], who: tuple[str, ...], *, offline: bool, yes: bool
 ) -> None:
     """Start a lesson or scenario for every student who does not have it open."""
-    classroom, task_name = _class.split(args, "TASK")
-    task, provider = tasks.find(classroom, task_name), DockerProvider()
+    classroom, task_name = _class.split(args, "TASK", console)
+    task, provider = tasks.find(classroom, task_name), _class.provider(classroom)
     if offline and getattr(task, "lesson", True):
         raise UsageError("--offline applies only to a course", next_step="omit --offline")
     if not who:
         exams.require_none_open(classroom)
     students = _class.students(classroom, who, console)
-    tasks.require_supported(lab.find(students[0].lab), provider, task)
-    others = _matching(students, lambda name: not tasks.is_open(name, task))
+    topology = blueprint.topology(classroom.spec, students[0])
+    tasks.require_supported(topology, provider, task)
+    if classroom.hosts:
+        current = {s: mirror.state(classroom.name, s.lab).current for s in students}
+        others = [s for s, open_task in current.items() if not open_task or open_task.id != task.id]
+        # Only the host can tell whether a lesson would replace a cluster.
+        if getattr(task, "lesson", 0) and others and not topology.creates_cluster:
+            console.confirm("Replace the clusters that are not ready for this lesson?", yes=yes)
+    else:
+        others = _matching(students, lambda name: not tasks.is_open(name, task))
     if rebuilt := _matching(others, lambda name: tasks.rebuilds(lab.find(name), provider, task)):
         console.confirm(f"Replace the clusters that {_class.names(rebuilt)} built?", yes=yes)
-    _confirm_reset([student for student in others if student not in rebuilt], console, yes=yes)
+    _confirm_reset(classroom, [s for s in others if s not in rebuilt], console, yes=yes)
     operation = batch.Operation(
         "Start the task",
         lambda s: tasks.start(lab.find(s.lab), provider, task, console, offline=offline),
@@ -64,7 +72,7 @@ def assign(
             "--student",
         ],
     )
-    batch.run(operation, students, console)
+    _class.run(classroom, operation, students, console)
     console.info(f"{task.id} is open for {counted(len(students), 'student')}.")
 
 
@@ -77,8 +85,14 @@ def _matching(students: Sequence[Student], test: Callable[[str], object]) -> lis
     return matches
 
 
-def _confirm_reset(students: Sequence[Student], console: Console, *, yes: bool) -> None:
-    if working := _matching(students, tasks.has_unsolved):
+def _confirm_reset(
+    classroom: Classroom, students: Sequence[Student], console: Console, *, yes: bool
+) -> None:
+    def has_unsolved(name: str) -> bool:
+        task = mirror.state(classroom.name, name).current
+        return not task.solved if task else tasks.has_unsolved(name)
+
+    if working := _matching(students, has_unsolved):
         console.confirm(f"Reset the unsolved tasks of {_class.names(working)}?", yes=yes)
 
 
@@ -100,14 +114,18 @@ def start(
     Run it again for students who join late. With only --student, they take the latest exam, even
     if they have finished or it has ended.
     """
-    classroom, provider = record.read(name := record.select(name)), DockerProvider()
+    classroom = _class.load(name, console)
+    name, provider = classroom.name, _class.provider(classroom)
     students, draws = _class.students(classroom, who, console), any(map(_class.is_given, options))
     repeats = classroom.open_exam or (who and not draws and classroom.exams)
     class_exam, drawn = classroom.exams[-1] if repeats else None, None
+    if classroom.share and not classroom.open_exam:
+        raise UsageError("this host has not received the exam")
     if draws or class_exam is None:
         if class_exam and options["seed"] is None:
             options["seed"] = class_exam.seed
-        drawn = exam_command.draw(lab.find(students[0].lab), provider, console, **options)
+        topology = blueprint.topology(classroom.spec, students[0])
+        drawn = exam_command.draw(topology, provider, console, **options)
         # The options of the open exam resume an interrupted start.
         if class_exam and (drawn.tasks, drawn.minutes) != (class_exam.tasks, class_exam.minutes):
             exams.require_none_open(classroom)
@@ -117,17 +135,18 @@ def start(
         students = [student for student in students if by_lab[student.lab].state not in done]
         for score in (by_lab[s.lab] for s in students if by_lab[s.lab].state == "finished"):
             console.warn(f"this attempt replaces the score of {score.student} ({score.per_cent}%)")
-    _confirm_reset(students, console, yes=yes)
+    _confirm_reset(classroom, students, console, yes=yes)
     if drawn and not class_exam:
         exams.announce(name, drawn)
     class_exam = record.read(name).open_exam or exams.set_ended(name, ended=False).exams[-1]
+    remote.sync(name, console)
     operation = batch.Operation(
         "Start the exam",
         lambda student: exams.start(lab.find(student.lab), provider, class_exam, console),
         ["class", "exam", "start", name, "--yes", "--student"],
         retry=f"labtool class exam start {name}",
     )
-    batch.run(operation, students, console)
+    _class.run(classroom, operation, students, console)
     console.info(
         f"Started the exam for {counted(len(students), 'student')}: "
         f"{counted(len(class_exam.tasks), 'task')} in {class_exam.minutes:g} minutes, "
@@ -148,13 +167,16 @@ def end(
     console: Console, name: str | None, who: tuple[str, ...], *, yes: bool, accept_zero: bool
 ) -> None:
     """Grade everyone who has not finished, and show the scores."""
-    classroom, provider = record.read(name := record.select(name)), DockerProvider()
-    if (class_exam := classroom.open_exam) is None:
+    classroom = _class.load(name, console)
+    name, provider = classroom.name, _class.provider(classroom)
+    if classroom.open_exam is None:
         raise UsageError(
             f"class {name} is not taking an exam", next_step=f"labtool class exam scores {name}"
         )
     wanted = [*map(classroom.student, who)] or classroom.students
-    working = _matching(wanted, lambda lab_name: exams.running(lab_name, class_exam))
+    working = _matching(wanted, scores.running(classroom).get)
+    lost = remote.lost(classroom, working)
+    working = [student for student in working if student not in lost]
     if students := [student for student in working if not student.stopped]:
         console.confirm(f"End the exam of {_class.names(students)}?", yes=yes)
         operation = batch.Operation(
@@ -163,14 +185,23 @@ def end(
             ["class", "exam", "end", name, "--yes", *["--accept-zero"] * accept_zero, "--student"],
             retry=f"labtool class exam end {name}",
         )
-        batch.run(operation, students, console)
+        _class.run(classroom, operation, students, console)
     if stopped := [student for student in working if student.stopped]:
         raise LabtoolError(
             f"cannot grade these students, whose labs are stopped: {_class.names(stopped)}",
             next_step=f"labtool class start {name}; then labtool class exam end {name}",
         )
+    if lost and not accept_zero:
+        raise LabtoolError(
+            f"cannot grade these students, whose hosts are unavailable: {_class.names(lost)}",
+            next_step=f"repeat labtool class exam end {name} when the hosts are back, or add "
+            "--accept-zero to count only the tasks that were already graded",
+        )
+    for student in lost:
+        mirror.abandon_exam(name, student.lab)
     if not who:
-        _show_scores(console, scores.read(exams.close(classroom)))
+        exams.close(classroom)
+        _show_scores(console, scores.read(remote.sync(name, console)))
 
 
 @exam.command("scores")
@@ -189,7 +220,7 @@ def scores_(
     console: Console, name: str | None, number: int | None, csv_file: Path | None, *, as_json: bool
 ) -> None:
     """Show or export the scores of the latest exam."""
-    results = scores.read(record.read(record.select(name)), number or 0)
+    results = scores.read(_class.load(name, console), number or 0)
     if csv_file:
         try:
             csv_file.write_bytes(scores.as_csv(results).encode())

@@ -13,13 +13,13 @@ from typing import Any
 
 import click
 
+from labtool import process
 from labtool.cli.commands import _class
 from labtool.cli.commands.scenario import language_option
 from labtool.console import Console, counted
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.plan.host import in_controller
 from labtool.provision.artifacts.releases import xterm
-from labtool.provision.providers.docker import DockerProvider
 from labtool.training.classroom import record
 from labtool.training.classroom.record import Address, Classroom
 from labtool.training.classroom.server import ClassServer
@@ -83,11 +83,12 @@ def serve(
             f"cannot listen on {address.listen}, because the Docker daemon runs in a VM",
             next_step="omit --listen and use SSH tunnels, or run the class on a Linux host",
         )
+    process.allow_open_files(10240)  # each forwarded request takes two
     if service:
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
     with record.lock(name, "serve", f"class {name} is already being served"):
-        endpoint = _site(name, address, console)
-        router = ClassServer(name, endpoint, DockerProvider(), language, xterm.ensure(console))
+        endpoint, provider = _site(name, address, console), _class.provider(classroom)
+        router = ClassServer(name, endpoint, provider, language, xterm.ensure(console))
         last_port = classroom.address.port if classroom.address else None
         last_port = last_port or int(classroom.origin.rpartition(":")[2] or DEFAULT_PORT)
         sockets = endpoint.bind(last_port if port is None else port)

@@ -6,43 +6,31 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import asdict
-from pathlib import Path
-from typing import Any
 
 import click
 
-from labtool.cli.commands import _class, _class_lead, _class_serve, create
-from labtool.cli.commands.load import confirm_code, find_save
+from labtool.cli.commands import (
+    _class,
+    _class_create,
+    _class_host,
+    _class_lead,
+    _class_serve,
+)
 from labtool.cli.commands.scenario import language_option
 from labtool.console import Console, counted, table
 from labtool.errors import UsageError
-from labtool.model.state import lab
-from labtool.operations.saves.catalog import Save
-from labtool.provision.providers.docker import DockerProvider
 from labtool.training.classroom import (
     batch,
-    blueprint,
-    capacity,
-    course_copy,
-    from_save,
     labs,
     overview,
     power,
     record,
     roster,
 )
+from labtool.training.classroom.hosts import mirror, placement, remote
 from labtool.training.classroom.record import Classroom, Student
-from labtool.training.courses import catalog, files
 from labtool.training.scenarios import phrases
-from labtool.training.ui.security import link
-
-_APPROVAL = "Let students run the scripts in {} as root on their nodes?"
-# The parameters of `labtool create` that do not describe a container lab.
-_NOT_FOR_CLASSES = frozenset({
-    "name", "provider", "inventory", "groups", "accept_new", "no_kubeconfig", "nodes_only",
-    "dry_run", "as_json",
-})  # fmt: skip
-_LAB_PARAMETERS = [p for p in create.command.params if p.name not in _NOT_FOR_CLASSES]
+from labtool.training.ui.security import link, new_token
 
 _student_argument = click.argument("args", nargs=-1, metavar="[CLASS] STUDENT")
 
@@ -67,168 +55,6 @@ def command() -> None:
     """
 
 
-@command.command(
-    "create",
-    epilog="""\b
-Examples:
-  labtool class create k8s 1-node --students 12
-  labtool class create k8s -f lab.yaml --students names.txt
-  labtool class create k8s --for ./course --students 12
-  labtool class create k8s --save 3-master/prepared --students 4
-  labtool class create k8s                     resume
-  labtool class create k8s --update-course     copy the course again""",
-)
-@click.argument("class_name", metavar="CLASS")
-@click.option(
-    "--students", metavar="N|FILE", help="A number of students, or a list or CSV file of names."
-)
-@click.option("--save", metavar="[LAB/]NAME", help="Start each lab with the data of a save.")
-@click.option(
-    "--update-course", is_flag=True, help="Copy the course again, or the one that --for names."
-)
-@click.option(
-    "--parallel",
-    type=click.IntRange(1, 64),
-    metavar="N",
-    help="Create N labs at a time.  [default: one core for each node]",
-)
-# For the child processes that create labs in parallel.
-@click.option("--only", hidden=True)
-@_class.yes_option
-@click.pass_obj
-def create_(  # noqa: PLR0913 - one per option
-    console: Console,
-    /,
-    *,
-    class_name: str,
-    students: str | None,
-    save: str | None,
-    update_course: bool,
-    parallel: int | None,
-    only: str | None,
-    yes: bool,
-    **options: Any,
-) -> None:
-    """Create a lab for each student, after checking that all of them fit.
-
-    TOPOLOGY and the other options describe one lab, as for `labtool create`. Each lab has its own
-    keys. Run the command again to resume it or to add students; complete labs are not changed.
-    """
-    started = time.monotonic()
-    record.validate_name(class_name)
-    if only:
-        labs.create_one(class_name, record.read(class_name).student(only), console)
-        return
-    if update_course:
-        if others := [*_given_lab_options("--for"), *filter(None, [students, save])]:
-            raise UsageError(f"--update-course cannot be used with {', '.join(others)}")
-        _update_course(record.read(record.select(class_name)), options["course"], console, yes=yes)
-        return
-    existing = record.read(class_name) if record.file(class_name).exists() else None
-    known = [student.name for student in existing.students] if existing else []
-    names = roster.parse(students, known) if students else []
-    if not (names or existing):
-        raise UsageError("specify the students", next_step=console.command_line("--students", "3"))
-    source = find_save(save.split("/")) if save else None
-    classroom = existing
-    if not classroom or source or _given_lab_options():
-        requested = _requested(class_name, source, options | {"yes": yes}, console)
-        if existing:
-            _require_same_labs(existing, requested)
-        elif requested.course_source:
-            console.confirm(_APPROVAL.format(requested.course_source), yes=yes)
-        classroom = existing or requested
-    listed = set(map(roster.key, names))
-    if names and (kept := [s.name for s in classroom.students if roster.key(s.name) not in listed]):
-        console.warn(f"these students are not listed, but stay in the class: {', '.join(kept)}")
-    _confirm_creation(classroom.with_students(names), console, yes=yes)
-    classroom = labs.create(classroom, names, console, source, parallel)
-    size, elapsed = counted(len(classroom.students), "lab"), time.monotonic() - started
-    console.info(f"Class {class_name} is ready with {size} ({elapsed:.1f} s).")
-    console.warn(_class.NO_BOUNDARY)
-    console.info(f"next: labtool class serve {class_name}")
-
-
-create_.params += _LAB_PARAMETERS
-
-
-def _given_lab_options(*ignored: str) -> list[str]:
-    given = [p.opts[0] for p in _LAB_PARAMETERS if _class.is_given(str(p.name))]
-    return [option for option in given if option not in ignored]
-
-
-def _confirm_creation(planned: Classroom, console: Console, *, yes: bool) -> None:
-    """Check the host, and print how many labs are to be created and which are discarded."""
-    if missing := labs.check(planned, console):
-        intact = {topology.name for topology in lab.known() if lab.is_ready(topology)}
-        if used := [f"{s.lab} of {s.name}" for s in missing if s.builds and s.lab in intact]:
-            console.warn(f"the deletion or reset of these labs was interrupted: {', '.join(used)}")
-            console.confirm("Discard them, and create new ones?", yes=yes)
-        what = f"{counted(len(missing), 'lab')}, for {_class.names(missing)}"
-        if console.interactive and not yes:
-            console.confirm(f"Create {what}?")
-        else:
-            console.info(f"Creating {what}.")
-
-
-def _update_course(
-    classroom: Classroom, course: Path | None, console: Console, *, yes: bool
-) -> None:
-    if not (course or classroom.course):
-        raise UsageError(f"class {classroom.name} has no course", next_step="add --for DIR")
-    source = catalog.load(course or Path(classroom.course_source or classroom.course)).directory
-    if classroom.course_source:
-        changes = course_copy.changes(Path(classroom.course), source)
-        console.raw("".join(f"{files.printable(change)}\n" for change in changes))
-        if not changes and str(source) == classroom.course_source:
-            console.info(f"The course of class {classroom.name} is up to date.")
-            return
-    console.confirm(_APPROVAL.format(source), yes=yes)
-    labs.update_course(classroom.name, source)
-    console.info(f"Copied {source} into class {classroom.name}.")
-
-
-def _requested(
-    name: str, save: Save | None, options: dict[str, Any], console: Console
-) -> Classroom:
-    """Return the class that the options describe, without students."""
-    if save and (others := _given_lab_options("--for")):
-        raise UsageError(f"--save defines the lab, so it cannot be used with {', '.join(others)}")
-    if save:
-        save.show_host_paths(console.warn)
-        confirm_code(save, console, yes=options["yes"])
-        spec = from_save.lab_spec(save)
-    else:
-        spec = create.spec_from_options(dict.fromkeys(_NOT_FOR_CLASSES) | options, console)
-    course, fields = options.get("course"), blueprint.shared_fields(spec, console)
-    if not save and "limits" not in spec.model_fields_set:
-        stored = record.read(name) if record.file(name).exists() else None
-        limits = stored.spec.get("limits") if stored else capacity.default_limits(spec, console)
-        fields |= {"limits": limits} if limits else {}
-    return Classroom(
-        name=name,
-        spec=fields,
-        course_source=str(catalog.load(course).directory) if course else "",
-        save=f"{save.lab}/{save.name}" if save else "",
-    )
-
-
-def _require_same_labs(existing: Classroom, requested: Classroom) -> None:
-    name = existing.name
-    old, new = (
-        {"course": c.course_source or c.course, "save": c.save}
-        | blueprint.lab_spec(c.spec, name).model_dump()
-        for c in (existing, requested)
-    )
-    if existing.course:  # its images are those that could be pulled at the time
-        new["images"] = old["images"]
-    if different := [field for field in old | new if old.get(field) != new.get(field)]:
-        raise UsageError(
-            f"class {name} already exists and differs in {', '.join(different)}",
-            next_step=f"omit the lab's options to keep it; or labtool class delete {name}",
-        )
-
-
 @command.command()
 @_class.argument
 @_class.json_option
@@ -236,8 +62,8 @@ def _require_same_labs(existing: Classroom, requested: Classroom) -> None:
 @click.pass_obj
 def status(console: Console, name: str | None, lang: str | None, *, as_json: bool) -> None:
     """Show each student's lab, open task and solved tasks."""
-    classroom = record.read(record.select(name))
-    reader = overview.Reader(DockerProvider(), phrases.language(lang), classroom.course)
+    classroom = _class.load(name, console)
+    reader = mirror.Reader(_class.provider(classroom), phrases.language(lang), classroom.course)
     progress = reader.read(classroom)
     if as_json:
         console.data(asdict(progress))
@@ -249,6 +75,8 @@ def status(console: Console, name: str | None, lang: str | None, *, as_json: boo
         "solved": lambda row: str(len(row.solved)),
         "open task": lambda row: _describe(row.current) if row.current else row.problem or "-",
     }
+    if classroom.hosts:
+        columns["host"] = lambda row: classroom.student(row.lab).host
     if any(row.current and row.current.failing for row in progress.students):
         columns["failing check"] = _failing
     if any(row.ports for row in progress.students):
@@ -287,23 +115,44 @@ def _describe(task: overview.Activity) -> str:
 @command.command()
 @_student_argument
 @click.option("--new-link", is_flag=True, help="Also replace the student's link.")
+@click.option("--host", metavar="HOST", help="Create the lab on this host of the class.")
 @_class.yes_option
 @click.pass_obj
-def reset(console: Console, args: tuple[str, ...], *, new_link: bool, yes: bool) -> None:
+def reset(
+    console: Console, args: tuple[str, ...], host: str | None, *, new_link: bool, yes: bool
+) -> None:
     """Replace one student's lab with a new one.
 
     STUDENT is their name or their lab's. Their link, solved tasks, exam scores and saves are kept.
     """
-    classroom, student_name = _class.split(args, "STUDENT")
+    classroom, student_name = _class.split(args, "STUDENT", console)
     name, student = classroom.name, classroom.student(student_name)
-    if classroom.open_exam:
+    if host and host not in classroom.active_hosts:
+        raise UsageError(
+            f"class {name} has no host {host!r}",
+            next_step=f"add it with labtool class create {name} --hosts INVENTORY",
+        )
+    if moves := host not in {None, student.host}:
+        console.warn("saves do not move to another host")
+    elif remote.lost(classroom, [student]):
+        raise remote.lost_error(name, [student])
+    if classroom.open_exam and not classroom.share:
         console.warn(
             "a reset ends a running exam with the tasks graded so far. For a new attempt: "
             f"labtool class exam start {name} --student {student.lab}"
         )
     console.confirm(f"Discard lab {student.lab} of {student.name}?", yes=yes)
     started = time.monotonic()
-    classroom = labs.reset(name, student, console, new_link=new_link)
+    if new_link:
+        classroom = record.update_student(name, student.lab, token=new_token())
+        console.info(f"The link was replaced. To print it: labtool class links {name}")
+    if host and moves:
+        placement.move(name, student.lab, host, console)
+    elif student.host:
+        arguments = ["class", "reset", name, student.lab, "--yes"]
+        remote.run(classroom, "Reset the lab", arguments, [student], console)
+    else:
+        labs.reset(name, student, console)
     console.info(
         f"Lab {student.lab} of {student.name} is new ({time.monotonic() - started:.1f} s)."
     )
@@ -317,15 +166,14 @@ def reset(console: Console, args: tuple[str, ...], *, new_link: bool, yes: bool)
 @click.pass_obj
 def add(console: Console, args: tuple[str, ...], *, yes: bool) -> None:
     """Add one student by name, and create their lab."""
-    classroom, student_name = _class.split(args, "STUDENT")
+    classroom, student_name = _class.split(args, "STUDENT", console)
     name = roster.clean(student_name)
     if any(roster.key(s.name) == roster.key(name) for s in labs.complete(classroom)):
         raise UsageError(
             f"class {classroom.name} already has a student named {name!r}",
             next_step="choose a distinct name",
         )
-    _confirm_creation(classroom.with_students([name]), console, yes=yes)
-    classroom = labs.create(classroom, [name], console)
+    classroom = _class_create.create_labs(classroom, [name], console, yes=yes)
     student = next(s for s in classroom.students if roster.key(s.name) == roster.key(name))
     console.info(f"Added {student.name}, with lab {student.lab}.")
     if classroom.origin:
@@ -338,22 +186,27 @@ def add(console: Console, args: tuple[str, ...], *, yes: bool) -> None:
 @click.pass_obj
 def remove(console: Console, args: tuple[str, ...], *, yes: bool) -> None:
     """Delete one student's lab, link, progress, exam scores and saves."""
-    classroom, student_name = _class.split(args, "STUDENT")
+    classroom, student_name = _class.split(args, "STUDENT", console)
     student = classroom.student(student_name)
     _confirm_deletion(classroom, [student], f"{student.name} and 1 lab", console, yes=yes)
     labs.remove(classroom.name, student, console)
+    if remote.lost(remote.sync(classroom.name, console), [student]):
+        console.warn(f"the lab will be deleted when a class command reaches {student.host}")
     console.info(f"Removed {student.name} and lab {student.lab} from class {classroom.name}.")
 
 
 @command.command()
 @_class.argument
+@click.option("--force", is_flag=True, help="Forget the hosts that cannot be cleaned.")
 @_class.yes_option
 @click.pass_obj
-def delete(console: Console, name: str | None, *, yes: bool) -> None:
+def delete(console: Console, name: str | None, *, force: bool, yes: bool) -> None:
     """Delete a class with its labs, links, progress, exam scores and saves."""
-    classroom = record.read(record.select(name))
+    classroom = _class.load(name, console)
     what = f"class {classroom.name} and its {counted(len(classroom.students), 'lab')}"
     _confirm_deletion(classroom, classroom.students, what, console, yes=yes)
+    if classroom.hosts:
+        remote.delete(classroom, console, force=force)
     labs.delete(classroom.name, console)
     console.info(f"Deleted class {classroom.name}.")
 
@@ -374,14 +227,16 @@ def _confirm_deletion(
 @click.pass_obj
 def stop(console: Console, name: str | None, who: tuple[str, ...]) -> None:
     """Stop the labs, keep everyone's work, and pause the clocks of tasks and exams."""
-    classroom = record.read(record.select(name))
-    name, provider = classroom.name, DockerProvider()
+    classroom = _class.load(name, console)
+    name, provider = classroom.name, _class.provider(classroom)
     operation = batch.Operation(
         "Stop the labs",
         lambda student: power.stop(name, student, provider, console),
         ["class", "stop", name, "--student"],
     )
-    batch.run(operation, _class.students(classroom, who, console, stopped=True), console)
+    _class.run(
+        classroom, operation, _class.students(classroom, who, console, stopped=True), console
+    )
     if not who:
         console.info(f"Class {name} is stopped. next: labtool class start {name}")
 
@@ -392,18 +247,14 @@ def stop(console: Console, name: str | None, who: tuple[str, ...]) -> None:
 @click.pass_obj
 def start(console: Console, name: str | None, who: tuple[str, ...]) -> None:
     """Start the labs after `class stop` or a reboot of the host."""
-    classroom = record.read(record.select(name))
-    name, provider = classroom.name, DockerProvider()
+    classroom = _class.load(name, console)
+    name, provider = classroom.name, _class.provider(classroom)
     students = _class.students(classroom, who, console, stopped=True)
-    capacity.restore_limits([lab.find(s.lab) for s in labs.complete(classroom)], console)
-    operation = batch.Operation(
-        "Start the labs",
-        lambda student: power.start(name, student, provider, console),
-        ["class", "start", name, "--student"],
-    )
-    batch.run(operation, students, console)
+    _class.run(classroom, power.starting(classroom, provider, console), students, console)
     console.info(f"Started {counted(len(students), 'lab')} of class {name}.")
 
 
 for _other in (_class_serve.serve, _class_serve.links, _class_lead.assign, _class_lead.exam):
     command.add_command(_other)
+command.add_command(_class_create.create_)
+command.add_command(_class_host.host)

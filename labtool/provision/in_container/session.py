@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import os
-import resource
 import signal
 import threading
 from collections.abc import Iterable, Sequence
@@ -16,7 +15,7 @@ from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any
 
-from labtool import paths
+from labtool import paths, process
 from labtool.console import Console
 from labtool.errors import ProviderError
 from labtool.provision.host import container_exec, endpoint, location
@@ -43,10 +42,7 @@ def run(
         forward: whether to forward the ports that the command listens on.
         module: a module whose `main` runs instead of the command line, without stdin.
     """
-    # Each ssh command takes several descriptors, and the default limit of macOS is 256.
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    with suppress(ValueError):
-        resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 1024), hard))
+    process.allow_open_files(1024)  # each ssh command takes several
     program = ["-c", f"from {module} import main; main()"] if module else ["-m", "labtool"]
     tag = image.ensure(console)
     directories = shares.directories(files)

@@ -16,5 +16,6 @@ scores.py       the results of such an exam, also as CSV
 overview.py     every student's progress
 server.py       routes each link to one student's web UI, or to the trainer's page
 trainer.py      the API of the trainer's page
+hosts/          spreads the labs over several hosts
 static/         the trainer's page
 """

@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 from labtool.console import Console
 from labtool.errors import UsageError
+from labtool.model.plan.planning import plan
+from labtool.model.plan.topology import Topology
 from labtool.model.spec import lab_yaml, networks
 from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.state.lab import find
+from labtool.provision.host import host_facts
+from labtool.training.classroom.record import Student
 
 
 def shared_fields(spec: LabSpec, console: Console) -> dict[str, Any]:
@@ -50,3 +56,11 @@ def lab_spec(fields: dict[str, Any], lab: str) -> LabSpec:
         SpecError: a file that the configuration names no longer exists.
     """
     return lab_yaml.build({**fields, "name": lab}, "the configuration of the class")
+
+
+def topology(fields: dict[str, Any], student: Student) -> Topology:
+    """Return a student's lab, or the plan of an equal one if it is on another host."""
+    if not student.host:
+        return find(student.lab)
+    host = replace(host_facts.gather(), routes=())
+    return plan(lab_spec(fields, student.lab), host, used_subnets=(), api_port=0)

@@ -39,7 +39,7 @@ def require(spec: LabSpec, count: int, total: int, console: Console) -> None:
         together = replace(one, nodes=one.nodes * count)
         memory = check_memory(
             count,
-            resource_checks.needed_memory_mib(one) + _addons_mib(spec),
+            resource_checks.needed_memory_mib(one) + addons_mib(spec),
             resource_checks.available_memory_mib(host, daemon),
             spec.limits.memory * len(one.cluster_nodes),
         )
@@ -54,19 +54,34 @@ def require(spec: LabSpec, count: int, total: int, console: Console) -> None:
         step.update(f"{memory.what}; {cpus.what}" if cpus.level is Level.OK else memory.what)
 
 
-def _addons_mib(spec: LabSpec) -> int:
+def room(spec: LabSpec, extra_mib: int) -> int:
+    """Return how many more labs pass the memory and disk checks of `require`."""
+    daemon, host = engine.require_supported(), host_facts.gather()
+    one = plan(spec, host, used_subnets=(), api_port=0)
+    inspection.require(resource_checks.check_limits(one, daemon))
+    each = resource_checks.needed_memory_mib(one) + extra_mib + _WORK_MIB
+    disks = resources.gather(daemon, api_port=0, image_present=True)
+    for count in range(resource_checks.available_memory_mib(host, daemon) // each, 0, -1):
+        findings = resource_checks.check_disk(replace(one, nodes=one.nodes * count), daemon, disks)
+        if all(finding.level is not Level.FAIL for finding in findings):
+            return count
+    return 0
+
+
+def addons_mib(spec: LabSpec) -> int:
+    """Return the memory that a lab's add-ons need."""
     built_in = sum(ADD_ONS[a].memory_mib for a in spec.addons if a in ADD_ONS)
     return built_in + sum(own.record.memory_mib for own in addon_directory.read_all(spec.addons))
 
 
-def default_limits(spec: LabSpec, console: Console) -> dict[str, int]:
+def default_limits(spec: LabSpec, console: Console, *, local: bool = True) -> dict[str, int]:
     """Return the limits of a new class. All of its add-ons may run on the same node."""
     if spec.limits_conflict:
         console.warn(f"the nodes get no limits, because {spec.limits_conflict}")
         return {}
-    limits = {"memory": 2048 + _addons_mib(spec), "cpus": 2, "processes": 8192}
+    limits = {"memory": 2048 + addons_mib(spec), "cpus": 2, "processes": 8192}
     limits["cpus"] += spec.patience > 1  # the API server then requests a whole CPU
-    for name in engine.facts().unenforced:
+    for name in engine.facts().unenforced if local else ():
         console.warn(f"the nodes' {name} cannot be limited on this host; see docker info")
         del limits[name]
     return limits

@@ -74,12 +74,17 @@ def end(examiner: Examiner) -> None:
 
 
 def close(classroom: Classroom) -> Classroom:
-    """End the class's exam. A student for whom it failed to start can no longer open its tasks."""
-    for lab in (student.lab for student in classroom.students):
-        if (own := exam.of_class(lab)) and not own.started:
-            with exam.lock(lab, seconds=0):
-                exam.end(lab)
+    """End the class's exam."""
+    for student in classroom.students:
+        withdraw(student.lab)
     return set_ended(classroom.name, ended=True)
+
+
+def withdraw(lab: str) -> None:
+    """Keep a student for whom the exam failed to start from opening its tasks later."""
+    if (own := exam.of_class(lab)) and not own.started:
+        with exam.lock(lab, seconds=0):
+            exam.end(lab)
 
 
 def set_ended(name: str, *, ended: bool) -> Classroom:

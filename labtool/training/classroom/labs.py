@@ -30,10 +30,10 @@ from labtool.training.classroom import (
     from_save,
     record,
 )
+from labtool.training.classroom.hosts import mirror
 from labtool.training.classroom.record import Classroom, Student
 from labtool.training.courses import lab_config
 from labtool.training.scenarios import exam, failed_check, progress, score_history
-from labtool.training.ui.security import new_token
 
 # The server cancels a student's commands when their lab stops being ready. This covers the cleanup.
 _CANCEL_SECONDS = 150
@@ -45,11 +45,11 @@ def check(planned: Classroom, console: Console) -> Sequence[Student]:
     Raises:
         LabtoolError: the labs do not fit on the host, or a name is taken.
     """
-    missing, provider = _without_lab(planned), DockerProvider()
+    missing, provider = without_lab(planned), None if planned.hosts else DockerProvider()
     for student in missing:
         _require_free_name(planned.name, student, provider)
     # An incomplete lab is deleted first, which frees its memory.
-    if count := sum(not record.is_running(student.lab, provider) for student in missing):
+    if provider and (count := sum(not record.is_running(s.lab, provider) for s in missing)):
         spec = blueprint.lab_spec(planned.spec, missing[0].lab)
         capacity.require(spec, count, len(planned.students), console)
     return missing
@@ -72,16 +72,10 @@ def create(
         workers: how many labs to create at a time. The default depends on the number of cores.
     """
     name = requested.name
-    with _class_lock(name):
-        if not record.file(name).exists():
-            if save:
-                from_save.keep(save, name, console)
-            if requested.course_source:
-                copy = course_copy.write(name, Path(requested.course_source))
-                requested = requested.model_copy(update={"course": str(copy)})
-            record.write(requested)
+    with class_lock(name):
+        store_new(requested, save, console)
         classroom = record.update(name, lambda stored: stored.with_students(names))
-        missing = _without_lab(classroom)
+        missing = without_lab(classroom)
         operation = batch.Operation(
             "Create the labs",
             lambda student: create_one(name, student, console),
@@ -97,6 +91,18 @@ def create(
     return record.read(name)
 
 
+def store_new(requested: Classroom, save: Save | None, console: Console) -> None:
+    """Store a class with its save and course, unless it exists. The caller must hold its lock."""
+    if record.file(name := requested.name).exists():
+        return
+    if save:
+        from_save.keep(save, name, console)
+    if requested.course_source:
+        copy = course_copy.write(name, Path(requested.course_source))
+        requested = requested.model_copy(update={"course": str(copy)})
+    record.write(requested)
+
+
 def create_one(name: str, student: Student, console: Console) -> None:
     """Create a student's lab, unless a reset has done so meanwhile."""
     with lock(name, student):
@@ -106,28 +112,26 @@ def create_one(name: str, student: Student, console: Console) -> None:
 
 def update_course(name: str, source: Path) -> None:
     """Replace the class's copy of its course. Running scenarios continue unchanged."""
-    with _class_lock(name):
+    with class_lock(name):
         copy = course_copy.write(name, source)
         classroom = record.update_fields(name, course=str(copy), course_source=str(source))
+        record.update_hosts(name, classroom.active_hosts, has_files=False)
         for student in classroom.students:
             if record.has_lab(name, student.lab):
                 lab_config.remember(student.lab, copy)
 
 
-def reset(name: str, student: Student, console: Console, *, new_link: bool) -> Classroom:
+def reset(name: str, student: Student, console: Console) -> None:
     """Replace a student's lab with a new one. Their progress, exam scores and saves are kept."""
     with lock(name, student):
-        if new_link:
-            record.update_student(name, student.lab, token=new_token())
-            console.info(f"The link was replaced. To print it: labtool class links {name}")
         _build(name, record.read(name).student(student.lab), console)
-    return record.read(name)
 
 
 def saves_and_scores(name: str, students: Sequence[Student]) -> list[str]:
     """Describe the saves and exam scores that are deleted with these students' labs."""
     labs = [student.lab for student in students if _owns_data(name, student)]
     saves = [f"{lab_name}/{save}" for lab_name in labs for save in catalog.names(lab_name)]
+    saves += [f"{s.lab}/{save}" for s in students for save in mirror.state(name, s.lab).saves]
     examined = [name for name in labs if score_history.files(name) or exam.is_running(name)]
     groups = {"saves": saves, "the exam scores of": examined}
     return [f"{title} {', '.join(items)}" for title, items in groups.items() if items]
@@ -135,14 +139,14 @@ def saves_and_scores(name: str, students: Sequence[Student]) -> list[str]:
 
 def remove(name: str, student: Student, console: Console) -> None:
     """Delete a student with their lab, link, saves, scores and progress."""
-    with _class_lock(name), lock(name, student):
+    with class_lock(name), lock(name, student):
         _delete_data(name, student, console)
         record.update(name, lambda classroom: classroom.without(student.lab))
 
 
 def delete(name: str, console: Console) -> None:
     """Delete a class with its labs and links, and its students' saves, scores and progress."""
-    with _class_lock(name), ExitStack() as locks:
+    with class_lock(name), ExitStack() as locks:
         students = record.read(name).students
         for student in students:
             locks.enter_context(lock(name, student))
@@ -174,15 +178,18 @@ def _delete_data(name: str, student: Student, console: Console) -> None:
 
 def complete(classroom: Classroom) -> Sequence[Student]:
     """Return the students who have a lab."""
-    return [s for s in classroom.students if s.ready and record.has_lab(classroom.name, s.lab)]
+    name = classroom.name
+    return [s for s in classroom.students if s.ready and (s.host or record.has_lab(name, s.lab))]
 
 
-def _without_lab(classroom: Classroom) -> Sequence[Student]:
+def without_lab(classroom: Classroom) -> Sequence[Student]:
+    """Return the students who lack a lab."""
     others = complete(classroom)
     return [student for student in classroom.students if student not in others]
 
 
-def _class_lock(name: str) -> AbstractContextManager[object]:
+def class_lock(name: str) -> AbstractContextManager[object]:
+    """Keep other commands from adding or removing students."""
     return record.lock(name, "create", f"class {name} is being created or changed")
 
 
@@ -191,13 +198,14 @@ def lock(name: str, student: Student) -> AbstractContextManager[object]:
     return record.lock(name, student.lab, f"another class command is changing lab {student.lab}")
 
 
-def _require_free_name(name: str, student: Student, provider: DockerProvider) -> None:
+def _require_free_name(name: str, student: Student, provider: DockerProvider | None) -> None:
     """Reject a lab name that is in use outside the class, which would hand that lab out."""
     lab_name, advice = student.lab, "use another class name"
-    providers.reject_other_users_lab(lab_name, provider, advice)
+    if provider:
+        providers.reject_other_users_lab(lab_name, provider, advice)
     if record.has_lab(name, lab_name):
         return
-    if lab_name in {*provider.names(), *lab.directory_names()}:
+    if lab_name in {*(provider.names() if provider else ()), *lab.directory_names()}:
         raise UsageError(
             f"lab {lab_name} already exists, and is not part of class {name}",
             next_step=f"{advice}, or labtool delete {lab_name}",

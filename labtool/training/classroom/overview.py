@@ -9,6 +9,7 @@ from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Literal
 
 from labtool.errors import LabtoolError
 from labtool.model.plan.topology import Topology
@@ -22,6 +23,7 @@ from labtool.training.scenarios import attempts, exam, failed_check, library, pr
 from labtool.training.scenarios.aliases import current_id
 from labtool.training.scenarios.model import read
 
+State = Literal["running", "degraded", "stopped", "not ready", "missing", "unreachable"]
 # A student is stuck if one check has failed this many times in a row, or for this long.
 _STUCK_TIMES, _STUCK_SECONDS = 3, 300
 
@@ -47,7 +49,7 @@ class Activity:
         steps: the number of all such tasks or steps.
     """
 
-    kind: str
+    kind: Literal["scenario", "exam", "course"]
     id: str
     title: str
     seconds: int
@@ -74,14 +76,13 @@ class Row:
     """One student. The field names are the keys of `labtool class status --json`.
 
     Attributes:
-        state: `running`, `degraded`, `stopped`, `not ready` or `missing`.
         ports: the published ports, as `HOST_PORT:NODE_PORT/PROTOCOL`.
         problem: why the open task is unknown, if its record is unreadable.
     """
 
     student: str
     lab: str
-    state: str
+    state: State
     ports: tuple[str, ...]
     current: Activity | None
     solved: tuple[Solved, ...]
@@ -132,7 +133,7 @@ class Reader:
             if progress.own_file(student.lab).exists()  # otherwise these are the trainer's
         )
         if not (student.ready and topology and record.has_lab(classroom.name, student.lab)):
-            state = "missing" if student.ready else "not ready"
+            state: State = "missing" if student.ready else "not ready"
             return Row(student.name, student.lab, state, (), None, solved)
         running = {state == "running" for state in self._provider.states(topology).values()}
         if student.stopped:  # the link stays closed, even if the lab was started by other means

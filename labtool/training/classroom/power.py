@@ -14,8 +14,8 @@ from labtool.model.state import lab, operations
 from labtool.model.state.operations import OperationKind
 from labtool.operations import lifecycle
 from labtool.provision.providers import Provider
-from labtool.training.classroom import clocks, labs, record
-from labtool.training.classroom.record import Student
+from labtool.training.classroom import batch, capacity, clocks, labs, record
+from labtool.training.classroom.record import Classroom, Student
 from labtool.training.scenarios import attempts, exam
 from labtool.training.scenarios.exam import Examiner
 from labtool.wait import poll
@@ -43,6 +43,17 @@ def stop(name: str, student: Student, provider: Provider, console: Console) -> N
         with suppress(LabtoolError):  # `class status` reports a damaged record
             if (task := attempts.current(student.lab)) and task.scenario.volatile:
                 console.warn(f"{task.scenario.id} may not survive the restart")
+
+
+def starting(classroom: Classroom, provider: Provider, console: Console) -> batch.Operation:
+    """Check this computer's limits for a class, and return the operation that starts its labs."""
+    if not classroom.hosts:
+        capacity.restore_limits([lab.find(s.lab) for s in labs.complete(classroom)], console)
+    return batch.Operation(
+        "Start the labs",
+        lambda student: start(classroom.name, student, provider, console),
+        ["class", "start", classroom.name, "--student"],
+    )
 
 
 def start(name: str, student: Student, provider: Provider, console: Console) -> None:

@@ -7,7 +7,7 @@ changes.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Annotated, Any
@@ -25,6 +25,9 @@ from labtool.training.classroom import roster
 from labtool.training.ui.security import new_token
 
 SCHEMA = 1
+# An earlier release would create the labs of a class with hosts on the trainer's computer.
+_SCHEMA_WITH_HOSTS = 2
+HOST_NAME = r"[a-zA-Z0-9_][a-zA-Z0-9_.:-]{0,199}"
 _FILE = "class.json"
 _NAME_MAX = names.LAB_NAME_MAX - len(f"-{roster.MAX_STUDENTS}")
 _Directory = Annotated[str, Field(pattern=r"^(/[^\x00]*)?$")]
@@ -38,6 +41,7 @@ class Student(BaseModel, frozen=True):
         ready: whether the lab is complete. The link opens it only then.
         builds: how often the lab was created. A server keeps nothing from an earlier build.
         stopped: the Unix time at which `class stop` stopped the lab, or 0.
+        host: the host of the lab, or "" for this computer.
     """
 
     name: str
@@ -46,6 +50,25 @@ class Student(BaseModel, frozen=True):
     ready: bool = False
     builds: int = 0
     stopped: float = 0.0
+    host: str = ""
+
+
+class Host(BaseModel, frozen=True):
+    """A host that runs some of the labs.
+
+    Attributes:
+        token: opens only this host's server.
+        state: labtool's state directory there.
+        has_files: whether it has the current course, save and configuration files.
+        retired: whether it has left the inventory. Only `class delete` still contacts it.
+    """
+
+    name: Annotated[str, Field(pattern=f"^{HOST_NAME}$")]
+    token: _Token = Field(default_factory=new_token)
+    state: Path = Path("/")
+    has_files: bool = False
+    has_bundle: bool = False
+    retired: bool = False
 
 
 class Address(BaseModel, frozen=True):
@@ -90,6 +113,8 @@ class Classroom(BaseModel, frozen=True):
         origin: the scheme, host and port at which the class was last served.
         address: the options with which it was served.
         last_number: the number of the latest lab. That of a removed student is not used again.
+        bundle: the trainer's own bundle for the hosts, if any.
+        share: whether this is a host's part of a class that another computer manages.
     """
 
     name: str
@@ -103,6 +128,30 @@ class Classroom(BaseModel, frozen=True):
     address: Address | None = None
     last_number: int = 0
     exams: tuple[ClassExam, ...] = ()
+    hosts: tuple[Host, ...] = ()
+    one_per_host: bool = False
+    bundle: str = ""
+    share: bool = False
+
+    @property
+    def patience(self) -> int:
+        """The multiplier for timeouts."""
+        return int(self.spec.get("patience", 1))
+
+    @property
+    def active_hosts(self) -> list[str]:
+        """The names of the hosts that are in use."""
+        return [host.name for host in self.hosts if not host.retired]
+
+    def host(self, name: str) -> Host:
+        """Return the host with this name, or raise UsageError."""
+        if host := next((host for host in self.hosts if host.name == name), None):
+            return host
+        raise UsageError(f"class {self.name} has no host {name!r}")
+
+    def students_on(self, host: str) -> list[Student]:
+        """Return the students whose labs are on a host."""
+        return [student for student in self.students if student.host == host]
 
     @property
     def open_exam(self) -> ClassExam | None:
@@ -173,13 +222,23 @@ def file(name: str) -> Path:
     return directory(name) / _FILE
 
 
+def host_directory(name: str, host: str) -> Path:
+    """Return the directory for what a class stores about a host."""
+    return directory(name) / "hosts" / host
+
+
+def all_names() -> list[str]:
+    """Return the names of all classes."""
+    return sorted(path.parent.name for path in _classes_dir().glob(f"*/{_FILE}"))
+
+
 def select(name: str | None) -> str:
     """Return the name of an existing class. It can be omitted if there is only one.
 
     Raises:
         UsageError: the class does not exist, or the choice is ambiguous.
     """
-    existing = sorted(path.parent.name for path in _classes_dir().glob(f"*/{_FILE}"))
+    existing = all_names()
     if name is None and len(existing) == 1:
         return existing[0]
     if name in existing:
@@ -198,9 +257,9 @@ def read(name: str) -> Classroom:
     """
     try:
         data = json.loads(file(name).read_bytes())
-        if (schema := data["schema"]) != SCHEMA:
+        if (schema := data["schema"]) not in (SCHEMA, _SCHEMA_WITH_HOSTS):
             raise UsageError(
-                f"class {name} is stored in format {schema!r}, but this labtool reads {SCHEMA}",
+                f"class {name} is stored in format {schema!r}, which this labtool cannot read",
                 next_step="use the labtool version that created it",
             )
         return _validated(name, Classroom.model_validate(data))
@@ -231,9 +290,16 @@ def write(classroom: Classroom) -> Classroom:
     paths.private_dir(_classes_dir())
     paths.private_dir(directory(classroom.name))
     newer = ("self_signed", "url", "app_url", "port")
-    unset = {"address": {field for field in newer if not getattr(classroom.address, field, None)}}
+    unset: dict[str, Any] = {
+        "address": {field for field in newer if not getattr(classroom.address, field, None)}
+    }
+    unset |= {
+        f: True for f in ("hosts", "one_per_host", "bundle", "share") if not getattr(classroom, f)
+    }
+    unset |= {} if classroom.hosts else {"students": {"__all__": {"host"}}}
+    schema = _SCHEMA_WITH_HOSTS if classroom.hosts else SCHEMA
     text = json.dumps(
-        {"schema": SCHEMA, **classroom.model_dump(mode="json", exclude=unset)}, indent=1
+        {"schema": schema, **classroom.model_dump(mode="json", exclude=unset)}, indent=1
     )
     paths.write_private(file(classroom.name), text.encode(), durable=True)
     return classroom
@@ -256,6 +322,16 @@ def update_student(name: str, lab: str, **fields: Any) -> Classroom:
     def change(classroom: Classroom) -> Classroom:
         students = (s.model_copy(update=fields) if s.lab == lab else s for s in classroom.students)
         return classroom.model_copy(update={"students": tuple(students)})
+
+    return update(name, change)
+
+
+def update_hosts(name: str, hosts: Collection[str], **fields: Any) -> Classroom:
+    """Change fields of these hosts."""
+
+    def change(classroom: Classroom) -> Classroom:
+        updated = (h.model_copy(update=fields) if h.name in hosts else h for h in classroom.hosts)
+        return classroom.model_copy(update={"hosts": tuple(updated)})
 
     return update(name, change)
 

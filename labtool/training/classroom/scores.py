@@ -9,7 +9,8 @@ from dataclasses import dataclass, field
 
 from labtool.errors import LabtoolError, UsageError
 from labtool.training.classroom import exams
-from labtool.training.classroom.record import ClassExam, Classroom, Student
+from labtool.training.classroom.hosts import mirror
+from labtool.training.classroom.record import Classroom, Student
 from labtool.training.courses.files import printable
 from labtool.training.scenarios import results, score_history
 from labtool.training.scenarios.aliases import current_id
@@ -67,30 +68,50 @@ def read(classroom: Classroom, number: int = 0) -> Results:
             + (f"only {len(classroom.exams)} of {number} exams" if classroom.exams else "no exam"),
             next_step=f"labtool class exam start {classroom.name}",
         )
-    class_exam, *later = classroom.exams[number - 1 :]
-    scores = tuple(_score(s, class_exam, later[0] if later else None) for s in classroom.students)
+    class_exam = classroom.exams[number - 1]
+    scores = tuple(_score(classroom, student, number) for student in classroom.students)
     tasks = tuple(map(task_id, class_exam.tasks))
     return Results(
         number, class_exam.certification, class_exam.seed, not class_exam.ended, tasks, scores
     )
 
 
-def _score(student: Student, class_exam: ClassExam, following: ClassExam | None) -> Score:
-    """Return the student's latest result from before the following exam, which may repeat it."""
-    name, lab = student.name, student.lab
+def running(classroom: Classroom) -> dict[str, Score]:
+    """Return the labs in which the open exam has started, and has not been graded."""
+    scores = read(classroom).scores if classroom.open_exam else ()
+    return {score.lab: score for score in scores if score.state in {"in progress", "not graded"}}
+
+
+def _unfinished(classroom: Classroom, student: Student, number: int) -> Score | None:
+    if student.host and (copy := mirror.state(classroom.name, student.lab)).exam == number:
+        lost = mirror.problem(classroom.name, student.host)
+        ungraded, problem = bool(lost or copy.ungraded), lost or copy.exam_problem
+    elif own := exams.running(student.lab, classroom.exams[number - 1]):
+        ungraded, problem = bool(own.ended and not own.final), printable(own.ungraded)
+    else:
+        return None
+    state = "not graded" if ungraded else "in progress"
+    return Score(student.name, student.lab, state, problem=problem)
+
+
+def _score(classroom: Classroom, student: Student, number: int) -> Score:
+    """Return the student's latest result from before any later exam that repeats this one."""
+    name, lab, (class_exam, *later) = student.name, student.lab, classroom.exams[number - 1 :]
+    # Another host's clock may be wrong, so its times count only if the seed is ambiguous.
+    by_time = not student.host or sum(e.seed == class_exam.seed for e in classroom.exams) > 1
     try:
-        if not class_exam.ended and (own := exams.running(lab, class_exam)):
-            state = "not graded" if own.ended and not own.final else "in progress"
-            return Score(name, lab, state, problem=printable(own.ungraded))
+        if not class_exam.ended and (unfinished := _unfinished(classroom, student, number)):
+            return unfinished
         for file in reversed(score_history.files(lab)):
             ended = score_history.ended(file)
-            if ended < class_exam.started or (following and ended > following.started):
+            if by_time and (ended < class_exam.started or (later and ended > later[0].started)):
                 continue
             if (report := results.read([file])[0]).seed == class_exam.seed and report.supervised:
                 points = {current_id(task.scenario): task.reached for task in report.tasks}
                 summary = report.per_cent, report.passed, round(report.minutes)
                 return Score(name, lab, "finished", *summary, ended, points)
-    except (LabtoolError, OSError, ValueError):  # one must not hide the others
+    except (LabtoolError, OSError, ValueError, OverflowError, RecursionError):
+        # One lab must not hide the others.
         return Score(name, lab, "unreadable")
     return Score(name, lab, "not started")
 

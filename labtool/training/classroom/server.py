@@ -23,6 +23,8 @@ from labtool.errors import UsageError
 from labtool.model.state import lab
 from labtool.provision.providers import Provider
 from labtool.training.classroom import record, trainer
+from labtool.training.classroom.hosts import proxy
+from labtool.training.classroom.hosts.tunnel import Tunnel
 from labtool.training.classroom.record import Classroom, Student
 from labtool.training.ui import server
 from labtool.training.ui.security import Guarded, path_prefix
@@ -40,7 +42,7 @@ class _Seat:
     """Holds the session and the application that serve a student's current lab."""
 
     student: Student
-    session: UiSession
+    session: UiSession | proxy.Session
     application: Application
 
 
@@ -67,6 +69,7 @@ class ClassServer(Router):
         self._revision: tuple[int, int] | None = None
         self._students: dict[str, Student] = {}
         self._seats: dict[str, _Seat] = {}
+        self._tunnels: dict[str, Tunnel] = {}
         self._trainer = trainer.Trainer(self._classroom, provider, language)
         self._nobody = self._application([], "")
         self._trainer_pages: dict[str, Application] = {}
@@ -86,27 +89,48 @@ class ClassServer(Router):
         )
 
     def _student_application(self, student: Student) -> Application:
-        if (
-            student.ready
-            and not student.stopped
-            and record.has_lab(self._classroom.name, student.lab)
-        ):
-            with suppress(UsageError):  # the lab was just deleted
-                if student.lab not in self._seats:
-                    topology = lab.find(student.lab)
-                    session = UiSession(topology, self._provider, self._language, self._xterm)
-                    session.in_class = True
-                    pages = server.application(session, student.token, self._site, denied=_DENIED)
-                    self._seats[student.lab] = _Seat(student, session, pages)
-                seat, course = self._seats[student.lab], self._classroom.course
-                seat.session.course = Path(course) if course else None
-                class_exam = self._classroom.open_exam
-                seat.session.exam_tasks = class_exam.tasks if class_exam else ()
-                return seat.application
-        prefix = path_prefix(student.token)
-        routes = [(f"{prefix}/(?:api/.+|terminal)", _Unavailable), *server.shared_files(prefix)]
         reason = _STOPPED if student.ready and student.stopped else _NOT_READY
+        tunnel, prefix = self._tunnels.get(student.host), path_prefix(student.token)
+        if student.ready and not student.stopped:
+            if tunnel and tunnel.connected:
+                return self._remote_seat(student, tunnel).application
+            if student.host:
+                reason = proxy.UNREACHABLE
+            elif record.has_lab(self._classroom.name, student.lab):
+                with suppress(UsageError):  # the lab was just deleted
+                    return self._local_seat(student).application
+        routes = [(f"{prefix}/(?:api/.+|terminal)", _Unavailable), *server.shared_files(prefix)]
         return self._application(routes, student.token, reason=reason)
+
+    def _local_seat(self, student: Student) -> _Seat:
+        if student.lab not in self._seats:
+            session = UiSession(lab.find(student.lab), self._provider, self._language, self._xterm)
+            session.in_class = True
+            pages = server.application(session, student.token, self._site, denied=_DENIED)
+            self._seats[student.lab] = _Seat(student, session, pages)
+        seat, course = self._seats[student.lab], self._classroom.course
+        assert isinstance(seat.session, UiSession)  # noqa: S101 - for mypy
+        seat.session.course = Path(course) if course else None
+        class_exam = self._classroom.open_exam
+        seat.session.exam_tasks = class_exam.tasks if class_exam else ()
+        return seat
+
+    def _remote_seat(self, student: Student, tunnel: Tunnel) -> _Seat:
+        if student.lab not in self._seats:
+            session = proxy.Session(self._classroom.name, student.lab, tunnel)
+            routes = proxy.routes(path_prefix(student.token), self._xterm)
+            pages = self._application(routes, student.token, session=session)
+            self._seats[student.lab] = _Seat(student, session, pages)
+        return self._seats[student.lab]
+
+    def _follow_hosts(self) -> None:
+        """Keep a tunnel to each host on which a lab has been created."""
+        used = {s.host for s in self._classroom.students if s.ready or s.host in self._tunnels}
+        used &= {*self._classroom.active_hosts}
+        for host in self._tunnels.keys() - used:
+            self._tunnels.pop(host).task.cancel()
+        for host in used - self._tunnels.keys():
+            self._tunnels[host] = Tunnel(self._classroom, host, self._language)
 
     def _refresh(self) -> None:
         """Read the class again if it has changed. If it is unreadable, no link works."""
@@ -117,6 +141,7 @@ class ClassServer(Router):
             self._classroom, self._revision = record.read(self._classroom.name), revision
             self._students = {path_prefix(s.token): s for s in self._classroom.students}
             self._trainer.follow(self._classroom)
+            self._follow_hosts()
             self._trainer_pages = {path_prefix(self._classroom.token): self._trainer_application()}
         except (OSError, UsageError) as error:
             self._revision, self._students, self._trainer_pages = None, {}, {}

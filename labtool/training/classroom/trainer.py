@@ -10,9 +10,18 @@ from functools import partial
 
 from labtool.errors import LabtoolError, UsageError
 from labtool.model import Json
-from labtool.model.state import lab
 from labtool.provision.providers import Provider
-from labtool.training.classroom import batch, clocks, exams, labs, overview, scores, tasks
+from labtool.training.classroom import (
+    batch,
+    blueprint,
+    clocks,
+    exams,
+    labs,
+    overview,
+    scores,
+    tasks,
+)
+from labtool.training.classroom.hosts import mirror
 from labtool.training.classroom.record import Classroom, Student
 from labtool.training.scenarios import exam
 from labtool.training.scenarios.model import Scenario
@@ -46,13 +55,17 @@ class Trainer:
         """Use the class's new state. Its course may have changed too."""
         self._classroom, self._readers = classroom, {}
 
+    def reader(self, language: str) -> overview.Reader:
+        """Return the reader of overviews in a language."""
+        if (reader := self._readers.get(language)) is None:
+            reader = mirror.Reader(self._provider, language, self._classroom.course)
+            self._readers[language] = reader
+        return reader
+
     def progress(self, parameters: Parameters) -> Json:
         """Return the overview, with who has their page open and the state of the latest actions."""
-        language, now, classroom = parameters.language, time.monotonic(), self._classroom
-        if (reader := self._readers.get(language)) is None:
-            reader = overview.Reader(self._provider, language, classroom.course)
-            self._readers[language] = reader
-        result = asdict(reader.read(classroom))
+        now, classroom = time.monotonic(), self._classroom
+        result = asdict(self.reader(parameters.language).read(classroom))
         for row in result["students"]:
             seen = self.last_seen.get(row["lab"])
             row["online"] = seen is not None and now - seen < _ONLINE_SECONDS
@@ -68,7 +81,8 @@ class Trainer:
         """List the tasks that the labs support."""
         if not (students := labs.complete(self._classroom)):
             raise UsageError("no lab is ready")
-        offered = tasks.offered(self._classroom, lab.find(students[0].lab), self._provider)
+        topology = blueprint.topology(self._classroom.spec, students[0])
+        offered = tasks.offered(self._classroom, topology, self._provider)
 
         def title(task: tasks.Task) -> str:
             if isinstance(task, Scenario):
@@ -125,8 +139,10 @@ class Trainer:
 
     def supervise_exam(self) -> None:
         """Give back the time of an outage, and grade each student whose time is up."""
-        if (class_exam := self._classroom.open_exam) is None:
+        # A host may have been lost while the trainer ended the exam.
+        if not (self._classroom.exams if self._classroom.share else self._classroom.open_exam):
             return
+        class_exam = self._classroom.exams[-1]
         for student in (s for s in self._classroom.students if s.ready and not s.stopped):
             with suppress(LabtoolError, OSError):  # the lab is busy, stopped or damaged
                 own = exams.running(student.lab, class_exam)
@@ -134,7 +150,7 @@ class Trainer:
                     continue
                 clocks.note_served(self._classroom.name, student.lab, self._provider)
                 with exam.lock(student.lab, seconds=0):  # a running command may give time back
-                    is_due = exam.require(student.lab).is_over
+                    is_due = class_exam.ended or exam.require(student.lab).is_over
                 # Grading everyone at once could overload the host, so that checks time out.
                 grading = sum(job.running for job in self._exam_ends.latest.values())
                 is_due &= time.monotonic() > self._retry_at.get(student.lab, 0)

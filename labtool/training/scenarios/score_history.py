@@ -17,7 +17,7 @@ from labtool.training.scenarios import exam as exams
 from labtool.training.scenarios import phrases, results, score
 from labtool.training.scenarios.exam import Exam
 
-_TIME_FORMAT = "%Y%m%dT%H%M%SZ"
+TIME_FORMAT = "%Y%m%dT%H%M%SZ"
 
 
 def directory(lab: str = "") -> Path:
@@ -27,7 +27,7 @@ def directory(lab: str = "") -> Path:
 
 def files(lab: str = "") -> list[Path]:
     """Return the JSON reports of one lab or of all labs, sorted by lab and then by time."""
-    reports = sorted(directory().glob("*/*_*Z.json"))
+    reports = sorted(directory(lab).glob("*_*Z.json" if lab else "*/*_*Z.json"))
     return [file for file in reports if lab in {"", file.parent.name}]
 
 
@@ -41,14 +41,11 @@ def store(exam: Exam, lab: str, language: str) -> Path:
     try:
         if stored := [file for file in files(lab)[-1:] if file.read_bytes() == data]:
             return stored[0].with_suffix(".html")
-        paths.private_dir(directory())
-        parent, now = paths.private_dir(directory(lab)), dt.datetime.now(dt.UTC)
+        parent, now = directory(lab), dt.datetime.now(dt.UTC)
         times = (now + dt.timedelta(seconds=delay) for delay in itertools.count())
-        candidates = (parent / f"{lab}_{time:{_TIME_FORMAT}}.json" for time in times)
+        candidates = (parent / f"{lab}_{time:{TIME_FORMAT}}.json" for time in times)
         file = next(file for file in candidates if not file.exists())
-        # The JSON file is written last, because it makes the report visible.
-        paths.write_private(file.with_suffix(".html"), page, durable=True)
-        paths.write_private(file, data, durable=True)
+        write(file, data, page)
     except OSError as error:
         raise LabtoolError(
             f"cannot store the exam score in {directory(lab)}",
@@ -56,6 +53,14 @@ def store(exam: Exam, lab: str, language: str) -> Path:
             next_step=f"fix the cause, then run labtool exam end {lab}",
         ) from error
     return file.with_suffix(".html")
+
+
+def write(file: Path, data: bytes, page: bytes) -> None:
+    """Write a report. The JSON file comes last, because it makes the report visible."""
+    paths.private_dir(directory())
+    paths.private_dir(file.parent)
+    paths.write_private(file.with_suffix(".html"), page, durable=True)
+    paths.write_private(file, data, durable=True)
 
 
 def store_unfinished(lab: str, console: Console) -> None:
@@ -71,7 +76,7 @@ def store_unfinished(lab: str, console: Console) -> None:
 
 def ended(file: Path) -> str:
     """Return the time at which a report was stored, in ISO 8601 and UTC."""
-    time = dt.datetime.strptime(file.stem.rpartition("_")[2], _TIME_FORMAT)  # noqa: DTZ007 - UTC
+    time = dt.datetime.strptime(file.stem.rpartition("_")[2], TIME_FORMAT)  # noqa: DTZ007 - UTC
     return f"{time.isoformat()}Z"
 
 

@@ -36,7 +36,9 @@ from labtool.training.ui.security import Guarded
 from labtool.training.ui.session import Parameters, UiSession
 
 _MAX_IMAGE_BYTES = 16 << 20
-_IMAGE_TYPES = {
+# An SVG image that is opened in its own tab must not run scripts on this origin.
+SANDBOX = "sandbox; default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'"
+IMAGE_TYPES = {
     ".avif": "image/avif",
     ".gif": "image/gif",
     ".jpeg": "image/jpeg",
@@ -192,7 +194,7 @@ def _image_file(root: Path, scenario: Scenario, relative: str) -> Path | None:
     """Return the image at a path from the scenario's directory, unless it is outside `root`."""
     with suppress(CourseError):
         file = files.existing_file(root, str(scenario.directory.relative_to(root) / relative), root)
-        return file if file.suffix.lower() in _IMAGE_TYPES else None
+        return file if file.suffix.lower() in IMAGE_TYPES else None
     return None
 
 
@@ -216,12 +218,8 @@ class Image(Guarded):
             suffix, data = await asyncio.to_thread(self._read, self.get_argument("path", ""))
         except UsageError:
             raise HTTPError(HTTPStatus.NOT_FOUND) from None
-        self.set_header("Content-Type", _IMAGE_TYPES[suffix])
-        # An SVG image that is opened in its own tab must not run scripts on this origin.
-        self.set_header(
-            "Content-Security-Policy",
-            "sandbox; default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'",
-        )
+        self.set_header("Content-Type", IMAGE_TYPES[suffix])
+        self.set_header("Content-Security-Policy", SANDBOX)
         self.write(data)
 
     def _read(self, relative: str) -> tuple[str, bytes]:

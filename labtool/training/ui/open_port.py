@@ -9,6 +9,7 @@ from typing import Any
 
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.plan.host import in_controller
+from labtool.model.plan.node import Node
 from labtool.training.ui.security import Guarded
 from labtool.training.ui.session import Parameters, UiSession
 from labtool.training.ui.site import MAX_PORT
@@ -20,10 +21,14 @@ _FORWARDING_SECONDS = 1
 class OpenPort(Guarded):
     """Unlike the other endpoints, it runs in the event loop, which owns the listeners."""
 
+    def nodes(self) -> dict[str, Node]:
+        """Return the nodes whose ports can be opened."""
+        return {node.name: node for node in self.settings["session"].topology.cluster_nodes}
+
     async def post(self) -> None:
         """Respond with the listener's port and entry path."""
         session: UiSession = self.settings["session"]
-        nodes = {node.name: node for node in session.topology.cluster_nodes}
+        nodes = self.nodes()
         parameters = Parameters({name: self.get_argument(name, "") for name in ("node", "port")})
         connection: Any = self.request.connection
         try:

@@ -194,11 +194,12 @@ def guarded_application(routes: list[Any], site: Site, **settings: Any) -> Appli
     )
 
 
-def shared_files(prefix: str) -> list[Any]:
+def shared_files(prefix: str, xterm: Path | None = None) -> list[Any]:
     """Return the routes of the page's scripts, styles and translations."""
     return [
         (rf"{prefix}/(ru\.json)", Static, {"path": str(RUSSIAN.parent)}),
         (rf"{prefix}/([\w.-]*)", Static, {"path": str(STATIC), "default_filename": "index.html"}),
+        *([(rf"{prefix}/xterm/([\w.-]+)", Static, {"path": str(xterm)})] if xterm else []),
     ]
 
 
@@ -210,10 +211,8 @@ def application(session: UiSession, token: str, site: Site, **settings: Any) -> 
         (f"{prefix}/api/(.+)", _Api),
         (f"{prefix}/terminal", Terminal),
         (f"{prefix}/image", courses.Image),
-        *shared_files(prefix),
+        *shared_files(prefix, session.xterm),
     ]
-    if session.xterm:
-        routes.append((rf"{prefix}/xterm/([\w.-]+)", Static, {"path": str(session.xterm)}))
     return guarded_application(
         routes, site, session=session, lab=session.topology.name, token=token, **settings
     )

@@ -24,7 +24,19 @@ _NORMAL_CLOSURE = 1000
 _EXAM_OVER = b"\r\x1b[KYour exam has ended. Input is disabled until it is graded."
 
 
-class Terminal(Guarded, WebSocketHandler):
+class TerminalSocket(Guarded, WebSocketHandler):
+    """Accepts the WebSocket of a page's terminal."""
+
+    def check_origin(self, origin: str) -> bool:
+        """Accept the origin of a reverse proxy, which may have rewritten the Host header."""
+        return origin == self.settings["site"].url or super().check_origin(origin)
+
+    def select_subprotocol(self, subprotocols: list[str]) -> str | None:
+        """Select `labtool`. The other offered subprotocol is the token, which is not sent back."""
+        return "labtool" if "labtool" in subprotocols else None
+
+
+class Terminal(TerminalSocket):
     """One connection to a shell. A page that names the shell with `id` can return to it."""
 
     _shell: Shell | None = None
@@ -41,20 +53,12 @@ class Terminal(Guarded, WebSocketHandler):
             raise HTTPError(HTTPStatus.SERVICE_UNAVAILABLE)
         await super().get()
 
-    def check_origin(self, origin: str) -> bool:
-        """Accept the origin of a reverse proxy, which may have rewritten the Host header."""
-        return origin == self.settings["site"].url or super().check_origin(origin)
-
     def _is_running(self) -> bool:
         try:
             states = self._session.provider.states(self._session.topology)
         except (LabtoolError, OSError):
             return False
         return states.get(self._node.name) == "running"
-
-    def select_subprotocol(self, subprotocols: list[str]) -> str | None:
-        """Select `labtool`. The other offered subprotocol is the token, which is not sent back."""
-        return "labtool" if "labtool" in subprotocols else None
 
     def open(self, *_: str, **__: str) -> None:
         """Return to the named shell, or start one."""

@@ -50,8 +50,7 @@ def host(monkeypatch, tmp_path):
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
     monkeypatch.setattr(lifecycle, "create", create)
     monkeypatch.setattr(labs, "DockerProvider", NoContainers)
-    for module in ("class", "_class_lead", "_class_serve"):
-        monkeypatch.setattr(f"labtool.cli.commands.{module}.DockerProvider", NoContainers)
+    monkeypatch.setattr("labtool.cli.commands._class.DockerProvider", NoContainers)
     monkeypatch.setattr(capacity, "require", lambda _, count, *__: state.checked.append(count))
     monkeypatch.setattr(capacity, "engine", SimpleNamespace(facts=lambda: state))
     state.unenforced = ()

@@ -160,7 +160,7 @@ def test_class_delete_removes_its_labs_tokens_and_progress(run):
 
 @pytest.mark.parametrize(
     ("change", "message"),
-    [({"schema": 2}, "stored in format 2"), ({"token": ""}, "damaged"), ({"spec": 1}, "damaged")],
+    [({"schema": 3}, "stored in format 3"), ({"token": ""}, "damaged"), ({"spec": 1}, "damaged")],
 )
 def test_class_file_of_another_version_or_with_damage_is_reported(run, change, message):
     run("create", "k8s", "1-node", "--students", 1)

@@ -29,6 +29,7 @@ function labState({ state, job }) {
     running: [t("running"), "good"],
     degraded: [t("degraded"), "warn"],
     stopped: [t("stopped"), "bad"],
+    unreachable: [t("unreachable"), "bad"],
     missing: [t("missing"), "bad"],
     "not ready": [t("not ready"), "warn"],
   }[state];
@@ -88,11 +89,11 @@ function studentRow(row, total) {
   const presence = row.online ? t("online") : t("offline");
   return h(
     "tr",
-    h("th", { scope: "row" }, h("div.row", h(row.online ? "span.dot.good" : "span.dot"), h("bdi", row.student)), facts(row.lab, presence)),
+    h("th", { scope: "row" }, h("div.row", h(row.online ? "span.dot.good" : "span.dot"), h("bdi", row.student)), facts(row.lab, row.host, presence)),
     h("td", labState(row)),
     h("td.current", currentTask(row)),
     h("td.solved", solvedTasks(row, total)),
-    h("td", h("div.row", open, action(t("Reset"), row, resetLab, busy))),
+    h("td", h("div.row", open, action(t("Reset"), row, resetLab, busy || row.state === "unreachable"))),
   );
 }
 

@@ -1,0 +1,254 @@
+"""Implements `labtool class create`."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+from typing import Any
+
+import click
+
+from labtool.cli.commands import _class, create
+from labtool.cli.commands.load import confirm_code, find_save
+from labtool.console import Console, counted
+from labtool.errors import UsageError
+from labtool.model.state import lab
+from labtool.operations.saves.catalog import Save
+from labtool.training.classroom import (
+    blueprint,
+    capacity,
+    course_copy,
+    from_save,
+    labs,
+    record,
+    roster,
+)
+from labtool.training.classroom.hosts import placement, remote
+from labtool.training.classroom.record import Classroom
+from labtool.training.courses import catalog, files
+
+_APPROVAL = "Let students run the scripts in {} as root on their nodes?"
+# The parameters of `labtool create` that do not describe a container lab.
+_NOT_FOR_CLASSES = frozenset({
+    "name", "provider", "inventory", "groups", "accept_new", "no_kubeconfig", "nodes_only",
+    "dry_run", "as_json",
+})  # fmt: skip
+_LAB_PARAMETERS = [p for p in create.command.params if p.name not in _NOT_FOR_CLASSES]
+
+_path = click.Path(exists=True, path_type=Path)
+
+
+@click.command(
+    "create",
+    epilog="""\b
+Examples:
+  labtool class create k8s 1-node --students 12
+  labtool class create k8s -f lab.yaml --students names.txt
+  labtool class create k8s --for ./course --students 12
+  labtool class create k8s --save 3-master/prepared --students 4
+  labtool class create k8s 3-master --students 30 --hosts hosts.ini
+  labtool class create k8s                     resume
+  labtool class create k8s --update-course     copy the course again""",
+)
+@click.argument("class_name", metavar="CLASS")
+@click.option(
+    "--students", metavar="N|FILE", help="A number of students, or a list or CSV file of names."
+)
+@click.option("--save", metavar="[LAB/]NAME", help="Start each lab with the data of a save.")
+@click.option(
+    "--update-course", is_flag=True, help="Copy the course again, or the one that --for names."
+)
+@click.option(
+    "--parallel",
+    type=click.IntRange(1, 64),
+    metavar="N",
+    help="Create N labs at a time.  [default: one core for each node]",
+)
+@click.option("--hosts", type=_path, metavar="INVENTORY", help="Spread the labs over these hosts.")
+@click.option("--one-per-host", is_flag=True, help="Give each student a host of their own.")
+@click.option("--accept-new", is_flag=True, help="Accept unknown SSH host keys.")
+@click.option("--bundle", type=_path, metavar="FILE", help="Load this bundle on the hosts.")
+# For the child processes that create labs in parallel.
+@click.option("--only", hidden=True)
+@_class.yes_option
+@click.pass_obj
+def create_(  # noqa: PLR0913 - one per option
+    console: Console,
+    /,
+    *,
+    class_name: str,
+    students: str | None,
+    save: str | None,
+    update_course: bool,
+    parallel: int | None,
+    only: str | None,
+    yes: bool,
+    **options: Any,
+) -> None:
+    """Create a lab for each student, after checking that all of them fit.
+
+    TOPOLOGY and the other options describe one lab, as for `labtool create`. Each lab has its own
+    keys. Run the command again to resume it or to add students; complete labs are not changed.
+    """
+    started = time.monotonic()
+    record.validate_name(class_name)
+    if only:
+        labs.create_one(class_name, record.read(class_name).student(only), console)
+        return
+    hosting = _hosting(options)
+    if update_course:
+        if others := [
+            *_given_lab_options("--for"),
+            *filter(None, [students, save, "--hosts" * bool(hosting)]),
+        ]:
+            raise UsageError(f"--update-course cannot be used with {', '.join(others)}")
+        _update_course(record.read(record.select(class_name)), options["course"], console, yes=yes)
+        return
+    existing = _class.load(class_name, console) if record.file(class_name).exists() else None
+    known = [student.name for student in existing.students] if existing else []
+    names = roster.parse(students, known) if students else []
+    if not (names or existing):
+        raise UsageError("specify the students", next_step=console.command_line("--students", "3"))
+    source = find_save(save.split("/")) if save else None
+    classroom = existing
+    if not classroom or source or _given_lab_options():
+        options |= {"yes": yes, "on_hosts": hosting or (existing and existing.hosts)}
+        requested = _requested(class_name, source, options, console)
+        if existing:
+            _require_same_labs(existing, requested)
+        elif requested.course_source:
+            console.confirm(_APPROVAL.format(requested.course_source), yes=yes)
+        classroom = existing or requested
+    listed = set(map(roster.key, names))
+    if names and (kept := [s.name for s in classroom.students if roster.key(s.name) not in listed]):
+        console.warn(f"these students are not listed, but stay in the class: {', '.join(kept)}")
+    classroom = create_labs(classroom, names, console, source, parallel, yes=yes, hosting=hosting)
+    size, elapsed = counted(len(classroom.students), "lab"), time.monotonic() - started
+    console.info(f"Class {class_name} is ready with {size} ({elapsed:.1f} s).")
+    if not (classroom.share or classroom.one_per_host):
+        console.warn(_class.NO_BOUNDARY)
+    console.info(f"next: labtool class serve {class_name}")
+
+
+create_.params += _LAB_PARAMETERS
+
+
+def _given_lab_options(*ignored: str) -> list[str]:
+    given = [p.opts[0] for p in _LAB_PARAMETERS if _class.is_given(str(p.name))]
+    return [option for option in given if option not in ignored]
+
+
+def _hosting(options: dict[str, Any]) -> dict[str, Any]:
+    """Remove the options about hosts, and return them if --hosts is given."""
+    hosting = {key: options.pop(key) for key in ("hosts", "one_per_host", "accept_new", "bundle")}
+    if any(hosting.values()) and not hosting["hosts"]:
+        raise UsageError("--one-per-host, --accept-new and --bundle require --hosts")
+    return hosting if hosting["hosts"] else {}
+
+
+def create_labs(  # noqa: PLR0913 - the options of `class create`
+    classroom: Classroom,
+    names: list[str],
+    console: Console,
+    save: Save | None = None,
+    workers: int | None = None,
+    *,
+    yes: bool,
+    hosting: dict[str, Any] | None = None,
+) -> Classroom:
+    """Create the missing labs on this computer, or on the class's hosts."""
+    if not (classroom.hosts or hosting):
+        _confirm_creation(classroom.with_students(names), console, yes=yes)
+        return labs.create(classroom, names, console, save, workers)
+    with labs.class_lock(classroom.name):
+        if record.file(classroom.name).exists():  # it may have changed before it was locked
+            classroom = record.read(classroom.name)
+        hosts = remote.available(classroom)
+        if hosting:
+            classroom = placement.with_hosts(classroom, console, yes=yes, **hosting)
+            hosts = classroom.active_hosts
+        planned = classroom.with_students(names)
+        unplaced = [s for s in planned.students if s.host not in planned.active_hosts]
+        planned = placement.plan(planned, unplaced, hosts, console)
+        if used := [student for student in labs.without_lab(planned) if student.builds]:
+            console.warn(f"the earlier labs of {_class.names(used)} are replaced with new ones")
+            console.confirm("Discard their work? Links, progress and scores are kept.", yes=yes)
+        _confirm_creation(planned, console, yes=yes or bool(used))
+        labs.store_new(planned, save, console)
+        return placement.create(planned, console, workers)
+
+
+def _confirm_creation(planned: Classroom, console: Console, *, yes: bool) -> None:
+    """Check the host, and print how many labs are to be created and which are discarded."""
+    if missing := labs.check(planned, console):
+        intact = {topology.name for topology in lab.known() if lab.is_ready(topology)}
+        if used := [f"{s.lab} of {s.name}" for s in missing if s.builds and s.lab in intact]:
+            console.warn(f"the deletion or reset of these labs was interrupted: {', '.join(used)}")
+            console.confirm("Discard them, and create new ones?", yes=yes)
+        what = f"{counted(len(missing), 'lab')}, for {_class.names(missing)}"
+        if console.interactive and not yes:
+            console.confirm(f"Create {what}?")
+        else:
+            console.info(f"Creating {what}.")
+
+
+def _update_course(
+    classroom: Classroom, course: Path | None, console: Console, *, yes: bool
+) -> None:
+    if not (course or classroom.course):
+        raise UsageError(f"class {classroom.name} has no course", next_step="add --for DIR")
+    source = catalog.load(course or Path(classroom.course_source or classroom.course)).directory
+    if classroom.course_source:
+        changes = course_copy.changes(Path(classroom.course), source)
+        console.raw("".join(f"{files.printable(change)}\n" for change in changes))
+        if not changes and str(source) == classroom.course_source:
+            console.info(f"The course of class {classroom.name} is up to date.")
+            return
+    console.confirm(_APPROVAL.format(source), yes=yes)
+    labs.update_course(classroom.name, source)
+    remote.sync(classroom.name, console, retry=True)
+    console.info(f"Copied {source} into class {classroom.name}.")
+
+
+def _requested(
+    name: str, save: Save | None, options: dict[str, Any], console: Console
+) -> Classroom:
+    """Return the class that the options describe, without students."""
+    if save and (others := _given_lab_options("--for")):
+        raise UsageError(f"--save defines the lab, so it cannot be used with {', '.join(others)}")
+    if save:
+        save.show_host_paths(console.warn)
+        confirm_code(save, console, yes=options["yes"])
+        spec = from_save.lab_spec(save)
+    else:
+        spec = create.spec_from_options(dict.fromkeys(_NOT_FOR_CLASSES) | options, console)
+    course, fields = options.get("course"), blueprint.shared_fields(spec, console)
+    if not save and "limits" not in spec.model_fields_set:
+        stored = record.read(name) if record.file(name).exists() else None
+        if stored:
+            limits = stored.spec.get("limits")
+        else:
+            limits = capacity.default_limits(spec, console, local=not options["on_hosts"])
+        fields |= {"limits": limits} if limits else {}
+    return Classroom(
+        name=name,
+        spec=fields,
+        course_source=str(catalog.load(course).directory) if course else "",
+        save=f"{save.lab}/{save.name}" if save else "",
+    )
+
+
+def _require_same_labs(existing: Classroom, requested: Classroom) -> None:
+    name = existing.name
+    old, new = (
+        {"course": c.course_source or c.course, "save": c.save}
+        | blueprint.lab_spec(c.spec, name).model_dump()
+        for c in (existing, requested)
+    )
+    if existing.course:  # its images are those that could be pulled at the time
+        new["images"] = old["images"]
+    if different := [field for field in old | new if old.get(field) != new.get(field)]:
+        raise UsageError(
+            f"class {name} already exists and differs in {', '.join(different)}",
+            next_step=f"omit the lab's options to keep it; or labtool class delete {name}",
+        )

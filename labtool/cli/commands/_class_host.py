@@ -1,0 +1,88 @@
+"""Implements the hidden `labtool class host` commands, which run on the hosts of a class."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import sys
+from functools import partial
+
+import click
+
+from labtool import parallel, paths
+from labtool.cli.commands import _class
+from labtool.cli.commands.scenario import language_option
+from labtool.console import Console
+from labtool.provision.artifacts.releases import xterm
+from labtool.training.classroom import blueprint, capacity, labs, overview, power, record
+from labtool.training.classroom.hosts import host_server, share
+from labtool.training.classroom.hosts.placement import Demand, Room
+from labtool.training.scenarios import phrases
+from labtool.training.ui import server, site
+
+
+@click.group(hidden=True)
+def host() -> None:
+    """Run the part of a class that is on this host."""
+
+
+@host.command()
+@click.pass_obj
+def room(console: Console) -> None:
+    """Print how many more labs fit on this host."""
+    demand = Demand.model_validate_json(sys.stdin.read())
+    share.exists(demand.name, demand.token)
+    count = capacity.room(blueprint.lab_spec(demand.spec, demand.name), demand.addons_mib)
+    result = Room(labs=count, cpus=os.cpu_count() or 1, state=str(paths.state_dir().resolve()))
+    console.json_line(result.model_dump())
+
+
+@host.command()
+@click.pass_obj
+def sync(console: Console) -> None:
+    """Apply the share on stdin, and print the state of its labs."""
+    received = share.Share.model_validate_json(sys.stdin.read())
+    share.apply(received, console)
+    classroom = _class.load(received.classroom.name, console)
+    reader = partial(overview.Reader, _class.provider(classroom), course=classroom.course)
+    console.json_line(host_server.snapshot(classroom, reader, {}))
+
+
+@host.command()
+@click.argument("name")
+@language_option
+@click.pass_obj
+def serve(console: Console, name: str, lang: str | None) -> None:
+    """Serve the labs on 127.0.0.1 until stdin is closed."""
+    classroom, endpoint = _class.load(name, console), site.Site()
+    hang_up = parallel.start(os.read, sys.stdin.fileno(), 1)
+    hang_up.add_done_callback(lambda _: os.kill(os.getpid(), signal.SIGTERM))
+    with record.lock(name, "serve", "its previous server is still running", seconds=60):
+        provider, language = _class.provider(classroom), phrases.language(lang)
+        router = host_server.HostServer(name, endpoint, provider, language, xterm.ensure(console))
+        sockets = endpoint.bind(0)
+        click.echo(f"port {sockets[0].getsockname()[1]}")
+        with (record.directory(name) / "serve.log").open("ab") as log:
+            os.dup2(log.fileno(), sys.stderr.fileno())
+        asyncio.run(server.run(router, endpoint, sockets, router, router.stop))
+
+
+@host.command()
+@click.pass_obj
+def resume(console: Console) -> None:
+    """Start the labs that were running before a reboot."""
+    for classroom in map(record.read, record.all_names()):
+        students = [student for student in labs.complete(classroom) if not student.stopped]
+        if classroom.share and students:
+            operation = power.starting(classroom, _class.provider(classroom), console)
+            _class.run(classroom, operation, students, console)
+
+
+@host.command()
+@click.argument("name")
+@click.pass_obj
+def delete(console: Console, name: str) -> None:
+    """Delete the class if it has the token on stdin."""
+    if record.file(name).exists() and record.read(name).token == sys.stdin.read():
+        labs.delete(name, console)

@@ -1,0 +1,204 @@
+"""Validates what a host reports about its labs, and keeps a copy on the trainer's computer.
+
+Pages and commands read only this copy, so a lost host delays none of them. A host can describe only
+its own labs, and cannot change or remove a score report that has been copied.
+"""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from dataclasses import dataclass, fields
+from pathlib import Path
+from typing import Annotated, Any, TypeVar
+
+from pydantic import BaseModel, Field, IPvAnyAddress, RootModel
+
+from labtool import paths
+from labtool.errors import ProviderError
+from labtool.model.plan.topology import Topology
+from labtool.training.classroom import overview, record
+from labtool.training.classroom.record import Classroom, Student
+from labtool.training.courses.files import printable
+from labtool.training.scenarios import progress, score_history
+
+_Model = TypeVar("_Model", bound=BaseModel)
+_Name = Annotated[str, Field(pattern=r"^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,252}$")]
+_Text = Annotated[str, Field(max_length=4096)]
+_Document = Annotated[str, Field(max_length=1 << 20)]
+MAX_REPORTS = 200
+_MAX_STATE_BYTES = 256 << 10
+# The trainer may open a copied report in a browser.
+_NO_SCRIPTS = (
+    '<!doctype html><meta http-equiv="Content-Security-Policy" '
+    "content=\"default-src 'none'; style-src 'unsafe-inline'\">"
+)
+
+
+class Report(BaseModel):
+    """A score report as JSON and as HTML, with the time in its file name."""
+
+    time: Annotated[str, Field(pattern=r"^[0-9]{8}T[0-9]{6}Z$")]
+    data: _Document
+    page: _Document
+
+
+class _Solve(BaseModel):
+    seconds: int
+    hints: int
+    at: _Text
+    directory: _Text = ""
+
+
+class Results(BaseModel):
+    """What a student keeps if their host is lost. `unfinished` has a running exam's grades."""
+
+    solved: Annotated[dict[_Text, _Solve], Field(max_length=2000)]
+    reports: Annotated[list[Report], Field(max_length=MAX_REPORTS)]
+    unfinished: Report | None = None
+
+
+class LabState(BaseModel):
+    """A lab as its host sees it. The first three fields are those of `Student`.
+
+    Attributes:
+        rows: its row of the overview, by language.
+        exam: the number of the class's exam that is running in it, or 0.
+        ungraded: whether that exam has ended, but could not be graded.
+        revision: changes with `results`, which are omitted if the trainer's computer has them.
+    """
+
+    ready: bool = False
+    builds: Annotated[int, Field(ge=0, le=1_000_000)] = 0
+    stopped: Annotated[float, Field(allow_inf_nan=False)] = 0
+    rows: dict[str, overview.Row] = {}
+    nodes: dict[_Name, IPvAnyAddress] = {}
+    saves: list[str] = []
+    exam: int = 0
+    ungraded: bool = False
+    exam_problem: str = ""
+    revision: _Name = "0"
+    results: Results | None = None
+
+    @property
+    def current(self) -> overview.Activity | None:
+        """The open task, if any."""
+        return next((row.current for row in self.rows.values()), None)
+
+
+Snapshot = RootModel[dict[str, LabState]]
+
+
+def parse(model: type[_Model], response: str | bytes) -> _Model:
+    """Return a host's response, or raise ProviderError."""
+    try:
+        return model.model_validate_json(response)
+    except ValueError as error:
+        raise ProviderError("its response is invalid") from error
+
+
+def _file(name: str, lab: str, kind: str = "state") -> Path:
+    return record.directory(name) / "mirror" / f"{lab}.{kind}.json"
+
+
+def state(name: str, lab: str) -> LabState:
+    """Return the latest known state of a lab."""
+    try:
+        return LabState.model_validate_json(_file(name, lab).read_bytes())
+    except (OSError, ValueError):
+        return LabState()
+
+
+def store(name: str, host: str, response: str | bytes) -> None:
+    """Copy a host's snapshot, or raise ProviderError."""
+    labs = parse(Snapshot, response).root
+    with record.lock(name, f"mirror-{host}", f"the copy of host {host} is locked", seconds=30):
+        for student in record.read(name).students_on(host):
+            if lab := labs.get(student.lab):
+                _store_lab(name, student, lab)
+        set_problem(name, host, "")
+
+
+def _store_lab(name: str, student: Student, lab: LabState) -> None:
+    text = json.dumps(_printable(lab.model_dump(mode="json", exclude={"results"})))
+    if len(text) > _MAX_STATE_BYTES:
+        raise ProviderError(f"its description of lab {student.lab} is too large")
+    paths.private_dir(_file(name, student.lab).parent)
+    if results := lab.results:
+        solved = results.model_dump(include={"solved"}, exclude_defaults=True)["solved"]
+        paths.private_dir((file := progress.own_file(student.lab)).parent)
+        paths.write_private(file, json.dumps(solved).encode(), durable=True)
+        for report in results.reports:
+            _store_report(student.lab, report)
+        if results.unfinished:
+            unfinished = results.unfinished.model_dump_json().encode()
+            paths.write_private(_file(name, student.lab, "exam"), unfinished, durable=True)
+        elif not lab.ready:  # the lab was deleted, or the host was installed again
+            abandon_exam(name, student.lab)
+    paths.write_private(_file(name, student.lab), text.encode())
+    now = {"ready": lab.ready, "builds": max(lab.builds, student.builds), "stopped": lab.stopped}
+    if student != student.model_copy(update=now):
+        record.update_student(name, student.lab, **now)
+
+
+def _printable(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key: _printable(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [*map(_printable, value)]
+    return printable(value) if isinstance(value, str) else value
+
+
+def _store_report(lab: str, report: Report) -> None:
+    file = score_history.directory(lab) / f"{lab}_{report.time}.json"
+    if file.exists():
+        return
+    if len(score_history.files(lab)) >= MAX_REPORTS:
+        raise ProviderError(f"lab {lab} has more than {MAX_REPORTS} score reports")
+    score_history.write(file, report.data.encode(), (_NO_SCRIPTS + report.page).encode())
+
+
+def abandon_exam(name: str, lab: str) -> None:
+    """Score a running exam with the tasks that its host last reported as graded."""
+    if (known := state(name, lab)).exam:
+        with suppress(FileNotFoundError):
+            _store_report(lab, parse(Report, _file(name, lab, "exam").read_bytes()))
+        known.exam = 0
+        paths.write_private(_file(name, lab), known.model_dump_json().encode())
+
+
+def problem(name: str, host: str) -> str:
+    """Return why the latest contact with a host failed, or "" if it succeeded."""
+    try:
+        return (record.host_directory(name, host) / "problem").read_text("utf-8")
+    except FileNotFoundError:
+        return ""
+
+
+def set_problem(name: str, host: str, reason: str) -> None:
+    """Record the result of a contact with a host."""
+    text = reason and f"host {host} is unavailable: {' '.join(printable(reason).split())[:500]}"
+    if text != problem(name, host):
+        paths.write_private(record.host_directory(name, host) / "problem", text.encode())
+
+
+@dataclass(frozen=True, slots=True)
+class _HostedRow(overview.Row):
+    host: str = ""
+
+
+class Reader(overview.Reader):
+    """Reads overviews, with the copied rows of the labs that are on other hosts."""
+
+    def _row(
+        self, classroom: Classroom, student: Student, topology: Topology | None
+    ) -> overview.Row:
+        if not student.host:
+            return super()._row(classroom, student, topology)
+        row = state(classroom.name, student.lab).rows.get(self._language)
+        row = row or overview.Row("", "", "not ready", (), None, ())
+        values = {field.name: getattr(row, field.name) for field in fields(row)}
+        values |= {"student": student.name, "lab": student.lab, "host": student.host}
+        if reason := problem(classroom.name, student.host):
+            values |= {"state": "unreachable", "current": None, "problem": reason}
+        return _HostedRow(**values)

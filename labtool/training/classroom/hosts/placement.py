@@ -1,0 +1,172 @@
+"""Adds hosts to a class, decides which of them gets each lab, and creates the labs there."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from functools import partial
+from pathlib import Path
+from typing import Annotated, Any
+
+from pydantic import BaseModel, Field
+
+from labtool.console import Console, counted
+from labtool.errors import PreflightError, UsageError
+from labtool.training.classroom import blueprint, capacity, labs, record
+from labtool.training.classroom.hosts import mirror, preparation, remote, share, ssh
+from labtool.training.classroom.record import Classroom, Host, Student
+
+
+class Demand(BaseModel):
+    """What a host needs to know for its capacity check."""
+
+    name: str
+    token: str
+    spec: dict[str, Any]
+    addons_mib: int
+
+
+class Room(BaseModel):
+    """How many more labs fit on a host, and its state directory."""
+
+    labs: Annotated[int, Field(ge=0, le=10_000)]
+    cpus: Annotated[int, Field(ge=1, le=10_000)]
+    state: Annotated[str, Field(pattern=r"^/[^\x00-\x1f]*$", max_length=1000)]
+
+
+def with_hosts(
+    classroom: Classroom, console: Console, *, hosts: Path, yes: bool, **options: Any
+) -> Classroom:
+    """Install labtool on an inventory's hosts, and return the class with only these in use."""
+    name = classroom.name
+    if classroom.students and not classroom.hosts:
+        raise UsageError(
+            f"class {name} has its labs on this computer", next_step="use another class name"
+        )
+    if any(entry.get("credentials") for entry in classroom.spec.get("registries", {}).values()):
+        raise UsageError(
+            "registry credentials are not copied to the hosts of a class",
+            next_step="remove them, and put the images into a bundle for --bundle",
+        )
+    names = ssh.configure(classroom, hosts, console, accept_new=options["accept_new"])
+    console.confirm(f"Install Docker and labtool on {', '.join(names)}?", yes=yes)
+    errors = remote.each("", lambda host: ssh.run(classroom, host, ["true"]), names, console)
+    advice = "correct or remove their entries in the inventory; --accept-new accepts unknown keys"
+    remote.require_success(errors, "cannot log in to", advice)
+    preparation.install(record.directory(name), {h: ssh.config(name, h) for h in names}, console)
+    known = {host.name: host for host in (*(Host(name=h) for h in names), *classroom.hosts)}
+    reset = {"has_files": False, "has_bundle": False}
+    updated = (h.model_copy(update=reset | {"retired": n not in names}) for n, h in known.items())
+    return classroom.model_copy(
+        update={
+            "hosts": tuple(updated),
+            "one_per_host": classroom.one_per_host or options["one_per_host"],
+            "bundle": str(options["bundle"].absolute()) if options["bundle"] else classroom.bundle,
+        }
+    )
+
+
+def _rooms(classroom: Classroom, hosts: Sequence[str], console: Console) -> dict[str, Room]:
+    addons_mib = capacity.addons_mib(blueprint.lab_spec(classroom.spec, classroom.name))
+    # These settings name files that a new host does not have yet.
+    with_files = {"addons", "downloads", "mounts", "overrides", "registries"}
+    spec = {key: value for key, value in classroom.spec.items() if key not in with_files}
+    rooms = {}
+
+    def check(host: str) -> None:
+        token = classroom.host(host).token
+        demand = Demand(name=classroom.name, token=token, spec=spec, addons_mib=addons_mib)
+        argv, data = [ssh.LABTOOL, "class", "host", "room"], demand.model_dump_json().encode()
+        rooms[host] = mirror.parse(Room, ssh.run(classroom, host, argv, data).output)
+
+    errors = remote.each("Check the hosts", check, hosts, console)
+    remote.require_success(errors, "cannot use", "fix these hosts, or leave them out of --hosts")
+    return {host: rooms[host] for host in hosts}
+
+
+def plan(
+    classroom: Classroom, students: Sequence[Student], hosts: Sequence[str], console: Console
+) -> Classroom:
+    """Return the class with each of the students on the host that has the fewest labs per core.
+
+    Raises:
+        PreflightError: they do not fit.
+    """
+    rooms, placed = _rooms(classroom, hosts, console), {}
+    others = [student for student in classroom.students if student not in students]
+    total = Counter(student.host for student in others)
+    free = Counter({host: room.labs for host, room in rooms.items()})
+    free -= Counter(s.host for s in others if s.stopped or not s.ready)  # these use no memory yet
+    if classroom.one_per_host:
+        free &= Counter(host for host in hosts if not total[host])
+    if free.total() < len(students):
+        raise PreflightError(
+            f"the hosts have room for {free.total()} of {counted(len(students), 'new lab')}",
+            cause="\n".join(f"{host}: {counted(free[host], 'more lab')}" for host in hosts),
+            next_step="add hosts with --hosts, or use fewer students or a smaller topology",
+        )
+    for student in students:
+        host = min(+free, key=lambda host: (total[host] + 1) / rooms[host].cpus)
+        free[host] -= 1
+        total[host] += 1
+        placed[student] = student.model_copy(update={"host": host, "ready": False, "stopped": 0.0})
+    states = {host: {"state": Path(room.state)} for host, room in rooms.items()}
+    return classroom.model_copy(
+        update={
+            "students": tuple(placed.get(student, student) for student in classroom.students),
+            "hosts": tuple(h.model_copy(update=states.get(h.name)) for h in classroom.hosts),
+        }
+    )
+
+
+def create(planned: Classroom, console: Console, workers: int | None = None) -> Classroom:
+    """Store a plan, and create the labs that it lacks. The caller must hold the class's lock."""
+    name = planned.name
+
+    def merge(stored: Classroom) -> Classroom:
+        students = {student.lab: student for student in stored.students}
+        for new in planned.students:
+            if (old := students.setdefault(new.lab, new)).host != new.host:
+                mirror.abandon_exam(name, new.lab)
+                students[new.lab] = new.model_copy(update={"token": old.token})
+        fields = {
+            f: getattr(planned, f) for f in ("hosts", "one_per_host", "bundle", "last_number")
+        }
+        return stored.model_copy(update=fields | {"students": tuple(students.values())})
+
+    record.update(name, merge)
+    classroom = remote.sync(name, console, retry=True)
+    _load_bundle(classroom, console)
+    if missing := labs.without_lab(classroom):
+        arguments = ["class", "create", name, "--yes", *[f"--parallel={workers}"] * bool(workers)]
+        lost = remote.lost(classroom, missing)
+        reachable = [student for student in missing if student not in lost]
+        remote.run(classroom, "Create the labs", arguments, reachable, console)
+        if lost:
+            raise remote.lost_error(name, lost)
+    return record.read(name)
+
+
+def move(name: str, lab: str, host: str, console: Console) -> None:
+    """Give a student a new lab on another host."""
+    with labs.class_lock(name):
+        classroom = record.read(name)
+        create(plan(classroom, [classroom.student(lab)], [host], console), console)
+
+
+def _load_bundle(classroom: Classroom, console: Console) -> None:
+    name, directory = classroom.name, record.directory(classroom.name)
+    hosts = [*map(classroom.host, remote.available(classroom))]
+    if not (hosts := [host for host in hosts if not host.has_bundle]):
+        return
+    bundle = Path(classroom.bundle or directory / "bundle")
+    # Otherwise, a host on which students have been root could supply the other hosts' binaries.
+    if not bundle.exists() and (classroom.bundle or any(s.builds for s in classroom.students)):
+        raise UsageError(
+            f"the bundle {bundle} no longer exists",
+            next_step=f"labtool class create {name} --hosts INVENTORY --bundle FILE",
+        )
+    configs = {host.name: ssh.config(name, host.name) for host in hosts}
+    spec = share.map_paths(classroom.spec, partial(share.path_on, hosts[0], name))
+    preparation.load_bundle(directory, configs, bundle, spec, console)
+    record.update_hosts(name, configs, has_bundle=True)

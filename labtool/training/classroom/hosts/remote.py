@@ -1,0 +1,163 @@
+"""Applies class commands to the hosts in parallel. A host that fails affects only its students."""
+
+from __future__ import annotations
+
+import re
+import tarfile
+import tempfile
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import wait
+from pathlib import Path
+
+from labtool import parallel
+from labtool.console import Console, summarize
+from labtool.errors import LabtoolError
+from labtool.training.classroom import labs, record
+from labtool.training.classroom.hosts import mirror, share, ssh
+from labtool.training.classroom.record import Classroom, Student
+
+_SECONDS_PER_LAB = 900
+_UPLOAD_SECONDS = 4 * 3600
+_MAX_WARNINGS = 50
+
+
+def each(
+    title: str, action: Callable[[str], object], hosts: Iterable[str], console: Console
+) -> dict[str, LabtoolError]:
+    """Call an action for all hosts at once, and return the errors by host."""
+    futures = {host: parallel.start(action, host) for host in dict.fromkeys(hosts)}
+    errors = {}
+    with console.step(title or "Contact the hosts", summary=bool(title)) as step:
+        while waiting := wait(futures.values(), timeout=3).not_done:
+            step.update(f"waiting for {summarize([h for h, f in futures.items() if f in waiting])}")
+        for host, future in futures.items():
+            try:
+                future.result()
+            except LabtoolError as error:
+                errors[host] = error
+        step.detail, step.failed = "", bool(errors)
+    return errors
+
+
+def require_success(errors: dict[str, LabtoolError], what: str, next_step: str) -> None:
+    """Raise an error that names each host that failed, if any did."""
+    if errors:
+        cause = "\n".join(f"{host}: {error}" for host, error in errors.items())
+        raise LabtoolError(f"{what} {', '.join(errors)}", cause=cause, next_step=next_step)
+
+
+def sync_host(name: str, host: str, console: Console) -> None:
+    """Send a host its share, and copy the state of its labs."""
+    # The class is read under the lock, so an older share never replaces a newer one.
+    with record.lock(name, f"host-{host}", f"another command is updating {host}", seconds=120):
+        classroom = record.read(name)
+        data = share.build(classroom, classroom.host(host)).model_dump_json().encode()
+        try:
+            result = ssh.run(classroom, host, [ssh.LABTOOL, "class", "host", "sync"], data)
+            if not classroom.host(host).has_files:
+                _upload(classroom, classroom.host(host))
+            mirror.store(name, host, result.output)
+        except LabtoolError as error:
+            mirror.set_problem(name, host, str(error))
+            raise
+    _repeat_warnings(host, result.error, console)
+
+
+def _upload(classroom: Classroom, host: record.Host) -> None:
+    """Copy the course, the save and the files that the configuration names."""
+    name = classroom.name
+    course, save = (record.directory(name) / part for part in ("course", "save"))
+    sources = [str(path) for path in (course, save) if path.exists()]
+    share.map_paths(classroom.spec, sources.append)
+    # A changed class.json makes the host's server read the course again.
+    script = 'cd "$0" && rm -rf "$1/course" && tar -x --no-same-owner && touch "$1/class.json"'
+    with tempfile.TemporaryFile(dir=record.directory(name)) as archive:
+        try:
+            with tarfile.open(fileobj=archive, mode="w") as tar:
+                for source in dict.fromkeys(sources):
+                    target = share.path_on(host, name, source).relative_to(host.state)
+                    tar.add(Path(source).resolve(), target)
+        except OSError as error:
+            raise LabtoolError(f"cannot pack the class's files: {error}") from error
+        archive.seek(0)
+        argv = ["sh", "-c", script, str(host.state), f"classes/{name}"]
+        ssh.run(classroom, host.name, argv, archive, _UPLOAD_SECONDS)
+    record.update_hosts(name, [host.name], has_files=True)
+
+
+def _repeat_warnings(host: str, log: str, console: Console) -> None:
+    for warning in re.findall(r"\nwarning: (.{1,1000})", log)[:_MAX_WARNINGS]:
+        console.warn(f"{host}: {warning}")
+
+
+def sync(name: str, console: Console, *, retry: bool = False) -> Classroom:
+    """Update the hosts, if there are any, and return the class. `retry` includes the lost ones."""
+    classroom = record.read(name)
+    if hosts := classroom.active_hosts if retry else available(classroom):
+        errors = each("", lambda host: sync_host(name, host, console), hosts, console)
+        for host, error in errors.items():
+            console.warn(mirror.problem(name, host) or error.what)
+    return record.read(name)
+
+
+def available(classroom: Classroom) -> list[str]:
+    """Return the hosts whose latest contact succeeded."""
+    return [host for host in classroom.active_hosts if not mirror.problem(classroom.name, host)]
+
+
+def lost(classroom: Classroom, students: Iterable[Student]) -> list[Student]:
+    """Return the students whose host is unavailable."""
+    return [s for s in students if s.host and mirror.problem(classroom.name, s.host)]
+
+
+def lost_error(name: str, students: Sequence[Student]) -> LabtoolError:
+    """Return the error for students whose host is unavailable."""
+    names = ", ".join(f"{student.name} ({student.host})" for student in students)
+    return LabtoolError(
+        f"the hosts of these students are unavailable: {names}",
+        next_step="repeat the command when the hosts are back, or create a new lab elsewhere: "
+        f"labtool class reset {name} {students[0].lab} --host HOST",
+    )
+
+
+def run(
+    classroom: Classroom,
+    title: str,
+    arguments: Sequence[str],
+    students: Sequence[Student],
+    console: Console,
+) -> None:
+    """Run a command on these students' hosts. A final `--student` is repeated for each lab."""
+
+    def run_on(host: str) -> None:
+        who = [f"--student={student.lab}" for student in students if student.host == host]
+        argv = [*arguments[:-1], *who] if arguments[-1] == "--student" else arguments
+        result = ssh.run(classroom, host, [ssh.LABTOOL, *argv], seconds=_SECONDS_PER_LAB * len(who))
+        _repeat_warnings(host, result.error, console)
+
+    errors = each(title, run_on, (student.host for student in students), console)
+    sync(classroom.name, console)
+    require_success(errors, f"{title.lower()}: failed on", console.command_line())
+
+
+def delete(classroom: Classroom, console: Console, *, force: bool) -> None:
+    """Delete a class from its hosts. Only those that could not be cleaned stay in its record."""
+    name = classroom.name
+
+    def clean(host: str) -> None:
+        # A host that was installed again has neither labtool nor labs.
+        argv = ["sh", "-c", '[ ! -e "$0" ] || exec "$0" class host delete "$1"', ssh.LABTOOL, name]
+        ssh.run(classroom, host, argv, classroom.host(host).token.encode(), _SECONDS_PER_LAB)
+
+    hosts = [host.name for host in classroom.hosts]
+    with labs.class_lock(name):
+        record.update_hosts(name, hosts, retired=True)
+        errors = each("Delete the labs", clean, hosts, console)
+    for student in classroom.students:
+        labs.remove(name, student, console)
+    if errors and force:
+        console.warn(f"labs may remain on {', '.join(errors)}")
+    elif errors:
+        record.update_fields(name, hosts=tuple(map(record.read(name).host, errors)))
+        advice = f"repeat labtool class delete {name}; add --force if the hosts no longer exist"
+        require_success(errors, "the links were deleted, but labs may remain on", advice)

@@ -1,0 +1,105 @@
+"""Runs labtool on the hosts of a class. Their output is untrusted, and limited in size and time."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import subprocess
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+from typing import IO
+
+from labtool import paths, process
+from labtool.console import Console
+from labtool.errors import ProviderError
+from labtool.provision.providers.remote import ansible_inventory, ssh_config
+from labtool.provision.providers.remote.connection import START_MARKER, ssh_command
+from labtool.training.classroom import record
+from labtool.training.classroom.record import Classroom
+from labtool.training.courses.files import printable
+
+# roles/class_host installs this, relative to the login user's home directory.
+LABTOOL = ".local/share/labtool/labtool"
+MAX_OUTPUT_BYTES = 64 << 20
+_SSH_FAILED = 255
+# These precede the user's own settings, which could give a host access to this computer.
+_RESTRICTIONS = """\
+ForwardAgent no
+ForwardX11 no
+GSSAPIDelegateCredentials no
+ClearAllForwardings yes
+RequestTTY no
+ConnectTimeout {seconds}
+ServerAliveInterval {seconds}
+ServerAliveCountMax 2
+"""
+
+
+def config(name: str, host: str) -> Path:
+    """Return a host's ssh_config, which is stored so that later commands need no inventory."""
+    return record.host_directory(name, host) / "ssh_config"
+
+
+def configure(classroom: Classroom, path: Path, console: Console, *, accept_new: bool) -> list[str]:
+    """Write the ssh_config of each host of an inventory, and return their names."""
+    inventory = ansible_inventory.read(path, {"all": "worker"}, ())
+    groups, texts = inventory.groups.hosts, {}
+    for warning in inventory.warnings:
+        console.warn(warning)
+    known_hosts = record.directory(classroom.name) / "known_hosts"
+    for host in inventory.select(groups.get("class_hosts") or groups["all"]):
+        if not re.fullmatch(record.HOST_NAME, host.name):
+            raise ansible_inventory.inventory_error(path, [f"invalid host name {host.name!r}"])
+        try:
+            options = [(host.name, ssh_config.host_options(host, path))]
+        except ValueError as error:
+            raise ansible_inventory.inventory_error(path, [f"{host.name}: {error}"]) from error
+        included = ssh_config.user_config_files(host)
+        texts[host.name] = ssh_config.render(options, known_hosts, included, accept_new=accept_new)
+    paths.private_dir(record.directory(classroom.name))
+    restrictions = _RESTRICTIONS.format(seconds=10 * classroom.patience)
+    for name, text in texts.items():
+        paths.private_dir(record.host_directory(classroom.name, name))
+        paths.write_private(config(classroom.name, name), (restrictions + text).encode())
+    return list(texts)
+
+
+def command(name: str, host: str, argv: Sequence[str], *options: str) -> list[str]:
+    """Return the command line that runs `argv` on a host. Its output follows START_MARKER."""
+    line = f"echo {START_MARKER}; cd && exec {shlex.join(argv)}"
+    return [*ssh_command(config(name, host), *options), host, line]
+
+
+def run(
+    classroom: Classroom,
+    host: str,
+    argv: Sequence[str],
+    stdin: bytes | IO[bytes] = b"",
+    seconds: float = 90,
+) -> process.ExecResult:
+    """Run a command on a host, or raise ProviderError."""
+    limited = ["sh", "-c", f'ulimit -f {MAX_OUTPUT_BYTES // 512}; exec "$@"', "sh"]
+    with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as err:
+        try:
+            code = subprocess.run(
+                [*limited, *command(classroom.name, host, argv)],
+                input=stdin if isinstance(stdin, bytes) else None,
+                stdin=None if isinstance(stdin, bytes) else stdin,
+                stdout=out,
+                stderr=err,
+                env=process.clean_environment(),
+                timeout=seconds * classroom.patience,
+                check=False,
+            ).returncode
+        except subprocess.TimeoutExpired as error:
+            raise ProviderError(f"the command timed out after {error.timeout:.0f} s") from error
+        out.seek(0)
+        err.seek(0)
+        output, log = (file.read().decode(errors="replace") for file in (out, err))
+    log = "\n" + printable(log[-100_000:])
+    if code:
+        reason = "the SSH connection failed" if code == _SSH_FAILED else f"exit code {code}"
+        message = log.partition("\nerror: ")[2][:4000] or f"{reason}: {log[-500:].strip()}"
+        raise ProviderError(message.strip())
+    return process.ExecResult(code, output.partition(f"{START_MARKER}\n")[2], log)
