@@ -65,6 +65,9 @@ Examples:
     help="Create N labs at a time.  [default: one core for each node]",
 )
 @click.option("--hosts", type=_path, metavar="INVENTORY", help="Spread the labs over these hosts.")
+@click.option(
+    "--remove-host", multiple=True, metavar="HOST", help="Give its students new labs elsewhere."
+)
 @click.option("--one-per-host", is_flag=True, help="Give each student a host of their own.")
 @click.option("--accept-new", is_flag=True, help="Accept unknown SSH host keys.")
 @click.option("--bundle", type=_path, metavar="FILE", help="Load this bundle on the hosts.")
@@ -102,7 +105,7 @@ def create_(  # noqa: PLR0913 - one per option
             *filter(None, [students, save, "--hosts" * bool(hosting)]),
         ]:
             raise UsageError(f"--update-course cannot be used with {', '.join(others)}")
-        _update_course(record.read(record.select(class_name)), options["course"], console, yes=yes)
+        _update_course(_class.load(class_name, console), options["course"], console, yes=yes)
         return
     existing = _class.load(class_name, console) if record.file(class_name).exists() else None
     known = [student.name for student in existing.students] if existing else []
@@ -139,11 +142,12 @@ def _given_lab_options(*ignored: str) -> list[str]:
 
 
 def _hosting(options: dict[str, Any]) -> dict[str, Any]:
-    """Remove the options about hosts, and return them if --hosts is given."""
+    """Remove the options about hosts, and return them if they add or remove any."""
     hosting = {key: options.pop(key) for key in ("hosts", "one_per_host", "accept_new", "bundle")}
     if any(hosting.values()) and not hosting["hosts"]:
         raise UsageError("--one-per-host, --accept-new and --bundle require --hosts")
-    return hosting if hosting["hosts"] else {}
+    hosting["remove"] = options.pop("remove_host")
+    return hosting if any(hosting.values()) else {}
 
 
 def create_labs(  # noqa: PLR0913 - the options of `class create`
@@ -163,19 +167,18 @@ def create_labs(  # noqa: PLR0913 - the options of `class create`
     with labs.class_lock(classroom.name):
         if record.file(classroom.name).exists():  # it may have changed before it was locked
             classroom = record.read(classroom.name)
-        hosts = remote.available(classroom)
-        if hosting:
+        if hosting and hosting["hosts"]:
             classroom = placement.with_hosts(classroom, console, yes=yes, **hosting)
-            hosts = classroom.active_hosts
+        classroom = classroom.with_host_fields(hosting["remove"] if hosting else (), retired=True)
         planned = classroom.with_students(names)
         unplaced = [s for s in planned.students if s.host not in planned.active_hosts]
-        planned = placement.plan(planned, unplaced, hosts, console)
+        planned = placement.plan(planned, unplaced, remote.available(planned), console)
         if used := [student for student in labs.without_lab(planned) if student.builds]:
             console.warn(f"the earlier labs of {_class.names(used)} are replaced with new ones")
             console.confirm("Discard their work? Links, progress and scores are kept.", yes=yes)
         _confirm_creation(planned, console, yes=yes or bool(used))
         labs.store_new(planned, save, console)
-        return placement.create(planned, console, workers)
+        return placement.create(planned, names, console, workers)
 
 
 def _confirm_creation(planned: Classroom, console: Console, *, yes: bool) -> None:
@@ -206,7 +209,7 @@ def _update_course(
             return
     console.confirm(_APPROVAL.format(source), yes=yes)
     labs.update_course(classroom.name, source)
-    remote.sync(classroom.name, console, retry=True)
+    remote.sync(classroom.name, console)
     console.info(f"Copied {source} into class {classroom.name}.")
 
 

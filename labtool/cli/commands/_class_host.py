@@ -33,7 +33,11 @@ def room(console: Console) -> None:
     """Print how many more labs fit on this host."""
     demand = Demand.model_validate_json(sys.stdin.read())
     share.exists(demand.name, demand.token)
-    count = capacity.room(blueprint.lab_spec(demand.spec, demand.name), demand.addons_mib)
+    count = capacity.room(
+        blueprint.lab_spec(demand.spec, demand.name),
+        demand.addons_mib,
+        has_bundle=demand.has_bundle,
+    )
     result = Room(labs=count, cpus=os.cpu_count() or 1, state=str(paths.state_dir().resolve()))
     console.json_line(result.model_dump())
 
@@ -72,11 +76,15 @@ def serve(console: Console, name: str, lang: str | None) -> None:
 @click.pass_obj
 def resume(console: Console) -> None:
     """Start the labs that were running before a reboot."""
-    for classroom in map(record.read, record.all_names()):
+
+    def start(name: str) -> None:
+        classroom = record.read(name)
         students = [student for student in labs.complete(classroom) if not student.stopped]
         if classroom.share and students:
             operation = power.starting(classroom, _class.provider(classroom), console)
             _class.run(classroom, operation, students, console)
+
+    parallel.each(start, record.all_names())
 
 
 @host.command()

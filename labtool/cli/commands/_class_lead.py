@@ -175,8 +175,7 @@ def end(
         )
     wanted = [*map(classroom.student, who)] or classroom.students
     working = _matching(wanted, scores.running(classroom).get)
-    lost = remote.lost(classroom, working)
-    working = [student for student in working if student not in lost]
+    working = [student for student in working if not remote.lost(classroom, [student])]
     if students := [student for student in working if not student.stopped]:
         console.confirm(f"End the exam of {_class.names(students)}?", yes=yes)
         operation = batch.Operation(
@@ -191,6 +190,8 @@ def end(
             f"cannot grade these students, whose labs are stopped: {_class.names(stopped)}",
             next_step=f"labtool class start {name}; then labtool class exam end {name}",
         )
+    # A host may also be lost after grading, before its results are copied.
+    lost = remote.lost(classroom, _matching(wanted, scores.running(classroom).get))
     if lost and not accept_zero:
         raise LabtoolError(
             f"cannot grade these students, whose hosts are unavailable: {_class.names(lost)}",

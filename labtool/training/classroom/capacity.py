@@ -54,13 +54,14 @@ def require(spec: LabSpec, count: int, total: int, console: Console) -> None:
         step.update(f"{memory.what}; {cpus.what}" if cpus.level is Level.OK else memory.what)
 
 
-def room(spec: LabSpec, extra_mib: int) -> int:
+def room(spec: LabSpec, extra_mib: int, *, has_bundle: bool) -> int:
     """Return how many more labs pass the memory and disk checks of `require`."""
     daemon, host = engine.require_supported(), host_facts.gather()
     one = plan(spec, host, used_subnets=(), api_port=0)
     inspection.require(resource_checks.check_limits(one, daemon))
     each = resource_checks.needed_memory_mib(one) + extra_mib + _WORK_MIB
     disks = resources.gather(daemon, api_port=0, image_present=True)
+    disks = replace(disks, image_present=has_bundle, compiles=False)
     for count in range(resource_checks.available_memory_mib(host, daemon) // each, 0, -1):
         findings = resource_checks.check_disk(replace(one, nodes=one.nodes * count), daemon, disks)
         if all(finding.level is not Level.FAIL for finding in findings):

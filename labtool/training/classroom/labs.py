@@ -174,6 +174,7 @@ def _delete_data(name: str, student: Student, console: Console) -> None:
     progress.own_file(student.lab).unlink(missing_ok=True)
     failed_check.clear(student.lab)
     clocks.forget(name, student.lab)
+    mirror.forget(name, student.lab)
 
 
 def complete(classroom: Classroom) -> Sequence[Student]:

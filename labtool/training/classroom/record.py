@@ -60,7 +60,7 @@ class Host(BaseModel, frozen=True):
         token: opens only this host's server.
         state: labtool's state directory there.
         has_files: whether it has the current course, save and configuration files.
-        retired: whether it has left the inventory. Only `class delete` still contacts it.
+        retired: whether it was removed from the class. Only `class delete` still contacts it.
     """
 
     name: Annotated[str, Field(pattern=f"^{HOST_NAME}$")]
@@ -148,6 +148,12 @@ class Classroom(BaseModel, frozen=True):
         if host := next((host for host in self.hosts if host.name == name), None):
             return host
         raise UsageError(f"class {self.name} has no host {name!r}")
+
+    def with_host_fields(self, hosts: Collection[str], **fields: Any) -> Classroom:
+        """Return the class with fields of these hosts changed, or raise UsageError."""
+        selected = [*map(self.host, hosts)]
+        updated = (h.model_copy(update=fields) if h in selected else h for h in self.hosts)
+        return self.model_copy(update={"hosts": tuple(updated)})
 
     def students_on(self, host: str) -> list[Student]:
         """Return the students whose labs are on a host."""
@@ -328,12 +334,7 @@ def update_student(name: str, lab: str, **fields: Any) -> Classroom:
 
 def update_hosts(name: str, hosts: Collection[str], **fields: Any) -> Classroom:
     """Change fields of these hosts."""
-
-    def change(classroom: Classroom) -> Classroom:
-        updated = (h.model_copy(update=fields) if h.name in hosts else h for h in classroom.hosts)
-        return classroom.model_copy(update={"hosts": tuple(updated)})
-
-    return update(name, change)
+    return update(name, lambda classroom: classroom.with_host_fields(hosts, **fields))
 
 
 def lock(

@@ -11,6 +11,7 @@ from typing import Any
 
 from tornado.web import Application
 
+from labtool import paths
 from labtool.errors import LabtoolError
 from labtool.model import Json
 from labtool.model.state import lab
@@ -57,14 +58,16 @@ def snapshot(
 def _results(name: str, solved: Json, running: exam.Exam | None, files: list[Path]) -> Json:
     reports, unfinished = [], None
     for file in files[-mirror.MAX_REPORTS :]:
-        data, page = (f.read_text("utf-8", "replace") for f in (file, file.with_suffix(".html")))
+        data, html = file.read_text("utf-8", "replace"), file.with_suffix(".html")
+        page = html.read_text("utf-8", "replace") if html.exists() else ""
         reports.append({"time": file.stem.rpartition("_")[2], "data": data, "page": page})
-    with suppress(LabtoolError):  # `class status` reports a damaged exam
+    with suppress(LabtoolError, OSError):  # `class status` reports a damaged exam
         if running and running.started:
             data, page = score.documents(running, name, phrases.language(None))
-            # A final report must be later, even if it is stored within this second.
-            now = time.strftime(score_history.TIME_FORMAT, time.gmtime(time.time() - 2))
-            unfinished = {"time": now, "data": data, "page": page}
+            # A final report must be later, even if it is stored within the same second.
+            changed = time.gmtime((paths.lab_dir(name) / "exam.json").stat().st_mtime - 1)
+            stamp = time.strftime(score_history.TIME_FORMAT, changed)
+            unfinished = {"time": stamp, "data": data, "page": page}
     return {"solved": solved, "reports": reports, "unfinished": unfinished}
 
 

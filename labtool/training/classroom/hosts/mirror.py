@@ -1,12 +1,14 @@
 """Validates what a host reports about its labs, and keeps a copy on the trainer's computer.
 
 Pages and commands read only this copy, so a lost host delays none of them. A host can describe only
-its own labs, and cannot change or remove a score report that has been copied.
+its own labs, and cannot change or remove a score report that has been copied, or add
+one to an ended exam.
 """
 
 from __future__ import annotations
 
 import json
+import math
 from contextlib import suppress
 from dataclasses import dataclass, fields
 from pathlib import Path
@@ -15,18 +17,19 @@ from typing import Annotated, Any, TypeVar
 from pydantic import BaseModel, Field, IPvAnyAddress, RootModel
 
 from labtool import paths
-from labtool.errors import ProviderError
+from labtool.errors import ProviderError, UsageError
 from labtool.model.plan.topology import Topology
 from labtool.training.classroom import overview, record
 from labtool.training.classroom.record import Classroom, Student
 from labtool.training.courses.files import printable
 from labtool.training.scenarios import progress, score_history
+from labtool.training.scenarios import results as score_reports
 
 _Model = TypeVar("_Model", bound=BaseModel)
 _Name = Annotated[str, Field(pattern=r"^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,252}$")]
 _Text = Annotated[str, Field(max_length=4096)]
 _Document = Annotated[str, Field(max_length=1 << 20)]
-MAX_REPORTS = 200
+MAX_REPORTS, _MAX_SOLVED = 200, 2000
 _MAX_STATE_BYTES = 256 << 10
 # The trainer may open a copied report in a browser.
 _NO_SCRIPTS = (
@@ -53,7 +56,7 @@ class _Solve(BaseModel):
 class Results(BaseModel):
     """What a student keeps if their host is lost. `unfinished` has a running exam's grades."""
 
-    solved: Annotated[dict[_Text, _Solve], Field(max_length=2000)]
+    solved: Annotated[dict[_Text, _Solve], Field(max_length=_MAX_SOLVED)]
     reports: Annotated[list[Report], Field(max_length=MAX_REPORTS)]
     unfinished: Report | None = None
 
@@ -109,14 +112,18 @@ def state(name: str, lab: str) -> LabState:
         return LabState()
 
 
-def store(name: str, host: str, response: str | bytes) -> None:
-    """Copy a host's snapshot, or raise ProviderError."""
+def store(name: str, host: str, response: str | bytes, requested: float = math.inf) -> None:
+    """Copy a host's snapshot, unless another was copied since the Unix time `requested`.
+
+    Raises:
+        ProviderError: it is invalid.
+    """
     labs = parse(Snapshot, response).root
     with record.lock(name, f"mirror-{host}", f"the copy of host {host} is locked", seconds=30):
         for student in record.read(name).students_on(host):
-            if lab := labs.get(student.lab):
-                _store_lab(name, student, lab)
-        set_problem(name, host, "")
+            file = _file(name, student.lab)
+            if student.lab in labs and not (file.exists() and file.stat().st_mtime > requested):
+                _store_lab(name, student, labs[student.lab])
 
 
 def _store_lab(name: str, student: Student, lab: LabState) -> None:
@@ -127,13 +134,15 @@ def _store_lab(name: str, student: Student, lab: LabState) -> None:
     if results := lab.results:
         solved = results.model_dump(include={"solved"}, exclude_defaults=True)["solved"]
         paths.private_dir((file := progress.own_file(student.lab)).parent)
+        solved = (progress.solved(student.lab) if file.exists() else {}) | solved
+        solved = dict([*solved.items()][:_MAX_SOLVED])
         paths.write_private(file, json.dumps(solved).encode(), durable=True)
         for report in results.reports:
-            _store_report(student.lab, report)
+            _store_report(name, student.lab, report)
         if results.unfinished:
             unfinished = results.unfinished.model_dump_json().encode()
             paths.write_private(_file(name, student.lab, "exam"), unfinished, durable=True)
-        elif not lab.ready:  # the lab was deleted, or the host was installed again
+        elif not lab.exam:  # the host may have lost the exam
             abandon_exam(name, student.lab)
     paths.write_private(_file(name, student.lab), text.encode())
     now = {"ready": lab.ready, "builds": max(lab.builds, student.builds), "stopped": lab.stopped}
@@ -149,22 +158,39 @@ def _printable(value: Any) -> Any:
     return printable(value) if isinstance(value, str) else value
 
 
-def _store_report(lab: str, report: Report) -> None:
-    file = score_history.directory(lab) / f"{lab}_{report.time}.json"
-    if file.exists():
+def _store_report(name: str, lab: str, report: Report) -> None:
+    """Copy a new report. It counts unless it is damaged, or its exam has already ended."""
+    received = _file(name, lab).with_name(f"{lab}_{report.time}.json")
+    if received.exists():
         return
-    if len(score_history.files(lab)) >= MAX_REPORTS:
-        raise ProviderError(f"lab {lab} has more than {MAX_REPORTS} score reports")
-    score_history.write(file, report.data.encode(), (_NO_SCRIPTS + report.page).encode())
+    if len([*received.parent.glob(f"{lab}_*")]) >= 5 * MAX_REPORTS:
+        raise ProviderError(f"lab {lab} has too many score reports")
+    data, ended = report.data.encode(), {e.seed: e.ended for e in record.read(name).exams}
+    paths.write_private(pending := _file(name, lab, "report"), data)
+    with suppress(UsageError, ValueError, RecursionError):
+        score_history.ended(received)  # validates its time
+        parsed = score_reports.read([pending])[0]
+        if not (parsed.supervised and parsed.seed in ended and ended[parsed.seed]):
+            page = (_NO_SCRIPTS + report.page).encode()
+            score_history.write(score_history.directory(lab) / received.name, data, page)
+    pending.rename(received)
 
 
 def abandon_exam(name: str, lab: str) -> None:
-    """Score a running exam with the tasks that its host last reported as graded."""
+    """Score a running exam with the tasks that were graded, unless it has a final report."""
     if (known := state(name, lab)).exam:
         with suppress(FileNotFoundError):
-            _store_report(lab, parse(Report, _file(name, lab, "exam").read_bytes()))
+            report = parse(Report, _file(name, lab, "exam").read_bytes())
+            if all(file.stem < f"{lab}_{report.time}" for file in score_history.files(lab)):
+                _store_report(name, lab, report)
         known.exam = 0
         paths.write_private(_file(name, lab), known.model_dump_json().encode())
+
+
+def forget(name: str, lab: str) -> None:
+    """Delete the copy of a lab's state."""
+    for file in _file(name, lab).parent.glob(f"{lab}[._]*"):
+        file.unlink()
 
 
 def problem(name: str, host: str) -> str:

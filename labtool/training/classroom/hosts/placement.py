@@ -24,6 +24,7 @@ class Demand(BaseModel):
     token: str
     spec: dict[str, Any]
     addons_mib: int
+    has_bundle: bool
 
 
 class Room(BaseModel):
@@ -37,7 +38,7 @@ class Room(BaseModel):
 def with_hosts(
     classroom: Classroom, console: Console, *, hosts: Path, yes: bool, **options: Any
 ) -> Classroom:
-    """Install labtool on an inventory's hosts, and return the class with only these in use."""
+    """Install labtool on an inventory's hosts, and return the class with them added."""
     name = classroom.name
     if classroom.students and not classroom.hosts:
         raise UsageError(
@@ -51,19 +52,24 @@ def with_hosts(
     names = ssh.configure(classroom, hosts, console, accept_new=options["accept_new"])
     console.confirm(f"Install Docker and labtool on {', '.join(names)}?", yes=yes)
     errors = remote.each("", lambda host: ssh.run(classroom, host, ["true"]), names, console)
-    advice = "correct or remove their entries in the inventory; --accept-new accepts unknown keys"
-    remote.require_success(errors, "cannot log in to", advice)
-    preparation.install(record.directory(name), {h: ssh.config(name, h) for h in names}, console)
-    known = {host.name: host for host in (*(Host(name=h) for h in names), *classroom.hosts)}
-    reset = {"has_files": False, "has_bundle": False}
-    updated = (h.model_copy(update=reset | {"retired": n not in names}) for n, h in known.items())
-    return classroom.model_copy(
-        update={
-            "hosts": tuple(updated),
-            "one_per_host": classroom.one_per_host or options["one_per_host"],
-            "bundle": str(options["bundle"].absolute()) if options["bundle"] else classroom.bundle,
-        }
-    )
+    new = {host: error for host, error in errors.items() if host not in classroom.active_hosts}
+    advice = "correct their entries in the inventory; --accept-new accepts unknown host keys"
+    remote.require_success(new, "cannot log in to", advice)
+    for host, error in errors.items():
+        console.warn(f"skipping host {host}: {error}")
+    configs = {host: ssh.config(name, host) for host in names if host not in errors}
+    preparation.install(record.directory(name), configs, console)
+    known = {host.name: host for host in classroom.hosts}
+    for host in configs:
+        kept = known[host].model_dump(include={"token", "state"}) if host in known else {}
+        known[host] = Host(name=host, **kept)
+        mirror.set_problem(name, host, "")
+    fields = {
+        "hosts": tuple(known.values()),
+        "one_per_host": classroom.one_per_host or options["one_per_host"],
+        "bundle": str(options["bundle"].absolute()) if options["bundle"] else classroom.bundle,
+    }
+    return classroom.model_copy(update=fields)
 
 
 def _rooms(classroom: Classroom, hosts: Sequence[str], console: Console) -> dict[str, Room]:
@@ -74,13 +80,13 @@ def _rooms(classroom: Classroom, hosts: Sequence[str], console: Console) -> dict
     rooms = {}
 
     def check(host: str) -> None:
-        token = classroom.host(host).token
-        demand = Demand(name=classroom.name, token=token, spec=spec, addons_mib=addons_mib)
+        own = classroom.host(host).model_dump(include={"token", "has_bundle"})
+        demand = Demand(name=classroom.name, spec=spec, addons_mib=addons_mib, **own)
         argv, data = [ssh.LABTOOL, "class", "host", "room"], demand.model_dump_json().encode()
         rooms[host] = mirror.parse(Room, ssh.run(classroom, host, argv, data).output)
 
     errors = remote.each("Check the hosts", check, hosts, console)
-    remote.require_success(errors, "cannot use", "fix these hosts, or leave them out of --hosts")
+    remote.require_success(errors, "cannot use", "fix these hosts, and repeat the command")
     return {host: rooms[host] for host in hosts}
 
 
@@ -119,8 +125,13 @@ def plan(
     )
 
 
-def create(planned: Classroom, console: Console, workers: int | None = None) -> Classroom:
-    """Store a plan, and create the labs that it lacks. The caller must hold the class's lock."""
+def create(
+    planned: Classroom, only: Sequence[str], console: Console, workers: int | None = None
+) -> Classroom:
+    """Store a plan, and create the missing labs of the students in `only`, or else of all.
+
+    The caller must hold the class's lock.
+    """
     name = planned.name
 
     def merge(stored: Classroom) -> Classroom:
@@ -135,12 +146,13 @@ def create(planned: Classroom, console: Console, workers: int | None = None) -> 
         return stored.model_copy(update=fields | {"students": tuple(students.values())})
 
     record.update(name, merge)
-    classroom = remote.sync(name, console, retry=True)
-    _load_bundle(classroom, console)
-    if missing := labs.without_lab(classroom):
+    classroom = remote.sync(name, console)
+    wanted = [*map(classroom.student, only)] or classroom.students
+    if missing := [student for student in labs.without_lab(classroom) if student in wanted]:
         arguments = ["class", "create", name, "--yes", *[f"--parallel={workers}"] * bool(workers)]
         lost = remote.lost(classroom, missing)
         reachable = [student for student in missing if student not in lost]
+        _load_bundle(classroom, [student.host for student in reachable], console)
         remote.run(classroom, "Create the labs", arguments, reachable, console)
         if lost:
             raise remote.lost_error(name, lost)
@@ -151,12 +163,12 @@ def move(name: str, lab: str, host: str, console: Console) -> None:
     """Give a student a new lab on another host."""
     with labs.class_lock(name):
         classroom = record.read(name)
-        create(plan(classroom, [classroom.student(lab)], [host], console), console)
+        create(plan(classroom, [classroom.student(lab)], [host], console), [lab], console)
 
 
-def _load_bundle(classroom: Classroom, console: Console) -> None:
+def _load_bundle(classroom: Classroom, names: list[str], console: Console) -> None:
     name, directory = classroom.name, record.directory(classroom.name)
-    hosts = [*map(classroom.host, remote.available(classroom))]
+    hosts = [*map(classroom.host, dict.fromkeys(names))]
     if not (hosts := [host for host in hosts if not host.has_bundle]):
         return
     bundle = Path(classroom.bundle or directory / "bundle")

@@ -28,6 +28,7 @@ from labtool.training.ui.terminal import TerminalSocket
 
 UNREACHABLE = "The host of your lab is unreachable. This page continues when it is back."
 _REQUEST_SECONDS = 1800  # a check of a course can take minutes
+_MAX_REQUESTS = 32
 
 
 class Session:
@@ -35,7 +36,7 @@ class Session:
 
     def __init__(self, name: str, lab: str, tunnel: Tunnel) -> None:
         self.name, self.lab, self.tunnel = name, lab, tunnel
-        self.closed = False
+        self.closed, self.requests = False, 0
         self.terminals: set[asyncio.Task[None]] = set()
         self.node_ports = NodePorts(lambda node, argv: tunnel.node_command(lab, node.name, argv))
 
@@ -66,6 +67,9 @@ class _Api(Guarded):
     async def get(self, path: str) -> None:
         session: Session = self.settings["session"]
         request = self.request
+        if session.requests >= _MAX_REQUESTS:
+            raise HTTPError(HTTPStatus.TOO_MANY_REQUESTS)
+        session.requests += 1
         try:
             response = await session.tunnel.fetch(
                 session.lab,
@@ -79,6 +83,8 @@ class _Api(Guarded):
             self.set_status(HTTPStatus.SERVICE_UNAVAILABLE)
             self.write({"error": UNREACHABLE})
             return
+        finally:
+            session.requests -= 1
         kind = response.headers.get("Content-Type", "")
         is_image = kind in courses.IMAGE_TYPES.values()
         self.set_header("Content-Type", kind if is_image else "application/json")

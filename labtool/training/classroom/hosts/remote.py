@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import tarfile
 import tempfile
+import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import wait
 from pathlib import Path
@@ -16,8 +17,9 @@ from labtool.training.classroom import labs, record
 from labtool.training.classroom.hosts import mirror, share, ssh
 from labtool.training.classroom.record import Classroom, Student
 
-_SECONDS_PER_LAB = 900
+_COMMAND_SECONDS, _SECONDS_PER_LAB = 600, 180
 _UPLOAD_SECONDS = 4 * 3600
+_TIMEOUT_MEMORY_SECONDS = 20
 _MAX_WARNINGS = 50
 
 
@@ -57,6 +59,7 @@ def sync_host(name: str, host: str, console: Console) -> None:
             if not classroom.host(host).has_files:
                 _upload(classroom, classroom.host(host))
             mirror.store(name, host, result.output)
+            mirror.set_problem(name, host, "")
         except LabtoolError as error:
             mirror.set_problem(name, host, str(error))
             raise
@@ -93,11 +96,22 @@ def _repeat_warnings(host: str, log: str, console: Console) -> None:
 def sync(name: str, console: Console, *, retry: bool = False) -> Classroom:
     """Update the hosts, if there are any, and return the class. `retry` includes the lost ones."""
     classroom = record.read(name)
-    if hosts := classroom.active_hosts if retry else available(classroom):
+    retried = [host for host in classroom.active_hosts if retry and not _times_out(name, host)]
+    if hosts := [*available(classroom), *retried]:
         errors = each("", lambda host: sync_host(name, host, console), hosts, console)
         for host, error in errors.items():
             console.warn(mirror.problem(name, host) or error.what)
     return record.read(name)
+
+
+def timeout_marker(name: str, host: str) -> Path:
+    """Return the file that the server touches whenever its connection to a host times out."""
+    return record.host_directory(name, host) / "timed-out"
+
+
+def _times_out(name: str, host: str) -> bool:
+    marker = timeout_marker(name, host)
+    return marker.exists() and time.time() - marker.stat().st_mtime < _TIMEOUT_MEMORY_SECONDS
 
 
 def available(classroom: Classroom) -> list[str]:
@@ -132,10 +146,14 @@ def run(
     def run_on(host: str) -> None:
         who = [f"--student={student.lab}" for student in students if student.host == host]
         argv = [*arguments[:-1], *who] if arguments[-1] == "--student" else arguments
-        result = ssh.run(classroom, host, [ssh.LABTOOL, *argv], seconds=_SECONDS_PER_LAB * len(who))
+        seconds = _COMMAND_SECONDS + _SECONDS_PER_LAB * len(who)
+        result = ssh.run(classroom, host, [ssh.LABTOOL, *argv], seconds=seconds)
         _repeat_warnings(host, result.error, console)
 
-    errors = each(title, run_on, (student.host for student in students), console)
+    try:
+        errors = each(title, run_on, (student.host for student in students), console)
+    except KeyboardInterrupt as error:
+        raise KeyboardInterrupt("the hosts finish their step; then repeat the command") from error
     sync(classroom.name, console)
     require_success(errors, f"{title.lower()}: failed on", console.command_line())
 
@@ -147,7 +165,7 @@ def delete(classroom: Classroom, console: Console, *, force: bool) -> None:
     def clean(host: str) -> None:
         # A host that was installed again has neither labtool nor labs.
         argv = ["sh", "-c", '[ ! -e "$0" ] || exec "$0" class host delete "$1"', ssh.LABTOOL, name]
-        ssh.run(classroom, host, argv, classroom.host(host).token.encode(), _SECONDS_PER_LAB)
+        ssh.run(classroom, host, argv, classroom.host(host).token.encode(), _COMMAND_SECONDS)
 
     hosts = [host.name for host in classroom.hosts]
     with labs.class_lock(name):

@@ -21,7 +21,7 @@ from labtool.training.courses.files import printable
 
 # roles/class_host installs this, relative to the login user's home directory.
 LABTOOL = ".local/share/labtool/labtool"
-MAX_OUTPUT_BYTES = 64 << 20
+MAX_OUTPUT_BYTES = 32 << 20
 _SSH_FAILED = 255
 # These precede the user's own settings, which could give a host access to this computer.
 _RESTRICTIONS = """\

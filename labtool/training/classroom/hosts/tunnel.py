@@ -6,6 +6,7 @@ import asyncio
 import re
 import secrets
 import socket
+import time
 from contextlib import suppress
 from subprocess import PIPE, STDOUT
 from typing import Any
@@ -53,7 +54,7 @@ class Tunnel:
         self._client = SimpleAsyncHTTPClient(
             force_instance=True,
             resolver=self._resolver,
-            max_clients=1000,
+            max_clients=10_000,
             max_body_size=ssh.MAX_OUTPUT_BYTES,
         )
         self.connected = False
@@ -88,10 +89,16 @@ class Tunnel:
         while True:
             try:
                 await self._serve()
-            except FAILURES as error:
-                with suppress(OSError):  # the class was deleted
-                    mirror.set_problem(self._name, self._host.name, str(error) or "no response")
+            except Exception as error:  # noqa: BLE001 - no response of a host may end the retries
+                self._report(error)
             await asyncio.sleep(_RETRY_SECONDS)
+
+    def _report(self, error: Exception) -> None:
+        reason = str(error) or "timed out"
+        with suppress(OSError):  # the class was deleted
+            mirror.set_problem(self._name, self._host.name, reason)
+            if "timed out" in reason:
+                remote.timeout_marker(self._name, self._host.name).touch()
 
     async def _serve(self) -> None:
         name, host = self._name, self._host.name
@@ -110,12 +117,13 @@ class Tunnel:
             port = await asyncio.wait_for(_port(child.stdout), 4 * self._timeout)
             forward = ["-Oforward", f"-L{self._socket}:127.0.0.1:{port}", host]
             await asyncio.to_thread(process.run, ["ssh", "-Fnone", "-S", self._control, *forward])
-            # The class may have changed while the host was lost.
-            syncing = parallel.start(remote.sync_host, name, host, Console(quiet=True))
-            await asyncio.shield(asyncio.wrap_future(syncing))
-            while True:
-                await self._poll()
+            while child.returncode is None:
+                try:
+                    await self._poll()
+                except FAILURES as error:  # the students' shells outlive a slow or failed poll
+                    self._report(error)
                 await asyncio.sleep(_POLL_SECONDS)
+            raise ProviderError("the SSH connection was closed")
         finally:
             self.connected = False
             with suppress(ProcessLookupError):
@@ -125,7 +133,7 @@ class Tunnel:
             await child.communicate(b"")
 
     async def _poll(self) -> None:
-        name, host = self._name, self._host.name
+        name, host, now = self._name, self._host.name, time.time()
         students = record.read(name).students_on(host)
         known = urlencode({s.lab: mirror.state(name, s.lab).revision for s in students})
         try:
@@ -135,7 +143,10 @@ class Tunnel:
             raise ProviderError(f"its server does not respond ({error}){advice}") from error
         if response.error:
             raise ProviderError(response.body[:500].decode(errors="replace"))
-        await asyncio.to_thread(mirror.store, name, host, response.body)
+        await asyncio.to_thread(mirror.store, name, host, response.body, now)
+        if not self.connected or mirror.problem(name, host):  # it may have missed a change
+            syncing = parallel.start(remote.sync_host, name, host, Console(quiet=True))
+            await asyncio.shield(asyncio.wrap_future(syncing))
         self.connected = True
 
 

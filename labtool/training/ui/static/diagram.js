@@ -1,6 +1,6 @@
 // The live diagram, which the Cluster view and the lessons show.
 import { get, repeat, sleep } from "./api.js";
-import { failure, fill, h, loading } from "./dom.js";
+import { failure, fill, h, loading, passive } from "./dom.js";
 import { t } from "./i18n.js";
 
 /** Returns the canvas and an element for errors. Calls onchange(snapshot, svg) before each new image is shown. */
@@ -17,7 +17,7 @@ export function liveDiagram(signal, onchange) {
       if (!snapshot.version) return;
       version = snapshot.version;
       // Rendered and escaped by the server, as for `labtool diagram --format svg`.
-      const svg = document.adoptNode(new DOMParser().parseFromString(snapshot.svg, "image/svg+xml").documentElement);
+      const svg = document.adoptNode(passive(new DOMParser().parseFromString(snapshot.svg, "image/svg+xml")).documentElement);
       for (const label of svg.querySelectorAll(".status")) label.textContent = t(label.textContent);
       // A large lab scrolls instead of shrinking until it is unreadable.
       svg.style.minWidth = `${svg.getAttribute("width") * 0.62}px`;

@@ -1,5 +1,5 @@
 // Draws a page of a course from the tree that labtool/training/ui/document.py has sanitized.
-import { button, copy, h } from "./dom.js";
+import { button, copy, h, passive } from "./dom.js";
 import { t } from "./i18n.js";
 
 const NEW_TAB = { target: "_blank", rel: "noopener noreferrer" };
@@ -20,7 +20,7 @@ export function documentView({ content, removed }, actions) {
 
   const page = h("div.document");
   for (const node of content) page.append(draw(node));
-  return [page, removed.length > 0 && h("div.notice.warn", t("For security, these HTML elements were removed: {tags}", { tags: removed.join(", ") }))];
+  return [passive(page), removed.length > 0 && h("div.notice.warn", t("For security, these HTML elements were removed: {tags}", { tags: removed.join(", ") }))];
 }
 
 /** A click on a control must not also follow a link or fold a hint that contains it. */

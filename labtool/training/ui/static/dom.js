@@ -13,6 +13,12 @@ export function h(selector, ...children) {
   return Object.assign(element, properties);
 }
 
+/** Removes the elements that navigate or load by themselves. In a class, content may come from an untrusted host. */
+export function passive(root) {
+  for (const element of root.querySelectorAll("meta, base, link, script, iframe, frame, object, embed")) element.remove();
+  return root;
+}
+
 /** Replaces the children, and moves the keyboard focus to the equivalent new element. */
 export function fill(parent, ...children) {
   const focused = parent.contains(document.activeElement) && document.activeElement;
