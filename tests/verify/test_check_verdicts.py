@@ -20,6 +20,7 @@ from testinfra.host import Host
 from labtool.addons.load_balancer import checks as metallb_checks
 from labtool.addons.storage import checks as storage_checks
 from labtool.model.pki import CertSpec, certificates
+from labtool.model.plan import haproxy
 from labtool.model.plan.planning import with_addons
 from labtool.model.plan.topology import Topology
 from labtool.verify import check_registry
@@ -520,7 +521,7 @@ def test_apiserver_etcd_check_accepts_only_members(
 )
 def test_haproxy_durations_are_parsed_to_seconds(text: str, seconds: float) -> None:
     """The default unit is milliseconds."""
-    assert test_load_balancer.seconds(text) == seconds
+    assert haproxy.seconds(text) == seconds
 
 
 def test_haproxy_timeouts_are_read_from_defaults_section() -> None:

@@ -30,11 +30,14 @@ class BuiltInCourse(ABC):
         name: its directory, the prefix of its lessons' IDs, and its option of `labtool learn`.
         lab: the kind of lab that it is written for.
         closing_text: the message after its last lesson.
+        cause_line: the index of the line that names the cause in a failed check's output.
     """
 
     name: str
     lab: str
     closing_text: str
+    clean_up_title = "Restore the lab"
+    cause_line = -1
 
     @property
     def _directory(self) -> Path:

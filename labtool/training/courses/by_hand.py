@@ -53,6 +53,8 @@ class ByHand(BuiltInCourse):
     name = "by-hand"
     lab = "a blank 3-master lab"
     closing_text = "You have reached the end of the course. Your cluster keeps running."
+    clean_up_title = "End the lesson"
+    cause_line = 0  # the rest quotes logs
 
     def mismatch(self, topology: Topology, lesson: Scenario | None = None) -> str:
         names = {node.name for node in topology.nodes}
@@ -106,7 +108,8 @@ class ByHand(BuiltInCourse):
             report = verify.run(blank.require_cluster(topology, provider), (), Console(quiet=True))
             if failures := [f"{r.id}: {r.failure.what}" for r in report.failed if r.failure]:
                 return "\n".join(failures[:_MAX_FAILURES])
-        # The diagram and the host's kubeconfig need client certificates from the learner's CAs.
-        blank.connect(topology, provider)
+        else:
+            # The diagram and the host's kubeconfig need client certificates from the learner's CAs.
+            blank.connect(topology, provider)
         self._run(topology, provider, "passed.sh", STEP=page.name)
         return ""

@@ -232,7 +232,7 @@ def check(
         failed_check.record(
             topology.name,
             lambda code: f"{page.name}. {english.in_language(code).title}",
-            output.strip().split("\n")[0 if topology.blank else -1],  # the rest quotes logs
+            output.strip().split("\n")[lessons.course_for(topology).cause_line],
         )
         return CheckResult(attempt, page, passed=False, timed_out=timed_out, output=output)
 
@@ -305,8 +305,9 @@ def reset(topology: Topology, provider: Provider, console: Console) -> Topology:
         with operations.lock(lab):
             # A partly reverted lesson cannot be resumed.
             attempts.update(lab, lambda attempt: replace(attempt, began=0.0))
-            with console.step("End the lesson" if topology.blank else "Restore the lab"):
-                lessons.course_for(topology).clean_up(topology, provider)
+            course = lessons.course_for(topology)
+            with console.step(course.clean_up_title):
+                course.clean_up(topology, provider)
             operations.finish(lab, OperationKind.SCENARIO)
             power.wait_ready(topology, console)
         return topology

@@ -10,6 +10,7 @@ from functools import partial
 from labtool.clients.nodes.probe_job import Jobs, web
 from labtool.diagnosis.root_cause.model import API, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
+from labtool.model.plan import haproxy
 from labtool.model.plan.components import STATS_PORT
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
@@ -24,7 +25,7 @@ from labtool.verify.node.node_view import Lab, NodeView
 HAPROXY = "/etc/haproxy/haproxy.cfg"
 _API_SERVERS = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
 HOUR = 3600.0
-_UNITS = {"us": 1e-6, "ms": 1e-3, "": 1e-3, "s": 1, "m": 60, "h": 3600, "d": 86400}
+
 # HAProxy's `check_status` values for a backend that does not respond.
 _CHECK_KINDS = {
     "L4CON": Kind.REFUSED,
@@ -47,18 +48,12 @@ def servers(text: str) -> dict[str, dict[str, str]]:
     }
 
 
-def seconds(text: str) -> float:
-    """Parse an HAProxy duration such as `1h` or `1500ms`. The default unit is milliseconds."""
-    match = re.fullmatch(r"(\d+)([a-z]*)", text)
-    return int(match[1]) * _UNITS[match[2]] if match else 0.0
-
-
 def timeouts(config: str) -> dict[str, float]:
     """Return the timeouts in the `defaults` section, in seconds."""
     sections = re.split(r"^(?=\w)", config, flags=re.MULTILINE)
     section = next((s for s in sections if s.startswith("defaults")), "")
     return {
-        kind: seconds(value)
+        kind: haproxy.seconds(value)
         for kind, value in re.findall(r"^\s+timeout\s+(\S+)\s+(\S+)", section, re.MULTILINE)
     }
 

@@ -20,11 +20,11 @@ from labtool.diagnosis.root_cause.model import (
 )
 from labtool.diagnosis.root_cause.observation import Instance
 from labtool.diagnosis.root_cause.parts import address_of
+from labtool.model.plan import haproxy
 from labtool.model.spec.networks import host_port
 from labtool.provision.providers import join_names
 
 # HAProxy's units of time, in seconds. Timeouts in larger units are long enough.
-_UNITS = {"us": 1e-6, "ms": 1e-3, "": 1e-3, "s": 1}
 _MIN_SECONDS = {"connect": 0.1, "check": 0.1, "client": 10, "server": 10, "tunnel": 10}
 # Every API server must be able to read what another writes.
 _KEY_USES = (
@@ -128,7 +128,7 @@ def _balancer_timeouts(view: NodeView) -> Iterator[Clue]:
     timeouts = re.findall(r"timeout\s+(\w+)\s+(\d{1,12})([a-z]*)", text)
     names = [name for name, _, _ in timeouts]
     for name, number, unit in timeouts:
-        seconds = int(number) * _UNITS.get(unit, 0)
+        seconds = haproxy.seconds(number + unit)
         # It may apply only to another proxy, or `timeout tunnel` may supersede it.
         is_idle = name in {"client", "server"}
         applies = names.count(name) == 1 and not (is_idle and "tunnel" in names)
