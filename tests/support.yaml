@@ -246,6 +246,10 @@ Teaching:
     variant: true
     tests: [test_real_class_week]
     limits: "A restart of the Docker daemon stands in for a reboot. Not covered: the systemd unit"
+  "A class on a fresh host: preparation, limits on cgroup v2 and a reboot":
+    variant: true
+    tests: [test_class_host_e2e]
+    limits: "One student on an emulated Debian 13 guest. Not covered: Ubuntu, and a bundle that a host creates"
   Grading a class while an API server is down:
     variant: true
     tests: [test_real_grades]

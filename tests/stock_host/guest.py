@@ -5,6 +5,7 @@ Its disks are built once and cached, and every boot discards its writes. It has 
 
 from __future__ import annotations
 
+import functools
 import os
 import re
 import shlex
@@ -37,7 +38,8 @@ PACKAGES = (
     "sudo", "python3", "docker.io", "docker-cli", "kmod", "procps", "iproute2",
     "iputils-ping", "btrfs-progs",
 )  # fmt: skip
-FILES = {
+TOOLS = {"mmdebstrap": "mmdebstrap", "mke2fs": "e2fsprogs", "ssh": "openssh-client"}
+BASE_FILES = {
     "etc/hostname": "stock\n",
     # Only systemd-resolved's stub on 127.0.0.53 serves the second name.
     "etc/hosts": "127.0.0.1 localhost stock\n192.0.2.77 intranet.example\n",
@@ -45,6 +47,9 @@ FILES = {
     "etc/systemd/network/20-wired.network": "[Match]\nName=en*\n[Network]\nDHCP=yes\n",
     "etc/systemd/system.conf.d/slow.conf": "[Manager]\nDefaultDeviceTimeoutSec=900\n"
     "DefaultTimeoutStartSec=900\n",
+}
+FILES = {
+    **BASE_FILES,
     "etc/docker/daemon.json": '{"init": true, "mtu": 1400, "selinux-enabled": true}\n',
     "etc/fstab": "/dev/vdb /var/lib/docker ext4 defaults\n"
     "/dev/vdc /var/lib/docker/volumes btrfs nodatacow,x-systemd.makefs\n"
@@ -105,16 +110,19 @@ def require(tools):
         host_setup.install_packages(Console(), missing, "the guest needs packages", install=True)
 
 
-def _run(*argv, **options):
+def run(*argv, **options):
+    """Run a command on this host."""
     return subprocess.run(list(map(str, argv)), check=True, **options)
 
 
-def _write(path, text):
+def write(path, text):
+    """Write a file, and create its parent directories."""
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text)
 
 
-def _cached(name, inputs, build):
+def cached(name, inputs, build):
+    """Return a cached directory, which `build` fills again if the inputs have changed."""
     home = paths.private_dir(paths.cache_dir() / "stock-host")
     directory = home / f"{name}-{digests.digest(inputs)[:12]}"
     if not directory.exists():
@@ -132,35 +140,37 @@ def node_package(name, architecture):
     def unpack(directory):
         options = ("--variant=extract", f"--architectures={architecture}", f"--include={name}")
         env = os.environ | debian.environment(debian.SUITE)
-        _run("sh", "-ec", debian.MMDEBSTRAP, "sh", *options, debian.SUITE, directory, env=env)
+        run("sh", "-ec", debian.MMDEBSTRAP, "sh", *options, debian.SUITE, directory, env=env)
 
-    return _cached(f"{name}-{architecture}", debian.SUITE, unpack)
+    return cached(f"{name}-{architecture}", debian.SUITE, unpack)
 
 
 def _system(kind):
     inputs = [PACKAGES, kind.packages, INITRAMFS]
-    return _cached(f"system-{kind.architecture}", inputs, lambda path: _build_system(kind, path))
+    build = functools.partial(build_system, kind.architecture, PACKAGES + kind.packages)
+    return cached(f"system-{kind.architecture}", inputs, build)
 
 
-def _build_system(kind, directory):
+def build_system(architecture, packages, directory):
+    """Create a root file system with a user, and that user's SSH key."""
     root = directory / "root"
-    _run(
+    run(
         "sh", "-ec", debian.MMDEBSTRAP, "sh", f"--setup-hook={INITRAMFS}",
-        f"--architectures={kind.architecture}",
-        *debian.arguments(root, "trixie", PACKAGES + kind.packages),
+        f"--architectures={architecture}",
+        *debian.arguments(root, "trixie", packages),
         env=os.environ | debian.environment("trixie"),
     )  # fmt: skip
-    _run("useradd", "--root", root, "-m", "-s", "/bin/bash", "user")
-    _run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", directory / "key")
-    _write(root / "home/user/.ssh/authorized_keys", (directory / "key.pub").read_text())
-    _run("systemctl", f"--root={root}", "-q", "enable", "systemd-networkd")
-    _run("ln", "-sf", "/run/systemd/resolve/stub-resolv.conf", root / "etc/resolv.conf")
+    run("useradd", "--root", root, "-m", "-s", "/bin/bash", "user")
+    run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", directory / "key")
+    write(root / "home/user/.ssh/authorized_keys", (directory / "key.pub").read_text())
+    run("systemctl", f"--root={root}", "-q", "enable", "systemd-networkd")
+    run("ln", "-sf", "/run/systemd/resolve/stub-resolv.conf", root / "etc/resolv.conf")
 
 
 def _run_natively(tree, *argv):
     """Run a command of the amd64 guest on this host, with a directory mounted at /mnt."""
     script = 'mount --bind "$0" "$1/mnt"; exec chroot "$@"'
-    _run("unshare", "--mount", "sh", "-ec", script, tree, _system(APPARMOR) / "root", *argv)
+    run("unshare", "--mount", "sh", "-ec", script, tree, _system(APPARMOR) / "root", *argv)
 
 
 def _compile(tree, *paths_in_tree):
@@ -176,9 +186,8 @@ def _label(tree):
     _run_natively(tree, "/usr/sbin/setfiles", "-m", "-r", "/mnt", FILE_CONTEXTS, "/mnt")
 
 
-def _build_root_disk(kind, directory):
-    root = directory / "root"
-    _run("cp", "-a", _system(kind) / "root", root)
+def pip_arguments(kind):
+    """Return the arguments that select the locked wheels for a guest."""
     # pip evaluates markers for the Python that runs it, not for --python-version.
     lock = (ROOT / "requirements.lock").read_text()
     guest = {"python_full_version": "3.13.0"}
@@ -186,18 +195,23 @@ def _build_root_disk(kind, directory):
     pins = [f"{r.name}{r.specifier}" for r in locked if not r.marker or r.marker.evaluate(guest)]
     tags = ("2014", *(f"_2_{glibc}" for glibc in range(17, 42)))
     platforms = (f"--platform=manylinux{tag}_{kind.machine}" for tag in tags)
-    _run(
-        sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--no-compile", *platforms,
-        "--python-version=3.13", "--ignore-requires-python", f"--target={root / SITE}", *pins,
-    )  # fmt: skip
+    python = ("--python-version=3.13", "--ignore-requires-python")
+    return ["-q", "--no-deps", *platforms, *python, *pins]
+
+
+def _build_root_disk(kind, directory):
+    root = directory / "root"
+    run("cp", "-a", _system(kind) / "root", root)
+    options = ("--no-compile", f"--target={root / SITE}")
+    run(sys.executable, "-m", "pip", "install", *options, *pip_arguments(kind))
     for path, text in FILES.items():
-        _write(root / path, text)
+        write(root / path, text)
     _compile(root, SITE)
     (root / "var/lib/docker").mkdir(exist_ok=True)
     _label(root)
     # The policy does not allow a mount on a directory with Docker's label.
     os.setxattr(root / "var/lib/docker", "security.selinux", b"system_u:object_r:mnt_t:s0")
-    _pack(root, directory)
+    pack(root, directory)
 
 
 def _build_docker_disk(image, directory):
@@ -211,15 +225,16 @@ def _build_docker_disk(image, directory):
         with subprocess.Popen(argv) as daemon:
             try:
                 host_setup.wait_for_engine(url, hint="see the captured output")
-                _run("sh", "-ec", f"docker save {image} | docker -H {url} load -q")
+                run("sh", "-ec", f"docker save {image} | docker -H {url} load -q")
             finally:
                 daemon.terminate()
         _label(Path(short, "root"))
-        _pack(data, directory)
+        pack(data, directory)
 
 
-def _pack(tree, directory):
-    _run("mke2fs", "-q", "-t", "ext4", "-d", tree, directory / "disk", "12G")
+def pack(tree, directory, size="12G"):
+    """Replace a tree with a disk image in a directory."""
+    run("mke2fs", "-q", "-t", "ext4", "-d", tree, directory / "disk", size)
     shutil.rmtree(tree)
 
 
@@ -264,10 +279,10 @@ class Guest:
         """Copy labtool from this checkout."""
         names = ("labtool", "artifacts", "playbooks", "roles", "scenarios", "templates")
         with tempfile.TemporaryDirectory() as copy:
-            _run("cp", "-a", "--parents", *names, "tests/bare_lab.py", copy, cwd=ROOT)
-            _run("find", copy, "-name", "*.pyc", "-delete")
+            run("cp", "-a", "--parents", *names, "tests/bare_lab.py", copy, cwd=ROOT)
+            run("find", copy, "-name", "*.pyc", "-delete")
             _compile(copy, "labtool")
-            tar = _run("tar", "-cC", copy, ".", capture_output=True)
+            tar = run("tar", "-cC", copy, ".", capture_output=True)
         self.run(f"mkdir -p {CLONE}; tar -xC {CLONE}", stdin=tar.stdout)
 
     def create_lab(self):
@@ -282,10 +297,23 @@ class Guest:
 
 def root_disk(kind):
     """Return the guest's root disk, and build it if necessary."""
-    require({"mmdebstrap": "mmdebstrap", "mke2fs": "e2fsprogs", "ssh": "openssh-client"})
+    require(TOOLS)
     inputs = [_system(kind).name, FILES, (ROOT / "requirements.lock").read_text()]
     name = f"root-{kind.architecture}"
-    return _cached(name, inputs, lambda path: _build_root_disk(kind, path)) / "disk"
+    return cached(name, inputs, lambda path: _build_root_disk(kind, path)) / "disk"
+
+
+def emulator_arguments(kind, system, port, directory):
+    """Return QEMU's command line without the disks. `port` is forwarded to the guest's sshd."""
+    boot = system / "root/boot"
+    return [
+        f"qemu-system-{kind.machine}", *kind.emulator_options.split(),
+        "-accel", "tcg,tb-size=1024", "-m", "4096", "-nodefaults", "-display", "none",
+        "-kernel", *boot.glob("vmlinuz-*"), "-initrd", *boot.glob("initrd.img-*"),
+        "-append", f"{KERNEL} {kind.kernel_options}", "-serial", f"file:{directory}/console.log",
+        "-netdev", f"user,id=net,restrict=on,hostfwd=tcp:127.0.0.1:{port}-:22",
+        "-device", "virtio-net-pci,netdev=net,romfile=",
+    ]  # fmt: skip
 
 
 @contextmanager
@@ -295,22 +323,15 @@ def booted(kind, image, directory):
     require({emulator: kind.emulator_package})
     disks = [
         root_disk(kind),
-        _cached(name, image, lambda path: _build_docker_disk(image, path)) / "disk",
+        cached(name, image, lambda path: _build_docker_disk(image, path)) / "disk",
         directory / "volumes",
         directory / "swap",
     ]
-    _run("truncate", "-s", "4G", *disks[2:])
-    port, boot = free_port(), _system(kind) / "root/boot"
-    argv = [
-        emulator, *kind.emulator_options.split(), "-accel", "tcg,tb-size=1024", "-m", "4096",
-        "-nodefaults", "-display", "none", "-snapshot",
-        # Guest time advances by 1 ns per instruction, so slow emulation triggers no timeouts.
-        "-icount", "shift=0",
-        "-kernel", *boot.glob("vmlinuz-*"), "-initrd", *boot.glob("initrd.img-*"),
-        "-append", f"{KERNEL} {kind.kernel_options}", "-serial", f"file:{directory}/console.log",
-        "-netdev", f"user,id=net,restrict=on,hostfwd=tcp:127.0.0.1:{port}-:22",
-        "-device", "virtio-net-pci,netdev=net,romfile=",
-    ]  # fmt: skip
+    run("truncate", "-s", "4G", *disks[2:])
+    port = free_port()
+    # Guest time advances by 1 ns per instruction, so slow emulation triggers no timeouts.
+    options = ("-snapshot", "-icount", "shift=0")
+    argv = [*emulator_arguments(kind, _system(kind), port, directory), *options]
     for disk in disks:
         argv += ["-drive", f"file={disk},format=raw,if=virtio"]
     with subprocess.Popen(argv, stdin=subprocess.DEVNULL) as qemu:
