@@ -249,7 +249,7 @@ Teaching:
   "A class on a fresh host: preparation, limits on cgroup v2 and a reboot":
     variant: true
     tests: [test_class_host_e2e]
-    limits: "One student on an emulated Debian 13 guest. Not covered: Ubuntu, and a bundle that a host creates"
+    limits: "One student on an emulated Debian 13 guest, whose disk already has the node image. Not covered: Ubuntu, and a bundle that a host creates"
   Grading a class while an API server is down:
     variant: true
     tests: [test_real_grades]

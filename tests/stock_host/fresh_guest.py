@@ -1,7 +1,7 @@
 """A QEMU guest like a newly rented VM: Debian 13 without Docker, the venv module or labtool.
 
 It has no route out, so apt and pip are configured to use mirrors on its disk. Its writes survive a
-reboot.
+reboot. To save a quarter of an hour, /var/lib/docker already contains the node image.
 """
 
 from __future__ import annotations
@@ -36,6 +36,7 @@ FILES = {
     **guests.BASE_FILES,
     "etc/apt/sources.list": f"deb [trusted=yes] file:/{MIRROR} ./\n",
     "etc/tmpfiles.d/scheduler.conf": SCHEDULER,
+    "etc/fstab": "/dev/vdb /var/lib/docker ext4 defaults\n",
     "etc/pip.conf": f"[global]\nno-index = yes\nfind-links = /{MIRROR}\n",
 }
 
@@ -70,23 +71,43 @@ def _build_disk(directory):
     _mirror_packages(root)
     for path, text in FILES.items():
         write(root / path, text)
-    guests.pack(root, directory, "24G")
+    guests.pack(root, directory)
+
+
+def _build_docker_disk(image, directory):
+    root = directory / "root"
+    run("cp", "-a", _system() / "root", root)
+    (root / MIRROR).mkdir()
+    _mirror_packages(root)
+    for package in (root / MIRROR).glob("*.deb"):
+        run("dpkg-deb", "--extract", package, root)
+    guests.build_docker_disk(image, directory, root)
+    shutil.rmtree(root)
+
+
+def docker_disk(image):
+    """Return the disk for /var/lib/docker, and build it if necessary."""
+    return cached("fresh-docker", image, lambda path: _build_docker_disk(image, path)) / "disk"
 
 
 @contextmanager
-def booted(directory):
-    """Boot the disk in a directory, or a new one, and yield a client. Also write `hosts.yml`."""
+def booted(image, directory):
+    """Boot the disks in a directory, or new ones, and yield a client. Also write `hosts.yml`."""
     guests.require({**guests.TOOLS, "qemu-system-x86_64": "qemu-system-x86"})
     if not (disk := directory / "disk").exists():
         inputs = [_system().name, MIRRORED, FILES, paths.lock_file().read_text()]
         run("cp", "--sparse=always", cached("fresh-root", inputs, _build_disk) / "disk", disk)
+    if not (data := directory / "docker-disk").exists():
+        run("cp", "--sparse=always", docker_disk(image), data)
     port, key = free_port(), _system() / "key"
     login = {"host": "127.0.0.1", "port": port, "user": "user", "ssh_private_key_file": str(key)}
     variables = {f"ansible_{name}": value for name, value in login.items()}
     write(directory / "hosts.yml", yaml.safe_dump({"all": {"hosts": {"fresh": variables}}}))
     argv = guests.emulator_arguments(KIND, _system(), port, directory)
     # With `patience`, the API server requests a whole CPU.
-    argv += ["-smp", "2", "-drive", f"file={disk},format=raw,if=virtio,cache=unsafe"]
+    argv += ["-smp", "2"]
+    for file in (disk, data):
+        argv += ["-drive", f"file={file},format=raw,if=virtio,cache=unsafe"]
     with subprocess.Popen(argv, stdin=subprocess.DEVNULL) as qemu:
         try:
             guest = guests.Guest(key, port, directory)

@@ -214,12 +214,16 @@ def _build_root_disk(kind, directory):
     pack(root, directory)
 
 
-def _build_docker_disk(image, directory):
-    """Load the image natively: under emulation that takes a quarter of an hour."""
+def build_docker_disk(image, directory, unlabelled_root=None):
+    """Load the image natively: under emulation that takes a quarter of an hour.
+
+    `unlabelled_root` provides the Docker daemon of a guest without SELinux.
+    """
+    root = unlabelled_root or _system(APPARMOR) / "root"
     with tempfile.TemporaryDirectory(prefix="labtool-") as short:
         url, options = second_engine.daemon_arguments(Path(short), "e")
         data = Path(short, "root/var/lib/docker")
-        dockerd = [*stacks.with_usr(_system(APPARMOR) / "root"), "dockerd", *options]
+        dockerd = [*stacks.with_usr(root), "dockerd", *options]
         hide_containerd = ("sh", "-ec", 'mount -t tmpfs tmpfs /run; exec "$@"', "sh")
         argv = ["unshare", "--net", "--mount", *hide_containerd, *dockerd, f"--data-root={data}"]
         with subprocess.Popen(argv) as daemon:
@@ -228,13 +232,14 @@ def _build_docker_disk(image, directory):
                 run("sh", "-ec", f"docker save {image} | docker -H {url} load -q")
             finally:
                 daemon.terminate()
-        _label(Path(short, "root"))
+        if not unlabelled_root:
+            _label(Path(short, "root"))
         pack(data, directory)
 
 
-def pack(tree, directory, size="12G"):
+def pack(tree, directory):
     """Replace a tree with a disk image in a directory."""
-    run("mke2fs", "-q", "-t", "ext4", "-d", tree, directory / "disk", size)
+    run("mke2fs", "-q", "-t", "ext4", "-d", tree, directory / "disk", "12G")
     shutil.rmtree(tree)
 
 
@@ -323,7 +328,7 @@ def booted(kind, image, directory):
     require({emulator: kind.emulator_package})
     disks = [
         root_disk(kind),
-        cached(name, image, lambda path: _build_docker_disk(image, path)) / "disk",
+        cached(name, image, lambda path: build_docker_disk(image, path)) / "disk",
         directory / "volumes",
         directory / "swap",
     ]

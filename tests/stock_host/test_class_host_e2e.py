@@ -17,7 +17,7 @@ from labtool.model.spec.versions import DEFAULT, RELEASES
 from labtool.operations.saves import archive, offline_bundle
 from labtool.operations.saves.catalog import FileEntry
 from labtool.provision import artifacts
-from labtool.provision.artifacts.container_images import engine_images
+from labtool.provision.artifacts.releases import xterm
 
 pytestmark = [
     pytest.mark.e2e,
@@ -32,31 +32,24 @@ MIB = 1024 * 1024
 
 
 def write_small_bundle(file):
-    """Write a bundle with only the node image. Under emulation, each gigabyte takes minutes."""
-    tag = artifacts.ensure_node_image(RELEASES[DEFAULT], Console(quiet=True))
-    name, image = "images/0.tar", file.with_suffix(".tar")
-    engine_images.export_image(tag, image)
-    entries = (FileEntry.of(name, image),)
-    contents = offline_bundle.Contents(__version__, DEFAULT, platform.machine(), (tag,), entries)
+    """Write a bundle with only xterm.js. Under emulation, each gigabyte takes many minutes."""
+    part = xterm.ensure(Console(quiet=True))
+    files = {f"parts/{part.name}/{path.name}": path for path in part.iterdir()}
+    entries = tuple(FileEntry.of(name, path) for name, path in files.items())
+    contents = offline_bundle.Contents(__version__, DEFAULT, platform.machine(), (), entries)
     manifest = (offline_bundle.CONTENTS, json.dumps(asdict(contents)))
-    archive.write(file, manifest, {name: image}, lambda _: None)
-    image.unlink()
-
-
-@pytest.fixture
-def bundle(tmp_path):
-    write_small_bundle(file := tmp_path / "class.bundle")
-    yield file
-    file.unlink()
+    archive.write(file, manifest, files, lambda _: None)
 
 
 @pytest.fixture
 def host(tmp_path):
-    with fresh_guest.booted(tmp_path) as guest:
+    image = artifacts.ensure_node_image(RELEASES[DEFAULT], Console(quiet=True))
+    with fresh_guest.booted(image, tmp_path) as guest:
         guest.run("command -v docker || test -e .local/share/labtool", code=1)
         guest.run("python3 -c 'import ensurepip'", code=1)
         yield guest
-    (tmp_path / "disk").unlink()
+    for disk in tmp_path.glob("*disk"):
+        disk.unlink()
 
 
 def run_class(directory, *arguments):
@@ -92,11 +85,13 @@ def reboot(host):
     assert host.run(state) == "active", host.run(f"sudo journalctl -bu {UNIT}")
 
 
-def test_class_on_a_fresh_host_has_limits_and_survives_a_reboot(bundle, host, tmp_path):
+def test_class_on_a_fresh_host_has_limits_and_survives_a_reboot(host, tmp_path):
+    write_small_bundle(bundle := tmp_path / "class.bundle")
     run_class(
         tmp_path, "create", "k8s", "1-node", "--students", "1", "--hosts", tmp_path / "hosts.yml",
         "--accept-new", "--bundle", bundle, "--set", "patience=10", "--yes",
     )  # fmt: skip
+    host.run(f"test -d .cache/labtool/parts/{xterm.ENTRY.path.name}")
     (node,) = host.run("docker ps -q --no-trunc").split()
     assert_default_limits(host, node)
     host.in_node(node, f"{KUBECTL} create configmap homework --from-literal=answer=42")
