@@ -24,7 +24,7 @@
       register: _class_host_inspection
       changed_when: false
       check_mode: false
-      timeout: 180
+      timeout: 300
 
     - name: Install Docker and labtool
       tags: [install]
