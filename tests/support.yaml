@@ -50,6 +50,9 @@ Installation:
   A lab, a save, a class and course progress from labtool 0.3:
     tests: [test_real_release_0_3]
     limits: "`1-node`, one etcd member on an emulated VM, and a class of one student"
+  A lab, a save, a class, exams and tour progress from labtool 0.4:
+    tests: [test_real_release_0_4]
+    limits: "`1-node`, and a class of one student"
 Binaries:
   Release downloads, mirrors and proxies:
     tests: [test_real_releases]
@@ -246,6 +249,10 @@ Teaching:
     variant: true
     tests: [test_real_class_week]
     limits: "A restart of the Docker daemon stands in for a reboot. Not covered: the systemd unit"
+  A class on two hosts, one of which is killed during an exam:
+    variant: true
+    tests: [test_real_class_hosts]
+    limits: "The hosts are namespaces of one computer. Not covered: network delay, and a trainer on macOS"
   "A class on a fresh host: preparation, limits on cgroup v2 and a reboot":
     variant: true
     tests: [test_class_host_e2e]

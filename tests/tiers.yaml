@@ -28,7 +28,7 @@ variants:
   - test_whole_exam_earns_full_marks
   - test_real_tour.*(on_one_node|every_component_was_left_stopped|in_a_browser)
   - test_real_by_hand.*(public_mistakes|in_a_browser|class)
-  - test_real_class_week
+  - test_real_class_(week|hosts)
   - test_real_grades
   - test_trainer_grades_one_student_again
   - test_class_from_a_save
@@ -137,4 +137,4 @@ variants:
   - test_real_earlier_release
   - test_real_old_bundle
   - test_commands_keep_manual_edits_on_a_lab_from_the_previous
-  - test_class_from_release_0_3
+  - test_class_from_release_0_[34]

@@ -175,8 +175,9 @@ def _has_hosts(args: Sequence[str]) -> bool:
     for file in paths.state_dir().glob("classes/*/class.json"):
         with suppress(OSError, ValueError, AttributeError):  # the command reports it
             classes[file.parent.name] = bool(json.loads(file.read_bytes()).get("hosts"))
-    default = "create" not in args[:1] and any(classes.values())
-    return next((classes[arg] for arg in args[1:] if arg in classes), default)
+    if "create" in args[:1] and classes.keys().isdisjoint(args[1:2]):
+        return False
+    return next((classes[arg] for arg in args[1:] if arg in classes), any(classes.values()))
 
 
 def _targets_ssh(argv: Sequence[str]) -> bool:

@@ -26,7 +26,12 @@ from isolated_daemon import UID
 from playwright.sync_api import expect, sync_playwright
 from test_real_class_week import ANNA, BORIS, FORMULA, LIMITS, QUOTA, shows
 
+from labtool.console import Console
 from labtool.provision.artifacts import node_image_tag
+from labtool.provision.artifacts.binaries import builder
+from labtool.provision.artifacts.binaries.parts import parts
+from labtool.provision.artifacts.digests import rootfs_entry
+from labtool.provision.artifacts.releases import xterm
 
 pytestmark = [
     pytest.mark.e2e,
@@ -110,9 +115,10 @@ def week(cli, built):
         execute(*download, f"--requirement={ROOT}/requirements.lock", f"--dest={root}/wheels")
         key = ssh_server.new_key(root / "key")
         hosts = [Host(root / name, key, root / "wheels") for name in ("first", "second")]
+        xterm.ensure(Console(quiet=True))
         # The hosts have no internet access, so the first one starts with what it would download.
-        parts, hidden = hosts[0].home / ".cache/labtool/parts", shutil.ignore_patterns(".*")
-        shutil.copytree(cli.cache / "parts", parts, ignore=hidden)
+        for entry in (*map(builder.entry, parts(RELEASE)), rootfs_entry(), xterm.ENTRY):
+            shutil.copytree(entry.path, hosts[0].home / ".cache/labtool/parts" / entry.path.name)
         for host in hosts:
             host.boot()
             stack.callback(host.close)

@@ -14,6 +14,7 @@ from labtool import parallel, paths
 from labtool.cli.commands import _class
 from labtool.cli.commands.scenario import language_option
 from labtool.console import Console
+from labtool.node_scripts.helpers import read_text
 from labtool.provision.artifacts.releases import xterm
 from labtool.training.classroom import blueprint, capacity, labs, overview, power, record
 from labtool.training.classroom.hosts import host_server, share
@@ -38,7 +39,9 @@ def room(console: Console) -> None:
         demand.addons_mib,
         has_bundle=demand.has_bundle,
     )
-    result = Room(labs=count, cpus=os.cpu_count() or 1, state=str(paths.state_dir().resolve()))
+    state = str(paths.state_dir().resolve())
+    identity = f"{read_text('/proc/sys/kernel/random/boot_id')} {os.uname().nodename} {state}"
+    result = Room(identity=identity, labs=count, cpus=os.cpu_count() or 1, state=state)
     console.json_line(result.model_dump())
 
 

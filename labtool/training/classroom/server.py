@@ -148,7 +148,7 @@ class ClassServer(Router):
             if isinstance(error, FileNotFoundError):
                 self.stop.set()
         for name, seat in list(self._seats.items()):
-            if seat.student not in self._students.values():
+            if seat.student != self._students.get(path_prefix(seat.student.token)):
                 del self._seats[name]
                 asyncio.get_running_loop().run_in_executor(None, seat.session.close)
 

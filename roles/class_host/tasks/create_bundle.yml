@@ -39,7 +39,7 @@
     - name: Pack the bundle
       ansible.builtin.command: >-
         ./labtool bundle create class.bundle --replace
-        --kubernetes={{ _class_host_lab.kubernetes | default('', true) | quote }}
+        {{ ('--kubernetes=' ~ _class_host_lab.kubernetes) | quote if 'kubernetes' in _class_host_lab else '' }}
       changed_when: true
   always:
     - name: Delete the temporary lab

@@ -288,3 +288,20 @@ def test_frozen_host_stalls_no_other_page_and_rejoins(host, create, hosts, monke
         hosts[1].restore()
         until(lambda: ask(second, "api/lab").is_success)
         assert states() == ["running", "running"]
+
+
+def test_new_host_under_two_names_is_rejected_before_anything_is_stored(create, hosts):
+    output = create(dict.fromkeys(("a", "alias"), hosts[0]), "1-node", "--students=2", code=1)
+    assert (record.all_names(), hosts[0].labs()) == ([], [])
+    assert "two names" in output.err
+
+
+def test_override_that_is_a_symbolic_link_reaches_the_host(create, hosts, tmp_path):
+    (template := tmp_path / "overrides/etcd/flags.j2").parent.mkdir(parents=True)
+    shutil.copy(paths.asset("templates") / "etcd/flags.j2", tmp_path / "common.j2")
+    template.symlink_to("../../common.j2")
+    (tmp_path / "lab.yaml").write_text("{topology: 1-node, overrides: overrides}")
+    create(hosts[:1], "-f", tmp_path / "lab.yaml", "--students=1")
+    with hosts[0].entered():
+        copy = Path(lab.find("k8s-1").spec["overrides"], "etcd/flags.j2")
+    assert copy.read_text() == template.read_text()

@@ -152,3 +152,15 @@ def test_on_macos_only_a_local_class_uses_the_controller(monkeypatch, command, i
     if command != "serve":
         record.write(Classroom(name="local", spec={}))
     assert dispatch.uses_controller(["class", *command.split()]) is in_controller
+
+
+def test_empty_group_class_hosts_does_not_select_all_hosts(tmp_path):
+    with pytest.raises(SpecError, match="class_hosts"):
+        configure(tmp_path / "hosts.ini", "[production]\ndb.example\n[class_hosts]\n")
+
+
+def test_on_macos_a_course_with_the_name_of_a_class_does_not_select_that_class(monkeypatch):
+    monkeypatch.setattr("platform.system", lambda: "Darwin")
+    monkeypatch.setattr("labtool.provision.host.location.needs_controller", lambda: True)
+    record.write(CLASS)
+    assert dispatch.uses_controller(["class", "create", "new", "--for", "k8s"])

@@ -28,8 +28,9 @@ class Demand(BaseModel):
 
 
 class Room(BaseModel):
-    """How many more labs fit on a host, and its state directory."""
+    """How many more labs fit on a host, its identity and its state directory."""
 
+    identity: str = ""
     labs: Annotated[int, Field(ge=0, le=10_000)]
     cpus: Annotated[int, Field(ge=1, le=10_000)]
     state: Annotated[str, Field(pattern=r"^/[^\x00-\x1f]*$", max_length=1000)]
@@ -86,6 +87,10 @@ def _rooms(classroom: Classroom, hosts: Sequence[str], console: Console) -> dict
         rooms[host] = mirror.parse(Room, ssh.run(classroom, host, argv, data).output)
 
     errors = remote.each("Check the hosts", check, hosts, console)
+    first_names: dict[str, str] = {}
+    for host, room in sorted(rooms.items()):
+        if (other := first_names.setdefault(room.identity or host, host)) != host:
+            errors[host] = UsageError(f"it is listed under two names: {other} is the same host")
     remote.require_success(errors, "cannot use", "fix these hosts, and repeat the command")
     return {host: rooms[host] for host in hosts}
 

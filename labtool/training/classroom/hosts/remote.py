@@ -72,6 +72,7 @@ def _upload(classroom: Classroom, host: record.Host) -> None:
     course, save = (record.directory(name) / part for part in ("course", "save"))
     sources = [str(path) for path in (course, save) if path.exists()]
     share.map_paths(classroom.spec, sources.append)
+    templates = {classroom.spec.get("overrides"), *classroom.spec.get("addons", ())}
     # A changed class.json makes the host's server read the course again.
     script = 'cd "$0" && rm -rf "$1/course" && tar -x --no-same-owner && touch "$1/class.json"'
     with tempfile.TemporaryFile(dir=record.directory(name)) as archive:
@@ -79,6 +80,7 @@ def _upload(classroom: Classroom, host: record.Host) -> None:
             with tarfile.open(fileobj=archive, mode="w") as tar:
                 for source in dict.fromkeys(sources):
                     target = share.path_on(host, name, source).relative_to(host.state)
+                    tar.dereference = source in templates  # their links may lead anywhere
                     tar.add(Path(source).resolve(), target)
         except OSError as error:
             raise LabtoolError(f"cannot pack the class's files: {error}") from error

@@ -48,7 +48,9 @@ def configure(classroom: Classroom, path: Path, console: Console, *, accept_new:
     for warning in inventory.warnings:
         console.warn(warning)
     known_hosts = record.directory(classroom.name) / "known_hosts"
-    for host in inventory.select(groups.get("class_hosts") or groups["all"]):
+    if not (names := groups.get("class_hosts", groups["all"])):
+        raise ansible_inventory.inventory_error(path, ["the group class_hosts is empty"])
+    for host in inventory.select(names):
         if not re.fullmatch(record.HOST_NAME, host.name):
             raise ansible_inventory.inventory_error(path, [f"invalid host name {host.name!r}"])
         try:
