@@ -303,11 +303,7 @@ def _spec_for_course(
         return spec
     for error in (entry.error for entry in course.entries if entry.error):
         console.warn(f"skipped {error.what}")
-    if options.get("on_hosts"):
-        if unlisted := [image for image in lab_config.images(course) if image not in spec.images]:
-            console.warn(
-                f"nodes will pull these images, unless you add --image: {', '.join(unlisted)}"
-            )
+    if options.get("on_hosts"):  # each host of a class obtains them
         return spec
     if options["dry_run"]:
         images = lab_config.images(course)

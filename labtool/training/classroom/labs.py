@@ -32,6 +32,7 @@ from labtool.training.classroom import (
 )
 from labtool.training.classroom.hosts import mirror
 from labtool.training.classroom.record import Classroom, Student
+from labtool.training.courses import catalog as course_catalog
 from labtool.training.courses import lab_config
 from labtool.training.scenarios import exam, failed_check, progress, score_history
 
@@ -231,6 +232,10 @@ def _build(name: str, student: Student, console: Console) -> None:
     _require_free_name(name, student, provider)
     spec = blueprint.lab_spec(classroom.spec, student.lab)
     downloads.use(spec.downloads)
+    if classroom.share and classroom.course and not classroom.save:
+        course = course_catalog.load(Path(classroom.course))
+        images = lab_config.obtain_images(course, console, pull=not classroom.no_pull)
+        spec = spec.model_copy(update={"images": tuple(dict.fromkeys((*spec.images, *images)))})
     record.update_student(name, student.lab, ready=False)
     resume = f"labtool class create {name}"
     try:

@@ -114,6 +114,7 @@ class Classroom(BaseModel, frozen=True):
         address: the options with which it was served.
         last_number: the number of the latest lab. That of a removed student is not used again.
         bundle: the trainer's own bundle for the hosts, if any.
+        no_pull: whether the hosts preload only those images of the course that they have.
         share: whether this is a host's part of a class that another computer manages.
     """
 
@@ -131,6 +132,7 @@ class Classroom(BaseModel, frozen=True):
     hosts: tuple[Host, ...] = ()
     one_per_host: bool = False
     bundle: str = ""
+    no_pull: bool = False
     share: bool = False
 
     @property
@@ -300,7 +302,9 @@ def write(classroom: Classroom) -> Classroom:
         "address": {field for field in newer if not getattr(classroom.address, field, None)}
     }
     unset |= {
-        f: True for f in ("hosts", "one_per_host", "bundle", "share") if not getattr(classroom, f)
+        f: True
+        for f in ("hosts", "one_per_host", "bundle", "no_pull", "share")
+        if not getattr(classroom, f)
     }
     unset |= {} if classroom.hosts else {"students": {"__all__": {"host"}}}
     schema = _SCHEMA_WITH_HOSTS if classroom.hosts else SCHEMA

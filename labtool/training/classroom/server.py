@@ -178,6 +178,6 @@ class ClassServer(Router):
 class _Unavailable(Guarded):
     def get(self) -> None:
         self.set_status(HTTPStatus.SERVICE_UNAVAILABLE)
-        self.write({"error": self.settings["reason"]})
+        self.write({"error": self.settings["reason"], "offline": True})
 
     post = get

@@ -146,8 +146,8 @@ class Trainer:
         for student in (s for s in self._classroom.students if s.ready and not s.stopped):
             with suppress(LabtoolError, OSError):  # the lab is busy, stopped or damaged
                 own = exams.running(student.lab, class_exam)
-                if not own or (own.ended and not own.final):  # the trainer decides
-                    continue
+                if not own or (own.ended and not (own.final or class_exam.ended)):
+                    continue  # the trainer decides about an exam that could not be graded
                 clocks.note_served(self._classroom.name, student.lab, self._provider)
                 with exam.lock(student.lab, seconds=0):  # a running command may give time back
                     is_due = class_exam.ended or exam.require(student.lab).is_over
@@ -156,7 +156,8 @@ class Trainer:
                 is_due &= time.monotonic() > self._retry_at.get(student.lab, 0)
                 if is_due and grading < batch.default_workers():
                     self._retry_at[student.lab] = time.monotonic() + _RETRY_SECONDS
-                    self._exam_ends.start(student.lab, "exam end", ["exam", "end", student.lab])
+                    command = ["exam", "end", student.lab, *["--accept-zero"] * class_exam.ended]
+                    self._exam_ends.start(student.lab, "exam end", command)
 
     def close(self) -> None:
         """Cancel all actions and wait for them."""

@@ -167,6 +167,18 @@ def test_course_update_reaches_a_lost_host_when_it_is_back(run, create, hosts, t
     assert not list(hosts[1].state.rglob("b/task"))
 
 
+def test_host_preloads_the_images_of_a_course_that_it_has(run, host, tmp_path, monkeypatch):
+    source = write_course(tmp_path / "course")
+    (source / "first/check.sh").write_text(
+        "kubectl run a --image=present:1\nkubectl run b --image=absent:1\n"
+    )
+    monkeypatch.setattr("labtool.operations.image_load.is_local", lambda name: "present" in name)
+    fields = {"course": str(source), "share": True, "no_pull": True}
+    record.write(record.Classroom(name="k8s", spec={"topology": "1-node"}, **fields))
+    assert "not preloaded (not in Docker)" in run("create", "k8s", "--students=1").err
+    assert host.specs[0].images == ("docker.io/library/present:1",)
+
+
 def test_own_scenarios_and_exam_tasks_reach_the_host(run, create, hosts, tmp_path, monkeypatch):
     own = shutil.copytree(SCENARIO, tmp_path / "own/my-task")
     monkeypatch.setenv(library.PATH_VARIABLE, str(own.parent))

@@ -81,7 +81,7 @@ class _Api(Guarded):
             self.set_status(HTTPStatus(max(response.code, 400) if response.error else 200))
         except FAILURES:
             self.set_status(HTTPStatus.SERVICE_UNAVAILABLE)
-            self.write({"error": UNREACHABLE})
+            self.write({"error": UNREACHABLE, "offline": True})
             return
         finally:
             session.requests -= 1

@@ -91,7 +91,7 @@ def _upload(classroom: Classroom, host: record.Host) -> None:
 
 
 def _repeat_warnings(host: str, log: str, console: Console) -> None:
-    for warning in re.findall(r"\nwarning: (.{1,1000})", log)[:_MAX_WARNINGS]:
+    for warning in dict.fromkeys(re.findall(r"\nwarning: (.{1,1000})", log)[:_MAX_WARNINGS]):
         console.warn(f"{host}: {warning}")
 
 

@@ -93,6 +93,7 @@ def build(classroom: Classroom, host: Host) -> Share:
     part = Classroom(
         name=name,
         share=True,
+        no_pull=classroom.no_pull,
         spec=map_paths(classroom.spec, moved),
         course=classroom.course and str(moved(classroom.course)),
         save=classroom.save,

@@ -29,19 +29,20 @@ export function leadPanel(refresh) {
   const startExam = (values) => run(t("Start the exam? Open tasks are reset."), "exam-start", values);
 
   const ungraded = h("fieldset.column");
-  const ungradedRow = ({ student, lab, state, problem }) =>
+  const ungradedRow = ({ student, lab, state, problem }, students) =>
     h(
       "div.notice.warn.row.wrap",
       h("div.grow", h("strong", h("bdi", student), ": ", t("not graded")), h("small", problem)),
       state === "not graded" && [
-        button(t("Grade again"), () => attempt(() => post("exam-end", { lab }).then(refresh)), "small"),
+        // If the host has just returned, the student is working again.
+        students.find((row) => row.lab === lab).state !== "unreachable" && button(t("Grade again"), () => attempt(() => post("exam-end", { lab }).then(refresh)), "small"),
         button(t("Accept zero"), () => run(t("Give no points for the checks that cannot run?"), "exam-end", { lab, accept: "zero" }), "small"),
       ],
     );
 
   function update({ exam, job, students }) {
     controls.disabled = ungraded.disabled = Boolean(job?.running);
-    fill(ungraded, exam?.scores.filter(({ state, problem }) => problem || state === "not graded").map(ungradedRow));
+    fill(ungraded, exam?.scores.filter(({ state, problem }) => problem || state === "not graded").map((score) => ungradedRow(score, students)));
     const warnings = job?.log.filter((line) => line.startsWith("warning:")).map((line) => h("div.notice.warn", line));
     fill(status, job?.running ? h("div.row", { role: "status" }, spinner(), h("small", job.log.at(-1) ?? t("Loading…"))) : jobError(job) || warnings);
     const waiting = exam?.open && exam.scores.some(({ state }) => state === "not started");

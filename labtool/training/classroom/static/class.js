@@ -124,7 +124,7 @@ function render({ name, students, tasks, exam, job }) {
   fill(table, h("table", head, h("tbody", students.map((row) => studentRow(row, tasks.length)))));
   const items = tasks.length ? tasks.map((task) => taskItem(task, students.length)) : h("p.muted", t("Tasks appear here when a student starts one."));
   fill(side, exam && examResults(name, exam, (error) => fill(problem, failure(error))), h("h3", t("Tasks")), items);
-  fill(boundary, t("Container nodes are not a security boundary: a student can become root on this host and reach the other labs."));
+  fill(boundary, t("Container nodes are not a security boundary: a student can become root on their host and reach its other labs."));
   if (!table.isConnected) fill(document.querySelector("main"), h("div.view", h("div.column.grow", leadSlot, problem, table, boundary), side));
 }
 

@@ -16,7 +16,7 @@ async function request(url, options) {
   }
   if (response.status === 423) dispatchEvent(new Event("labchange"));
   const body = await response.json();
-  if (!response.ok) throw new Error(t(body.error));
+  if (!response.ok) throw Object.assign(new Error(t(body.error)), { offline: body.offline });
   return body;
 }
 

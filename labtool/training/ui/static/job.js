@@ -31,7 +31,7 @@ export function jobRunner(view, signal, onchange, logLines = 3) {
       fill(element, outcome(job));
     } catch (error) {
       job = {};
-      fill(element, failure(error));
+      fill(element, !error.offline && failure(error));
     }
     if (!signal.aborted) onchange(job);
   }
