@@ -160,7 +160,10 @@ def create_labs(  # noqa: PLR0913 - the options of `class create`
     yes: bool,
     hosting: dict[str, Any] | None = None,
 ) -> Classroom:
-    """Create the missing labs on this computer, or on the class's hosts."""
+    """Create the missing labs on this computer, or on the class's hosts.
+
+    `class add` passes no `hosting`, so that it involves only the new student's host.
+    """
     if not (classroom.hosts or hosting):
         _confirm_creation(classroom.with_students(names), console, yes=yes)
         return labs.create(classroom, names, console, save, workers)
@@ -169,7 +172,8 @@ def create_labs(  # noqa: PLR0913 - the options of `class create`
             classroom = record.read(classroom.name)
         if hosting and hosting["hosts"]:
             classroom = placement.with_hosts(classroom, console, yes=yes, **hosting)
-        classroom = classroom.with_host_fields(hosting["remove"] if hosting else (), retired=True)
+        removed = hosting["remove"] if hosting else ()
+        classroom = classroom.with_host_fields(removed, retired=True)
         planned = classroom.with_students(names)
         unplaced = [s for s in planned.students if s.host not in planned.active_hosts]
         planned = placement.plan(planned, unplaced, remote.available(planned), console)
@@ -178,7 +182,10 @@ def create_labs(  # noqa: PLR0913 - the options of `class create`
             console.confirm("Discard their work? Links, progress and scores are kept.", yes=yes)
         _confirm_creation(planned, console, yes=yes or bool(used))
         labs.store_new(planned, save, console)
-        return placement.create(planned, names, console, workers)
+        classroom = placement.create(planned, names if hosting is None else (), console, workers)
+        if removed:
+            placement.forget(classroom, removed, console)
+        return classroom
 
 
 def _confirm_creation(planned: Classroom, console: Console, *, yes: bool) -> None:

@@ -199,6 +199,8 @@ def end(
             "--accept-zero to count only the tasks that were already graded",
         )
     for student in lost:
+        console.confirm(f"Count only the graded tasks of {student.name}?", yes=yes)
+        mirror.abandoned_marker(name, student.lab).touch()
         mirror.abandon_exam(name, student.lab)
     if not who:
         exams.close(classroom)

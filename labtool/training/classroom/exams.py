@@ -6,7 +6,8 @@ Its tasks are drawn once and stored with the class, so a student who starts late
 from __future__ import annotations
 
 import time
-from dataclasses import asdict
+from collections.abc import Iterable
+from dataclasses import asdict, replace
 
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
@@ -85,6 +86,14 @@ def withdraw(lab: str) -> None:
     if (own := exam.of_class(lab)) and not own.started:
         with exam.lock(lab, seconds=0):
             exam.end(lab)
+
+
+def keep_grades(labs: Iterable[str]) -> None:
+    """Make the grades of running exams final. The server then ends these exams."""
+    for lab in filter(exam.of_class, labs):
+        with exam.lock(lab, seconds=30):
+            own = exam.require(lab)
+            exam.save(lab, replace(own, ended=own.ended or time.time(), final=True))
 
 
 def set_ended(name: str, *, ended: bool) -> Classroom:

@@ -215,6 +215,32 @@ def test_students_of_a_removed_host_move_with_links_progress_and_scores(run, cre
     assert first.labs() == second.labs() == score_history.files() == []
 
 
+def test_reachable_host_is_cleaned_and_forgotten_when_it_is_removed(run, create, hosts):
+    create(hosts, "1-node", "--students=2")
+    run("create", "k8s", "--remove-host=b", "--yes")
+    assert [host.labs() for host in hosts] == [["k8s-1", "k8s-2"], []]
+    assert [host.name for host in record.read("k8s").hosts] == ["a"]
+
+
+def test_exam_that_was_ended_without_its_host_does_not_resume(run, create, hosts):
+    create(hosts[:1], "1-node", "--students=1")
+    exams.announce("k8s", taken := exam.Exam(1, 5, (SCENARIO,), began=1, supervised=True))
+    with hosts[0].entered():
+        exam.save("k8s-1", taken)
+    assert exam_states(run) == ["in progress"]
+    hosts[0].disconnect()
+    end = ("exam", "end", "--student=k8s-1", "--accept-zero")
+    assert "Count only the graded tasks" in run(*end, code=2).err
+    run(*end, "--yes")
+    assert exam_states(run) == ["finished"]
+    hosts[0].restore()
+    for is_final in (True, False):  # the second attempt is not affected
+        run("status")
+        with hosts[0].entered():
+            assert exam.require("k8s-1").final is is_final
+            exam.save("k8s-1", taken)
+
+
 def test_lost_host_affects_only_its_students_and_catches_up(run, create, hosts):
     create(hosts, "1-node", "--students=2")
     hosts[1].disconnect()

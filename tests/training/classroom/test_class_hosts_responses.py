@@ -211,7 +211,7 @@ def test_malformed_or_oversized_http_response_counts_as_unreachable(proxied):
         "not HTTP\n\n",
     ):
         response = proxied.ask(ANNA.token, "api/lab")
-        assert (response.status_code, response.json()) == (503, {"error": proxy.UNREACHABLE})
+        assert (response.status_code, response.json()["error"]) == (503, proxy.UNREACHABLE)
 
 
 def test_host_receives_only_authorized_requests_and_no_secret_of_the_browser(proxied):

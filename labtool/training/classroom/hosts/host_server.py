@@ -76,20 +76,20 @@ class HostServer(ClassServer):
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self._polled = time.monotonic()
+        self._polled, self._polls = time.monotonic(), 0
 
     def _trainer_application(self) -> Application:
         routes = [(r"/\w+/api/(snapshot)", _SnapshotApi)]
         return self._application(routes, self._classroom.token, snapshot=self._snapshot)
 
     def _snapshot(self, known: Parameters) -> Json:
-        self._polled = time.monotonic()
+        self._polled, self._polls = time.monotonic(), self._polls + 1
         return snapshot(record.read(self._classroom.name), self._trainer.reader, known)
 
     def tidy(self) -> None:
         if time.monotonic() - self._polled > _SILENCE_SECONDS * self._classroom.patience:
             self.stop.set()
-        else:
+        elif self._polls > 1:  # students are admitted after the first
             super().tidy()
 
 

@@ -187,6 +187,11 @@ def abandon_exam(name: str, lab: str) -> None:
         paths.write_private(_file(name, lab), known.model_dump_json().encode())
 
 
+def abandoned_marker(name: str, lab: str) -> Path:
+    """Return the file that exists until a lab's host knows that the trainer has ended its exam."""
+    return _file(name, lab, "abandoned")
+
+
 def forget(name: str, lab: str) -> None:
     """Delete the copy of a lab's state."""
     for file in _file(name, lab).parent.glob(f"{lab}[._]*"):

@@ -53,14 +53,14 @@ def with_hosts(
     names = ssh.configure(classroom, hosts, console, accept_new=options["accept_new"])
     console.confirm(f"Install Docker and labtool on {', '.join(names)}?", yes=yes)
     errors = remote.each("", lambda host: ssh.run(classroom, host, ["true"]), names, console)
-    new = {host: error for host, error in errors.items() if host not in classroom.active_hosts}
+    known = {host.name: host for host in classroom.hosts}
+    new = {host: error for host, error in errors.items() if host not in known}
     advice = "correct their entries in the inventory; --accept-new accepts unknown host keys"
     remote.require_success(new, "cannot log in to", advice)
     for host, error in errors.items():
         console.warn(f"skipping host {host}: {error}")
     configs = {host: ssh.config(name, host) for host in names if host not in errors}
     preparation.install(record.directory(name), configs, console)
-    known = {host.name: host for host in classroom.hosts}
     for host in configs:
         kept = known[host].model_dump(include={"token", "state"}) if host in known else {}
         known[host] = Host(name=host, **kept)
@@ -169,6 +169,15 @@ def move(name: str, lab: str, host: str, console: Console) -> None:
     with labs.class_lock(name):
         classroom = record.read(name)
         create(plan(classroom, [classroom.student(lab)], [host], console), [lab], console)
+
+
+def forget(classroom: Classroom, hosts: Sequence[str], console: Console) -> None:
+    """Clean removed hosts. Those that fail stay in the record, for `class delete`."""
+    errors = remote.clean(classroom, hosts, console)
+    kept = (host for host in classroom.hosts if host.name in errors or host.name not in hosts)
+    record.update_fields(classroom.name, hosts=tuple(kept) or classroom.hosts)
+    if errors:
+        console.warn(f"labs may remain on {', '.join(errors)}; class delete tries again")
 
 
 def _load_bundle(classroom: Classroom, names: list[str], console: Console) -> None:

@@ -53,9 +53,12 @@ def sync_host(name: str, host: str, console: Console) -> None:
     # The class is read under the lock, so an older share never replaces a newer one.
     with record.lock(name, f"host-{host}", f"another command is updating {host}", seconds=120):
         classroom = record.read(name)
-        data = share.build(classroom, classroom.host(host)).model_dump_json().encode()
+        part = share.build(classroom, classroom.host(host))
+        data = part.model_dump_json().encode()
         try:
             result = ssh.run(classroom, host, [ssh.LABTOOL, "class", "host", "sync"], data)
+            for lab in part.abandoned:
+                mirror.abandoned_marker(name, lab).unlink()
             if not classroom.host(host).has_files:
                 _upload(classroom, classroom.host(host))
             mirror.store(name, host, result.output)
@@ -160,21 +163,27 @@ def run(
     require_success(errors, f"{title.lower()}: failed on", console.command_line())
 
 
+def clean(classroom: Classroom, hosts: Iterable[str], console: Console) -> dict[str, LabtoolError]:
+    """Delete a class's labs and files on these hosts, and return the errors."""
+    # A host that was installed again has neither labtool nor labs.
+    script = '[ ! -e "$0" ] || exec "$0" class host delete "$1"'
+    argv = ["sh", "-c", script, ssh.LABTOOL, classroom.name]
+
+    def run_on(host: str) -> None:
+        ssh.run(classroom, host, argv, classroom.host(host).token.encode(), _COMMAND_SECONDS)
+
+    return each("Delete the labs", run_on, hosts, console)
+
+
 def delete(classroom: Classroom, console: Console, *, force: bool) -> None:
     """Delete a class from its hosts. Only those that could not be cleaned stay in its record."""
     name = classroom.name
-
-    def clean(host: str) -> None:
-        # A host that was installed again has neither labtool nor labs.
-        argv = ["sh", "-c", '[ ! -e "$0" ] || exec "$0" class host delete "$1"', ssh.LABTOOL, name]
-        ssh.run(classroom, host, argv, classroom.host(host).token.encode(), _COMMAND_SECONDS)
-
     hosts = [host.name for host in classroom.hosts]
-    with labs.class_lock(name):
-        record.update_hosts(name, hosts, retired=True)
-        errors = each("Delete the labs", clean, hosts, console)
     for student in classroom.students:
         labs.remove(name, student, console)
+    with labs.class_lock(name):
+        record.update_hosts(name, hosts, retired=True)
+        errors = clean(classroom, hosts, console)
     if errors and force:
         console.warn(f"labs may remain on {', '.join(errors)}")
     elif errors:

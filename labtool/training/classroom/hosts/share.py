@@ -19,6 +19,7 @@ from labtool import __version__, paths
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.training.classroom import exams, labs, record
+from labtool.training.classroom.hosts import mirror
 from labtool.training.classroom.record import Classroom, Host
 from labtool.training.courses import lab_config
 from labtool.training.scenarios import library, progress, score_history
@@ -31,12 +32,14 @@ class Share(BaseModel, ser_json_bytes="base64", val_json_bytes="base64"):
     Attributes:
         tasks: the files of exam tasks and of the trainer's own scenarios, by path on the host.
         results: the students' progress and score reports, for a host that lacks them.
+        abandoned: the labs whose exam the trainer has ended while the host was lost.
     """
 
     version: str
     classroom: Classroom
     tasks: dict[Path, bytes]
     results: dict[Path, bytes]
+    abandoned: list[str]
 
 
 def token(host: Host, lab: str) -> str:
@@ -112,6 +115,7 @@ def build(classroom: Classroom, host: Host) -> Share:
         classroom=part,
         tasks={moved(target / FILE): (task / FILE).read_bytes() for target, task in tasks.items()},
         results={moved(file): file.read_bytes() for file in results},
+        abandoned=[s.lab for s in students if mirror.abandoned_marker(name, s.lab).exists()],
     )
 
 
@@ -135,6 +139,7 @@ def apply(share: Share, console: Console) -> None:
         )
     if not exists(name, wanted.token):
         record.write(wanted)
+    exams.keep_grades(share.abandoned)
     missing = {path: data for path, data in share.results.items() if not path.exists()}
     for path, data in (share.tasks | missing).items():
         paths.write_private(paths.private_dir(path.parent) / path.name, data)

@@ -121,6 +121,8 @@ class Tunnel:
                 try:
                     await self._poll()
                 except FAILURES as error:  # the students' shells outlive a slow or failed poll
+                    if not self.connected:
+                        raise
                     self._report(error)
                 await asyncio.sleep(_POLL_SECONDS)
             raise ProviderError("the SSH connection was closed")
