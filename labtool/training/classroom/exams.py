@@ -93,6 +93,8 @@ def keep_grades(labs: Iterable[str]) -> None:
     for lab in filter(exam.of_class, labs):
         with exam.lock(lab, seconds=30):
             own = exam.require(lab)
+            # Neither the open task nor the outage counts, but the exam remains started.
+            own = replace(own, began=0.0, idle=0.0, spent=own.spent or 1.0)
             exam.save(lab, replace(own, ended=own.ended or time.time(), final=True))
 
 
