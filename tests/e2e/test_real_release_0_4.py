@@ -75,11 +75,14 @@ def test_class_from_release_0_4_keeps_its_links_progress_and_exams(cli, old_clas
         assert (row["current"]["kind"], row["current"]["id"]) == ("exam", TASK)
         cli.run("class", "stop", name, timeout=600)
         cli.run("class", "start", name, timeout=600)
-        cli.run("shell", lab, "m1", f"{LIMITS}; {QUOTA}; sleep 5")
+        cli.run("shell", lab, "m1", f"{LIMITS}; {QUOTA}")
+        # The check needs the quota's status, and the controller manager has only just restarted.
+        wait = "kubectl -n shop wait quota/memory --for=jsonpath='{.status.hard.*}' --timeout=2m"
+        cli.run("shell", lab, "m1", wait, timeout=180)
         cli.run("class", "exam", "end", name, "--yes", timeout=600)
         cli.run("class", "reset", name, lab, "--yes", timeout=900)
         history = get(student["link"], "api/practice/catalog").json()["scores"]
-        assert [score["per_cent"] for score in history] == [100, 0]
+        assert [score["per_cent"] for score in history] == [100, 0], history[0]["output"]
     for number, per_cent in ((1, 0), (2, 100)):
         results = cli.run("class", "exam", "scores", name, f"--number={number}", "--json").data
         assert results["scores"][0]["per_cent"] == per_cent
