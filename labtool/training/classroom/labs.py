@@ -195,9 +195,10 @@ def class_lock(name: str) -> AbstractContextManager[object]:
     return record.lock(name, "create", f"class {name} is being created or changed")
 
 
-def lock(name: str, student: Student) -> AbstractContextManager[object]:
+def lock(name: str, student: Student, seconds: float = 1) -> AbstractContextManager[object]:
     """Keep other class commands from replacing, stopping or starting a student's lab."""
-    return record.lock(name, student.lab, f"another class command is changing lab {student.lab}")
+    problem = f"another class command is changing lab {student.lab}"
+    return record.lock(name, student.lab, problem, seconds)
 
 
 def _require_free_name(name: str, student: Student, provider: DockerProvider | None) -> None:

@@ -149,7 +149,8 @@ class Trainer:
                 if not own or (own.ended and not (own.final or class_exam.ended)):
                     continue  # the trainer decides about an exam that could not be graded
                 clocks.note_served(self._classroom.name, student.lab, self._provider)
-                with exam.lock(student.lab, seconds=0):  # a running command may give time back
+                # A starting lab cannot be graded, and a running command may give time back.
+                with labs.lock(self._classroom.name, student, 0), exam.lock(student.lab, seconds=0):
                     is_due = class_exam.ended or exam.require(student.lab).is_over
                 # Grading everyone at once could overload the host, so that checks time out.
                 grading = sum(job.running for job in self._exam_ends.latest.values())
