@@ -254,9 +254,8 @@ Teaching:
     tests: [test_real_class_hosts]
     limits: "The hosts are namespaces of one computer. Not covered: network delay, and a trainer on macOS"
   "A class on a fresh host: preparation, limits on cgroup v2 and a reboot":
-    variant: true
     tests: [test_class_host_e2e]
-    limits: "One student on an emulated Debian 13 guest, whose disk already has the node image. Not covered: Ubuntu, and a bundle that a host creates"
+    limits: "One student on an emulated Debian 13 guest, whose disk has the node image. Not covered: Ubuntu"
   Grading a class while an API server is down:
     variant: true
     tests: [test_real_grades]

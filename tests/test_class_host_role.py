@@ -59,7 +59,7 @@ def test_first_host_creates_the_bundle_and_the_others_load_it_once(tmp_path: Pat
         home = tmp_path / name
         write_script(home / "python", f'HOME={home} exec {sys.executable} "$@"')
         write_script(home / INSTALLED / "labtool", FAKE_LABTOOL)
-        write_script(home / INSTALLED / "venv/bin/python")
+        write_script(home / INSTALLED / "venv/bin/python", "cat >/dev/null")
         hosts[name] = {"ansible_python_interpreter": str(home / "python")}
     first, broken, other = (tmp_path / name / INSTALLED for name in hosts)
     variables = {"class_host_bundle": str(bundle), "class_host_lab": {"kubernetes": "v1.99"}}
