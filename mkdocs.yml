@@ -21,8 +21,8 @@ nav:
       - learn/workloads.md
       - learn/ui.md
       - CKA, CKAD and CKS: [learn/tutorial-cka.md, learn/scenarios.md, learn/kubeadm.md]
-  - Teach:
-      [teach/tutorial-class.md, teach/plan-a-class.md, teach/several-hosts.md, teach/courses.md, teach/write-scenarios.md]
+  - Teach: [teach/tutorial-class.md, teach/plan-a-class.md, teach/several-hosts.md, teach/courses.md,
+            teach/write-scenarios.md]
   - Validate etcd:
       - etcd/tutorial-etcd.md
       - etcd/checks.md

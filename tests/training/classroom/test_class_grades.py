@@ -401,6 +401,19 @@ def test_outage_before_class_stop_is_given_back_exactly_once(world, monkeypatch)
         assert exam.require(LAB).left == pytest.approx(3000, abs=2)
 
 
+def test_server_does_not_grade_a_lab_that_is_starting(world, monkeypatch):
+    started = []
+    monkeypatch.setattr(Jobs, "start", lambda _, name, *__: started.append(name))
+    world.start()
+    exams.keep_grades([LAB])
+    trainer = Trainer(classroom := record.read("k8s"), world.provider, "en")
+    with labs.lock("k8s", classroom.student(LAB)):
+        trainer.supervise_exam()
+    assert not started
+    trainer.supervise_exam()
+    assert started == [LAB]
+
+
 def test_wait_for_grading_is_not_reported_as_time_spent(world):
     world.start()
     world.sleep(90_000)
