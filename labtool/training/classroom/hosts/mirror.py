@@ -54,7 +54,7 @@ class _Solve(BaseModel):
 
 
 class Results(BaseModel):
-    """What a student keeps if their host is lost. `unfinished` has a running exam's grades."""
+    """Holds a student's progress and score reports. `unfinished` is that of a running exam."""
 
     solved: Annotated[dict[_Text, _Solve], Field(max_length=_MAX_SOLVED)]
     reports: Annotated[list[Report], Field(max_length=MAX_REPORTS)]

@@ -18,7 +18,7 @@ from labtool.training.classroom.record import Classroom, Host, Student
 
 
 class Demand(BaseModel):
-    """What a host needs to know for its capacity check."""
+    """Describes the labs of a class for a host's capacity check."""
 
     name: str
     token: str
