@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import shutil
 import time
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +13,7 @@ import click
 from labtool.cli.commands import _class, create
 from labtool.cli.commands.load import confirm_code, find_save
 from labtool.console import Console, counted
-from labtool.errors import UsageError
+from labtool.errors import AnsibleError, LabtoolError, UsageError
 from labtool.model.state import lab
 from labtool.operations.saves.catalog import Save
 from labtool.training.classroom import (
@@ -24,7 +26,7 @@ from labtool.training.classroom import (
     roster,
 )
 from labtool.training.classroom.hosts import placement, remote
-from labtool.training.classroom.record import Classroom
+from labtool.training.classroom.record import Classroom, Student
 from labtool.training.courses import catalog, files
 
 _APPROVAL = "Let students run the scripts in {} as root on their nodes?"
@@ -71,7 +73,7 @@ Examples:
 @click.option("--one-per-host", is_flag=True, help="Give each student a host of their own.")
 @click.option("--accept-new", is_flag=True, help="Accept unknown SSH host keys.")
 @click.option("--bundle", type=_path, metavar="FILE", help="Load this bundle on the hosts.")
-# For the child processes that create labs in parallel.
+# For hosts, and for the child processes that create labs in parallel.
 @click.option("--only", hidden=True)
 @_class.yes_option
 @click.pass_obj
@@ -125,7 +127,8 @@ def create_(  # noqa: PLR0913 - one per option
     listed = set(map(roster.key, names))
     if names and (kept := [s.name for s in classroom.students if roster.key(s.name) not in listed]):
         console.warn(f"these students are not listed, but stay in the class: {', '.join(kept)}")
-    classroom = create_labs(classroom, names, console, source, parallel, yes=yes, hosting=hosting)
+    create_labs = _create_on_hosts if classroom.hosts or hosting else _create_locally
+    classroom = create_labs(classroom, names, source, console, workers=parallel, yes=yes, **hosting)
     size, elapsed = counted(len(classroom.students), "lab"), time.monotonic() - started
     console.info(f"Class {class_name} is ready with {size} ({elapsed:.1f} s).")
     if not (classroom.share or classroom.one_per_host):
@@ -150,42 +153,59 @@ def _hosting(options: dict[str, Any]) -> dict[str, Any]:
     return hosting if any(hosting.values()) else {}
 
 
-def create_labs(  # noqa: PLR0913 - the options of `class create`
-    classroom: Classroom,
-    names: list[str],
-    console: Console,
-    save: Save | None = None,
-    workers: int | None = None,
-    *,
-    yes: bool,
-    hosting: dict[str, Any] | None = None,
-) -> Classroom:
-    """Create the missing labs on this computer, or on the class's hosts.
+def add_student(name: str, student_name: str, console: Console, *, yes: bool) -> Classroom:
+    """Create a student's lab. In a class with hosts, no other lab is involved."""
+    if not (classroom := record.read(name)).hosts:
+        return _create_locally(classroom, [student_name], None, console, workers=None, yes=yes)
+    with labs.class_lock(name):
+        planned = record.read(name).with_students([student_name])
+        added = [s for s in planned.students if roster.key(s.name) == roster.key(student_name)]
+        return placement.create(_place(planned, added, console, yes=yes), added[0].lab, console)
 
-    `class add` passes no `hosting`, so that it involves only the new student's host.
-    """
-    if not (classroom.hosts or hosting):
-        _confirm_creation(classroom.with_students(names), console, yes=yes)
-        return labs.create(classroom, names, console, save, workers)
-    with labs.class_lock(classroom.name):
-        if record.file(classroom.name).exists():  # it may have changed before it was locked
-            classroom = record.read(classroom.name)
-        if hosting and hosting["hosts"]:
-            classroom = placement.with_hosts(classroom, console, yes=yes, **hosting)
-        removed = hosting["remove"] if hosting else ()
-        classroom = classroom.with_host_fields(removed, retired=True)
-        planned = classroom.with_students(names)
-        unplaced = [s for s in planned.students if s.host not in planned.active_hosts]
-        planned = placement.plan(planned, unplaced, remote.available(planned), console)
-        if used := [student for student in labs.without_lab(planned) if student.builds]:
-            console.warn(f"the earlier labs of {_class.names(used)} are replaced with new ones")
-            console.confirm("Discard their work? Links, progress and scores are kept.", yes=yes)
-        _confirm_creation(planned, console, yes=yes or bool(used))
+
+def _create_locally(
+    classroom: Classroom, names: list[str], save: Save | None, console: Console, **options: Any
+) -> Classroom:
+    _confirm_creation(classroom.with_students(names), console, yes=options["yes"])
+    return labs.create(classroom, names, console, save, options["workers"])
+
+
+def _create_on_hosts(
+    classroom: Classroom, names: list[str], save: Save | None, console: Console, **options: Any
+) -> Classroom:
+    name, removed = classroom.name, options.get("remove", ())
+    is_new = not record.directory(name).exists()
+    with labs.class_lock(name):
+        if record.file(name).exists():  # it may have changed before it was locked
+            classroom, is_new = record.read(name), False
+        try:
+            if options.get("hosts"):
+                classroom = placement.with_hosts(classroom, console, **options)
+            planned = classroom.with_host_fields(removed, retired=True).with_students(names)
+            planned = _place(planned, planned.students, console, yes=options["yes"])
+        except LabtoolError as error:
+            if is_new and not isinstance(error, AnsibleError):  # whose log is in the directory
+                shutil.rmtree(record.directory(name))
+            raise
         labs.store_new(planned, save, console)
-        classroom = placement.create(planned, names if hosting is None else (), console, workers)
+        classroom = placement.create(planned, "", console, options["workers"])
         if removed:
             placement.forget(classroom, removed, console)
         return classroom
+
+
+def _place(
+    classroom: Classroom, students: Sequence[Student], console: Console, *, yes: bool
+) -> Classroom:
+    """Return the class with a host for each of these students, and confirm their new labs."""
+    unplaced = [student for student in students if student.host not in classroom.active_hosts]
+    planned = placement.plan(classroom, unplaced, remote.available(classroom), console)
+    part = planned.model_copy(update={"students": [planned.student(s.lab) for s in students]})
+    if used := [student for student in labs.without_lab(part) if student.builds]:
+        console.warn(f"the earlier labs of {_class.names(used)} are replaced with new ones")
+        console.confirm("Discard their work? Links, progress and scores are kept.", yes=yes)
+    _confirm_creation(part, console, yes=yes or bool(used))
+    return planned
 
 
 def _confirm_creation(planned: Classroom, console: Console, *, yes: bool) -> None:

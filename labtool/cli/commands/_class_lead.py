@@ -223,7 +223,7 @@ def scores_(
     console: Console, name: str | None, number: int | None, csv_file: Path | None, *, as_json: bool
 ) -> None:
     """Show or export the scores of the latest exam."""
-    results = scores.read(_class.load(name, console), number or 0)
+    results = scores.read(classroom := _class.load(name, console), number or 0)
     if csv_file:
         try:
             csv_file.write_bytes(scores.as_csv(results).encode())
@@ -232,8 +232,11 @@ def scores_(
                 f"cannot write {csv_file}: {error.strerror}", next_step="choose another --csv FILE"
             ) from error
         console.info(f"Wrote {csv_file}")
-    for score in (score for score in results.scores if score.problem):
-        console.warn(f"{score.student} is not graded: {score.problem}")
+    for score in results.scores:
+        if score.problem:
+            console.warn(f"{score.student} is not graded: {score.problem}")
+        for file in mirror.ignored_reports(classroom.name, score.lab):
+            console.warn(f"a late or damaged report of {score.student} does not count: {file}")
     if as_json:
         console.data(asdict(results))
     elif not csv_file:

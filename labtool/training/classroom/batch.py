@@ -6,6 +6,7 @@ Parallel operations run as child processes. Unlike threads, they can clean up af
 from __future__ import annotations
 
 import os
+import re
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -14,6 +15,8 @@ from labtool.console import Console
 from labtool.errors import LabtoolError
 from labtool.training.classroom.record import Student
 from labtool.training.ui.jobs import Job
+
+_MAX_WARNINGS = 50
 
 
 def default_workers() -> int:
@@ -95,9 +98,14 @@ def _collect(student: Student, job: Job, console: Console) -> str:
     result, label = job.as_dict(), f"{student.lab} ({student.name})"
     job.close()
     log = "\n" + "\n".join(result["log"])
-    for warning in log.split("\nwarning: ")[1:]:
-        console.warn(f"{label}: {warning.splitlines()[0]}")
+    repeat_warnings(label, log, console)
     if not result["exit_code"]:
         return ""
     error = log.partition("\nerror: ")[2] or f"exit code {result['exit_code']}{log[-500:]}"
     return f"{label}: {error}"
+
+
+def repeat_warnings(label: str, log: str, console: Console) -> None:
+    """Print the warnings in the log of another labtool process."""
+    for warning in dict.fromkeys(re.findall(r"\nwarning: (.{1,1000})", log)[:_MAX_WARNINGS]):
+        console.warn(f"{label}: {warning}")

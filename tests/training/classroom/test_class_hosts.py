@@ -7,6 +7,7 @@ import json
 import shutil
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import simulated_hosts
@@ -21,7 +22,7 @@ from labtool import parallel, paths
 from labtool.model.state import lab
 from labtool.provision.providers.remote import ansible_inventory
 from labtool.training.classroom import exams, record, tasks
-from labtool.training.classroom.hosts import proxy, ssh, tunnel
+from labtool.training.classroom.hosts import proxy, remote, share, ssh, tunnel
 from labtool.training.scenarios import exam, library, progress, score_history
 from labtool.training.ui import site
 from labtool.training.ui.security import path_prefix
@@ -101,7 +102,7 @@ def test_class_that_does_not_fit_is_rejected_before_anything_is_stored(create, h
     for host in hosts:
         host.configure(labs=1)
     assert "room for 2 of 3 new labs" in create(hosts, "1-node", "--students=3", code=1).err
-    assert not record.all_names()
+    assert not record.directory("k8s").exists()
     assert not [file for host in hosts for file in host.state.rglob("*.json")]
 
 
@@ -116,7 +117,7 @@ def test_one_per_host_also_applies_to_later_students(run, create, hosts):
 def test_unreachable_host_is_named_before_anything_is_stored(create, hosts):
     hosts[1].disconnect()
     assert "cannot log in to b" in create(hosts, "1-node", "--students=2", code=1).err
-    assert not record.all_names()
+    assert not record.directory("k8s").exists()
 
 
 def test_second_name_of_a_host_in_use_is_rejected(create, hosts):
@@ -343,3 +344,54 @@ def test_override_that_is_a_symbolic_link_reaches_the_host(create, hosts, tmp_pa
     with hosts[0].entered():
         copy = Path(lab.find("k8s-1").spec["overrides"], "etcd/flags.j2")
     assert copy.read_text() == template.read_text()
+
+
+def test_used_host_never_builds_the_bundle(run, create, hosts):
+    create(hosts[:1], "1-node", "--students=1")
+    run("remove", "k8s-1", "--yes")
+    (record.directory("k8s") / "bundle").unlink()
+    assert "no longer exists" in create(hosts, "--students=2", code=2).err
+
+
+@pytest.mark.parametrize("command", ["add Chen", "reset k8s-2 --host=a --yes"])
+def test_new_lab_leaves_the_incomplete_labs_of_its_host_alone(run, create, hosts, command):
+    create(hosts, "1-node", "--students=2")
+    with hosts[0].entered():
+        record.update_student("k8s", "k8s-1", ready=False)
+    run(*command.split())
+    rows = [row for row in students(run) if row["host"] == "a"]
+    assert [row["state"] for row in rows] == ["not ready", "running"]
+
+
+def test_unconfirmed_inventory_does_not_change_a_known_host(run, create, hosts, tmp_path):
+    create(hosts[:1], "1-node", "--students=1")
+    (config := ssh.config("k8s", "a")).write_text(earlier := f"# earlier\n{config.read_text()}")
+    assert "Install Docker" in run("create", "k8s", "--hosts", tmp_path, code=2).err
+    assert config.read_text() == earlier
+
+
+def test_interrupted_upload_keeps_the_course(run, create, hosts, tmp_path, monkeypatch):
+    def truncating(classroom, host, argv, stdin, *rest, send=ssh.run):
+        return send(classroom, host, argv, stdin.read(2100) if argv[0] == "sh" else stdin, *rest)
+
+    create(hosts[:1], "--for", source := write_course(tmp_path / "course"), "--students=1")
+    (source / "first/check.sh").write_text("false")
+    monkeypatch.setattr(ssh, "run", truncating)
+    assert "host a is unavailable" in run("create", "k8s", "--update-course", "--yes").err
+    with hosts[0].entered():
+        assert tasks.find(record.read("k8s"), "course/first").pages[0].verify.text == "true"
+
+
+def test_command_does_not_wait_for_a_host_that_stops_responding(run, create, hosts, monkeypatch):
+    create(hosts[:1], "1-node", "--students=1")
+    monkeypatch.setattr(remote, "_PROBE_SECONDS", 0.2)
+    hang = '[ ! -e hung ] || exit 9\n[ "$2" != stop ] || { touch hung; exec sleep 120; }\nexec '
+    script = hosts[0].home / ssh.LABTOOL
+    script.write_text(script.read_text().replace("exec ", hang))
+    assert "a: exit code 9" in run("stop", code=1).err
+
+
+def test_wrong_clock_of_a_host_is_reported(run, create, hosts, monkeypatch):
+    assert "clock" not in create(hosts[:1], "1-node", "--students=1").err
+    monkeypatch.setattr(share, "time", SimpleNamespace(time=lambda: time.time() - 3600))
+    assert "a: its clock is off by 36" in run("status").err

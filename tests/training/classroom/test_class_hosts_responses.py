@@ -123,12 +123,10 @@ def test_control_characters_are_removed_from_a_row(run):
     assert "[/b]end" in run("status").out
 
 
-@pytest.mark.parametrize("part", ["row", "report", "number of reports"])
+@pytest.mark.parametrize("part", ["report", "number of reports"])
 def test_oversized_response_is_rejected(monkeypatch, part):
     lab = lab_state(LATER)
-    if part == "row":
-        lab["rows"]["en"]["problem"] = "x" * (1 << 20)
-    elif part == "report":
+    if part == "report":
         lab["results"]["reports"][0]["page"] = "x" * (2 << 20)
     else:
         monkeypatch.setattr(mirror, "MAX_REPORTS", 0)
@@ -227,9 +225,19 @@ def test_host_receives_only_authorized_requests_and_no_secret_of_the_browser(pro
 
 
 @pytest.mark.parametrize("damage", [{"time": "99999999T999999Z"}, {"data": "damaged"}])
-def test_invalid_report_does_not_hide_a_recorded_score(damage):
+def test_invalid_report_does_not_hide_a_recorded_score(run, damage):
     lab = lab_state(LATER)
     lab["results"]["reports"][0] |= damage
     with suppress(ProviderError):
         store("a", {"k8s-1": lab})
     assert scores.read(record.read("k8s")).scores[0].state == "finished"
+    assert "report of Anna does not count" in (warnings := run("exam", "scores").err)
+    assert "Boris" not in warnings
+
+
+def test_oversized_row_affects_neither_its_host_nor_its_scores(run):
+    lab = lab_state(LATER)
+    lab["rows"]["en"]["problem"] = "x" * (1 << 20)
+    store("a", {"k8s-1": lab})
+    assert "description is too large" in run("status").out
+    assert len(score_history.files("k8s-1")) == 2

@@ -50,7 +50,7 @@ def configure(path, text):
         pytest.skip("needs ssh")
     path.write_text(text)
     options = {}
-    for name in ssh.configure(CLASS, path, Console(), accept_new=False):
+    for name in ssh.configure(CLASS, path, Console(), accept_new=False, yes=True):
         output = subprocess.check_output(ssh.command("k8s", name, ["true"], "-G"), text=True)
         options[name] = dict(line.partition(" ")[::2] for line in output.splitlines())
     return options

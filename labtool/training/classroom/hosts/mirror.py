@@ -22,7 +22,7 @@ from labtool.model.plan.topology import Topology
 from labtool.training.classroom import overview, record
 from labtool.training.classroom.record import Classroom, Student
 from labtool.training.courses.files import printable
-from labtool.training.scenarios import progress, score_history
+from labtool.training.scenarios import phrases, progress, score_history
 from labtool.training.scenarios import results as score_reports
 
 _Model = TypeVar("_Model", bound=BaseModel)
@@ -129,7 +129,9 @@ def store(name: str, host: str, response: str | bytes, requested: float = math.i
 def _store_lab(name: str, student: Student, lab: LabState) -> None:
     text = json.dumps(_printable(lab.model_dump(mode="json", exclude={"results"})))
     if len(text) > _MAX_STATE_BYTES:
-        raise ProviderError(f"its description of lab {student.lab} is too large")
+        row = overview.Row("", "", "degraded", (), None, (), "the lab's description is too large")
+        kept = lab.model_dump(include={"exam", "ungraded", "revision"})
+        text = LabState(rows=dict.fromkeys(phrases.LANGUAGES, row), **kept).model_dump_json()
     paths.private_dir(_file(name, student.lab).parent)
     if results := lab.results:
         solved = results.model_dump(include={"solved"}, exclude_defaults=True)["solved"]
@@ -174,6 +176,12 @@ def _store_report(name: str, lab: str, report: Report) -> None:
             page = (_NO_SCRIPTS + report.page).encode()
             score_history.write(score_history.directory(lab) / received.name, data, page)
     pending.rename(received)
+
+
+def ignored_reports(name: str, lab: str) -> list[Path]:
+    """Return the copied reports that do not count."""
+    received = sorted(_file(name, lab).parent.glob(f"{lab}_*"))
+    return [file for file in received if not (score_history.directory(lab) / file.name).exists()]
 
 
 def abandon_exam(name: str, lab: str) -> None:

@@ -50,8 +50,7 @@ def with_hosts(
             "registry credentials are not copied to the hosts of a class",
             next_step="remove them, and put the images into a bundle for --bundle",
         )
-    names = ssh.configure(classroom, hosts, console, accept_new=options["accept_new"])
-    console.confirm(f"Install Docker and labtool on {', '.join(names)}?", yes=yes)
+    names = ssh.configure(classroom, hosts, console, accept_new=options["accept_new"], yes=yes)
     errors = remote.each("", lambda host: ssh.run(classroom, host, ["true"]), names, console)
     known = {host.name: host for host in classroom.hosts}
     new = {host: error for host, error in errors.items() if host not in known}
@@ -131,9 +130,9 @@ def plan(
 
 
 def create(
-    planned: Classroom, only: Sequence[str], console: Console, workers: int | None = None
+    planned: Classroom, only: str, console: Console, workers: int | None = None
 ) -> Classroom:
-    """Store a plan, and create the missing labs of the students in `only`, or else of all.
+    """Store a plan, and create the missing labs, or `only` this one.
 
     The caller must hold the class's lock.
     """
@@ -152,9 +151,9 @@ def create(
 
     record.update(name, merge)
     classroom = remote.sync(name, console)
-    wanted = [*map(classroom.student, only)] or classroom.students
-    if missing := [student for student in labs.without_lab(classroom) if student in wanted]:
+    if missing := [student for student in labs.without_lab(classroom) if only in {"", student.lab}]:
         arguments = ["class", "create", name, "--yes", *[f"--parallel={workers}"] * bool(workers)]
+        arguments += [f"--only={only}"] if only else []
         lost = remote.lost(classroom, missing)
         reachable = [student for student in missing if student not in lost]
         _load_bundle(classroom, [student.host for student in reachable], console)
@@ -168,7 +167,7 @@ def move(name: str, lab: str, host: str, console: Console) -> None:
     """Give a student a new lab on another host."""
     with labs.class_lock(name):
         classroom = record.read(name)
-        create(plan(classroom, [classroom.student(lab)], [host], console), [lab], console)
+        create(plan(classroom, [classroom.student(lab)], [host], console), lab, console)
 
 
 def forget(classroom: Classroom, hosts: Sequence[str], console: Console) -> None:
@@ -185,9 +184,9 @@ def _load_bundle(classroom: Classroom, names: list[str], console: Console) -> No
     hosts = [*map(classroom.host, dict.fromkeys(names))]
     if not (hosts := [host for host in hosts if not host.has_bundle]):
         return
-    bundle = Path(classroom.bundle or directory / "bundle")
+    bundle, in_use = Path(classroom.bundle or directory / "bundle"), directory / "hosts-in-use"
     # Otherwise, a host on which students have been root could supply the other hosts' binaries.
-    if not bundle.exists() and (classroom.bundle or any(s.builds for s in classroom.students)):
+    if not bundle.exists() and (classroom.bundle or in_use.exists()):
         raise UsageError(
             f"the bundle {bundle} no longer exists",
             next_step=f"labtool class create {name} --hosts INVENTORY --bundle FILE",
@@ -195,4 +194,5 @@ def _load_bundle(classroom: Classroom, names: list[str], console: Console) -> No
     configs = {host.name: ssh.config(name, host.name) for host in hosts}
     spec = share.map_paths(classroom.spec, partial(share.path_on, hosts[0], name))
     preparation.load_bundle(directory, configs, bundle, spec, console)
+    in_use.touch()
     record.update_hosts(name, configs, has_bundle=True)

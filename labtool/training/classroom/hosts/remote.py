@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import tarfile
 import tempfile
 import time
@@ -13,14 +12,20 @@ from pathlib import Path
 from labtool import parallel
 from labtool.console import Console, summarize
 from labtool.errors import LabtoolError
-from labtool.training.classroom import labs, record
+from labtool.training.classroom import batch, labs, record
 from labtool.training.classroom.hosts import mirror, share, ssh
 from labtool.training.classroom.record import Classroom, Student
 
 _COMMAND_SECONDS, _SECONDS_PER_LAB = 600, 180
 _UPLOAD_SECONDS = 4 * 3600
 _TIMEOUT_MEMORY_SECONDS = 20
-_MAX_WARNINGS = 50
+_PROBE_SECONDS = 60
+# A changed class.json makes the host's server read the course again.
+_UNPACK = """cd "$0"; rm -rf "$1/upload"; mkdir "$1/upload"
+tar -x --no-same-owner -C "$1/upload"
+rm -rf "$1/course"; cp -RPlf "$1/upload/." .
+rm -rf "$1/upload"; touch "$1/class.json"
+"""
 
 
 def each(
@@ -66,7 +71,7 @@ def sync_host(name: str, host: str, console: Console) -> None:
         except LabtoolError as error:
             mirror.set_problem(name, host, str(error))
             raise
-    _repeat_warnings(host, result.error, console)
+    batch.repeat_warnings(host, result.error, console)
 
 
 def _upload(classroom: Classroom, host: record.Host) -> None:
@@ -76,8 +81,6 @@ def _upload(classroom: Classroom, host: record.Host) -> None:
     sources = [str(path) for path in (course, save) if path.exists()]
     share.map_paths(classroom.spec, sources.append)
     templates = {classroom.spec.get("overrides"), *classroom.spec.get("addons", ())}
-    # A changed class.json makes the host's server read the course again.
-    script = 'cd "$0" && rm -rf "$1/course" && tar -x --no-same-owner && touch "$1/class.json"'
     with tempfile.TemporaryFile(dir=record.directory(name)) as archive:
         try:
             with tarfile.open(fileobj=archive, mode="w") as tar:
@@ -88,14 +91,9 @@ def _upload(classroom: Classroom, host: record.Host) -> None:
         except OSError as error:
             raise LabtoolError(f"cannot pack the class's files: {error}") from error
         archive.seek(0)
-        argv = ["sh", "-c", script, str(host.state), f"classes/{name}"]
+        argv = ["sh", "-ec", _UNPACK, str(host.state), f"classes/{name}"]
         ssh.run(classroom, host.name, argv, archive, _UPLOAD_SECONDS)
     record.update_hosts(name, [host.name], has_files=True)
-
-
-def _repeat_warnings(host: str, log: str, console: Console) -> None:
-    for warning in dict.fromkeys(re.findall(r"\nwarning: (.{1,1000})", log)[:_MAX_WARNINGS]):
-        console.warn(f"{host}: {warning}")
 
 
 def sync(name: str, console: Console, *, retry: bool = False) -> Classroom:
@@ -152,8 +150,10 @@ def run(
         who = [f"--student={student.lab}" for student in students if student.host == host]
         argv = [*arguments[:-1], *who] if arguments[-1] == "--student" else arguments
         seconds = _COMMAND_SECONDS + _SECONDS_PER_LAB * len(who)
-        result = ssh.run(classroom, host, [ssh.LABTOOL, *argv], seconds=seconds)
-        _repeat_warnings(host, result.error, console)
+        command = parallel.start(ssh.run, classroom, host, [ssh.LABTOOL, *argv], b"", seconds)
+        while wait([command], _PROBE_SECONDS).not_done:
+            sync_host(classroom.name, host, console)  # fails if the host hangs, but its sshd works
+        batch.repeat_warnings(host, command.result().error, console)
 
     try:
         errors = each(title, run_on, (student.host for student in students), console)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import copy
 import hashlib
 import os
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -25,6 +26,8 @@ from labtool.training.courses import lab_config
 from labtool.training.scenarios import library, progress, score_history
 from labtool.training.scenarios.model import FILE
 
+_MAX_CLOCK_SKEW_SECONDS = 120
+
 
 class Share(BaseModel, ser_json_bytes="base64", val_json_bytes="base64"):
     """A host's part of a class.
@@ -36,6 +39,7 @@ class Share(BaseModel, ser_json_bytes="base64", val_json_bytes="base64"):
     """
 
     version: str
+    sent: float = 0
     classroom: Classroom
     tasks: dict[Path, bytes]
     results: dict[Path, bytes]
@@ -112,6 +116,7 @@ def build(classroom: Classroom, host: Host) -> Share:
     )
     return Share(
         version=__version__,
+        sent=time.time(),
         classroom=part,
         tasks={moved(target / FILE): (task / FILE).read_bytes() for target, task in tasks.items()},
         results={moved(file): file.read_bytes() for file in results},
@@ -129,14 +134,20 @@ def exists(name: str, host_token: str) -> bool:
     return record.file(name).exists()
 
 
-def apply(share: Share, console: Console) -> None:
-    """Update this host's class, and delete the labs of the students that it no longer has."""
-    wanted, name = share.classroom, share.classroom.name
+def _check_sender(share: Share, console: Console) -> None:
     if share.version != __version__:
         raise UsageError(
             f"it has labtool {__version__}, but this computer has {share.version}",
-            next_step=f"labtool class create {name} --hosts INVENTORY",
+            next_step=f"labtool class create {share.classroom.name} --hosts INVENTORY",
         )
+    if (skew := abs(time.time() - share.sent)) > _MAX_CLOCK_SKEW_SECONDS:
+        console.warn(f"its clock is off by {skew:.0f} s, which can mix up exam results; enable NTP")
+
+
+def apply(share: Share, console: Console) -> None:
+    """Update this host's class, and delete the labs of the students that it no longer has."""
+    wanted, name = share.classroom, share.classroom.name
+    _check_sender(share, console)
     if not exists(name, wanted.token):
         record.write(wanted)
     exams.keep_grades(share.abandoned)

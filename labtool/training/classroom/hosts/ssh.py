@@ -41,8 +41,10 @@ def config(name: str, host: str) -> Path:
     return record.host_directory(name, host) / "ssh_config"
 
 
-def configure(classroom: Classroom, path: Path, console: Console, *, accept_new: bool) -> list[str]:
-    """Write the ssh_config of each host of an inventory, and return their names."""
+def configure(
+    classroom: Classroom, path: Path, console: Console, *, accept_new: bool, yes: bool
+) -> list[str]:
+    """Confirm the hosts of an inventory, write their ssh_config files, and return their names."""
     inventory = ansible_inventory.read(path, {"all": "worker"}, ())
     groups, texts = inventory.groups.hosts, {}
     for warning in inventory.warnings:
@@ -59,6 +61,7 @@ def configure(classroom: Classroom, path: Path, console: Console, *, accept_new:
             raise ansible_inventory.inventory_error(path, [f"{host.name}: {error}"]) from error
         included = ssh_config.user_config_files(host)
         texts[host.name] = ssh_config.render(options, known_hosts, included, accept_new=accept_new)
+    console.confirm(f"Install Docker and labtool on {', '.join(texts)}?", yes=yes)
     paths.private_dir(record.directory(classroom.name))
     restrictions = _RESTRICTIONS.format(seconds=10 * classroom.patience)
     for name, text in texts.items():
