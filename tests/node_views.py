@@ -60,8 +60,19 @@ def sysctl_path(name):
     return f"/proc/sys/{name.replace('.', '/')}"
 
 
+class CannedView(NodeView):
+    """A view that has some probe results already, by job key."""
+
+    def __init__(self, topology, node, results):
+        super().__init__(topology, node)
+        self.results = results
+
+    def __getitem__(self, key):
+        return self.results[key] if key in self.results else super().__getitem__(key)
+
+
 def view_of(topology, node, state):
     """Build a view whose probe results and commands both come from `state`."""
-    view = NodeView(topology, node, state)
+    view = CannedView(topology, node, state)
     view._host = Host(Scripted(state))
     return view

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import difflib
 import importlib
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Any, TypeVar
 
 from labtool import paths
@@ -184,18 +184,25 @@ def rows(topology: Topology) -> tuple[Row, ...]:
     )
 
 
-def declared_jobs(topology: Topology, node: Node, running: Topology | None = None) -> Jobs:
+def declared_jobs(
+    topology: Topology,
+    node: Node,
+    running: Topology | None = None,
+    only: Collection[str] | None = None,
+) -> Jobs:
     """Return the probe jobs that the imported checks declare for a node.
 
     Args:
         topology: the lab, which decides which checks apply.
         node: the node that runs the jobs.
         running: the lab with the node's actual settings, from which to build the jobs instead.
+        only: the names of the checks to include, by default all.
     """
     disabled, target = configuration.inapplicable(topology), ProbeTarget(running or topology, node)
     jobs: Jobs = {}
     known = (*_CHECKS.values(), *(c for add_on in topology.addons for c in _scripts(add_on)))
-    for registered in (c for c in known if c.probe_jobs and c.name not in disabled):
+    included = (c for c in known if only is None or c.name in only)
+    for registered in (c for c in included if c.probe_jobs and c.name not in disabled):
         labels = (registered.probe_on or registered.where)(topology)
         declared = registered.probe_jobs
         # A cluster-wide check names no node, so its jobs run on every node.

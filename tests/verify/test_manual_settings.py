@@ -77,7 +77,8 @@ def run_row(topology, row_id, views):
     (row,) = check_registry.select(check_registry.rows(topology), [row_id])
     session = Session(Instructions(topology, []))
     session.functions[row.id] = getattr(import_module(row.check.module), row.check.function)
-    session.run(row, views)
+    session.nodes = views
+    session.run(row)
 
 
 def test_an_admission_plugin_may_be_disabled_only_on_all_api_servers(three_masters, fake_node):
@@ -268,6 +269,7 @@ def test_vxlan_checks_apply_only_to_the_default_backend_of_flannel(
     (row,) = check_registry.select(check_registry.rows(three_masters), [row_id])
     session = Session(Instructions(three_masters, []))
     session.functions[row.id], session._api = fail, MagicMock()
+    session.nodes = {"m1": fake_node("m1")}
     session._api.get.return_value = {"data": {"net-conf.json": json.dumps({"Backend": backend})}}
     with nullcontext() if passes else pytest.raises(CheckFailed, match="no VXLAN"):
-        session.run(row, {"m1": fake_node("m1")})
+        session.run(row)

@@ -29,7 +29,7 @@ from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.cluster.leftovers import NAMESPACE_PATHS
 from labtool.verify.model import CheckFailed, Row
 from labtool.verify.node import node_view
-from labtool.verify.node.node_view import RecordingView
+from labtool.verify.node.node_view import StoppedView
 from labtool.verify.running import logs
 from labtool.verify.running import session as session_module
 from labtool.verify.running.child import Instructions
@@ -73,17 +73,24 @@ def test_verify_node_checks_read_only_declared_probe_jobs(
 ) -> None:
     """A check must declare its own jobs, because a run imports only the selected modules.
 
-    The session finds a check's first job with a dry run on nodes that do not respond.
+    This test finds a check's first job with a dry run on nodes that do not respond.
     """
+    read: set[str] = set()
+
+    class RecordingView(StoppedView):
+        def __getitem__(self, key: str) -> Any:
+            read.add(key)
+            return super().__getitem__(key)
+
     rows = check_registry.rows(three_masters)
     session = session_with(three_masters, rows)
+    session.nodes = {n.name: RecordingView(three_masters, n) for n in three_masters.nodes}
     for row in rows:
         if not session.uses_api(row):
             monkeypatch.setattr(check_registry, "_CHECKS", {row.check.name: row.check})
-            read: set[str] = set()
-            recorders = {n.name: RecordingView(three_masters, n, read) for n in three_masters.nodes}
+            read.clear()
             with pytest.raises(CheckFailed, match="did not respond"):
-                session.run(row, recorders)
+                session.run(row)
             known = {key for n in three_masters.nodes for key in declared_jobs(three_masters, n)}
             assert read <= known, f"{row.id} reads a probe job that is not declared"
 
@@ -112,6 +119,16 @@ def test_small_verify_selection_runs_only_needed_probe_jobs(
     assert session.nodes["m2"]["kcm_healthz"]["status"] == 200
     session.nodes["m3"].settle()
     assert sorted(name for name, requested in probes if requested == {"kcm_healthz"}) == masters
+
+
+def test_small_verify_selection_calls_each_check_once(three_masters: Topology) -> None:
+    """A check can have side effects, such as pushing an image to the registry."""
+    (row,) = check_registry.select(check_registry.rows(three_masters), ["HOST-SWAP[m1]"])
+    session, calls = session_with(three_masters, [row]), []
+    session.functions[row.id] = lambda node: calls.append(node.name)
+    session.start([row])
+    session.outcome(row)
+    assert calls == ["m1"]
 
 
 def test_verify_retries_failed_api_checks_once(

@@ -7,10 +7,11 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
+from node_views import CannedView
 
 from labtool.model.plan.topology import Topology
 from labtool.verify.model import CheckFailed
-from labtool.verify.node.node_view import Lab, NodeView
+from labtool.verify.node.node_view import Lab
 from labtool.verify.suite import test_skew
 
 MASTERS = ("m1", "m2", "m3")
@@ -44,7 +45,7 @@ def lab_with_versions(three_masters: Topology) -> LabFactory:
                 "kcm_build": build(versions["kcm"]),
                 "scheduler_build": build(versions["scheduler"]),
             }
-            views[name] = NodeView(three_masters, three_masters.node(name), results)
+            views[name] = CannedView(three_masters, three_masters.node(name), results)
         return Lab(three_masters, views)
 
     return make

@@ -97,7 +97,6 @@ class NodeView(ProbeTarget):
     Args:
         topology: the lab.
         node: the node.
-        results: results that are already known, by job key.
         peers: the views of all nodes. A job that one node needs is started on all of them, because
             their checks will need it soon.
     """
@@ -106,11 +105,9 @@ class NodeView(ProbeTarget):
         self,
         topology: Topology,
         node: Node,
-        results: Mapping[str, Any] | None = None,
         peers: Mapping[str, NodeView] | None = None,
     ) -> None:
         super().__init__(topology, node)
-        self._results = results or {}
         self._peers = peers or {}
         self._probe_runs: dict[str, ProbeRun] = {}
         self._lock = threading.Lock()
@@ -163,12 +160,11 @@ class NodeView(ProbeTarget):
         """Return the actual base URL of the port with this default number."""
         return urls.url(self.running, self.node, default)
 
-    def start_probe(self, keys: Iterable[str] | None = None) -> None:
-        """Start a probe for these jobs, or for all jobs. No job runs twice."""
+    def start_probe(self, keys: Iterable[str]) -> None:
+        """Start a probe for these jobs. No job runs twice."""
         all_jobs = self._jobs
         with self._lock:
-            requested = set(all_jobs) if keys is None else all_jobs.keys() & set(keys)
-            new = requested - self._probe_runs.keys()
+            new = (all_jobs.keys() & keys) - self._probe_runs.keys()
             if new:
                 probe_run = ProbeRun(self.topology, self.node, {key: all_jobs[key] for key in new})
                 self._probe_runs |= dict.fromkeys(new, probe_run)
@@ -181,12 +177,17 @@ class NodeView(ProbeTarget):
 
     def __getitem__(self, key: str) -> Any:
         """Return the result of a job, running it first if necessary."""
-        if key in self._results:
-            return self._unwrap(key, self._results[key])
         if key not in self._probe_runs:
             for view in (self, *self._peers.values()):
                 view.start_probe([key])
-        return self._unwrap(key, self._probe_run(key).results()[key])
+        result = self._probe_run(key).results()[key]
+        if isinstance(result, dict) and "failed" in result:
+            raise CheckFailed(
+                f"probe job {key!r} failed on {self.name}",
+                got=result["failed"],
+                subject=Part("", self.name),
+            )
+        return result
 
     def _probe_run(self, key: str) -> ProbeRun:
         """Return the probe that runs a job with the node's actual settings."""
@@ -197,15 +198,6 @@ class NodeView(ProbeTarget):
             if self._adjusted_run is None:
                 self._adjusted_run = ProbeRun(running, self.node, self._adjusted_jobs)
             return self._adjusted_run
-
-    def _unwrap(self, key: str, result: Any) -> Any:
-        if isinstance(result, dict) and "failed" in result:
-            raise CheckFailed(
-                f"probe job {key!r} failed on {self.name}",
-                got=result["failed"],
-                subject=Part("", self.name),
-            )
-        return result
 
     def file(self, path: str, component: str = "") -> File:
         """Return a file or directory that must exist. `component` is the one that needs it.
@@ -261,18 +253,11 @@ class NodeView(ProbeTarget):
         return str(interface["ifname"]), int(interface["mtu"])
 
 
-class RecordingView(NodeView):
-    """A stand-in for a node that records which jobs a check reads, and then fails the check.
+class StoppedView(NodeView):
+    """A stand-in for a stopped node, which fails every check without contacting the node."""
 
-    Args:
-        topology: the lab.
-        node: the node, which is never contacted.
-        read: receives the job keys.
-    """
-
-    def __init__(self, topology: Topology, node: Node, read: set[str]) -> None:
+    def __init__(self, topology: Topology, node: Node) -> None:
         super().__init__(topology, node)
-        self._read = read
         self._running = topology
 
     @property
@@ -280,12 +265,11 @@ class RecordingView(NodeView):
         """Always raises, because the node is not contacted."""
         raise unreachable(self.node)
 
-    def start_probe(self, keys: Iterable[str] | None = None) -> None:
+    def start_probe(self, keys: Iterable[str]) -> None:
         """Do nothing."""
 
     def __getitem__(self, key: str) -> Any:
-        """Record the job key, and fail."""
-        self._read.add(key)
+        """Always raises, because no job runs."""
         raise unreachable(self.node)
 
 

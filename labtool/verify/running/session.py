@@ -15,7 +15,7 @@ import math
 import os
 import threading
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import replace
@@ -26,19 +26,18 @@ from labtool.diagnosis.root_cause.model import Kind
 from labtool.model.plan.cni.pod_network import Tunnel
 from labtool.model.plan.topology import Topology
 from labtool.verify import configuration
+from labtool.verify.check_registry import declared_jobs
 from labtool.verify.cluster import admission
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.model import MAX_FULL_MESH_NODES, CheckFailed, Row
-from labtool.verify.node.node_view import Lab, NodeView, RecordingView
+from labtool.verify.node.node_view import Lab, NodeView, StoppedView
 from labtool.verify.running.child import Instructions
 from labtool.verify.running.failures import Failures
 from labtool.verify.waits import BUDGET, CheckTimeout
 
 THREADS = 16
 THREADS_ON_SLOW_NODES = 2
-# With at most this many checks, only the probe jobs that they read are run.
-SELECTIVE_PROBE_LIMIT = 60
 # The timeout of one row. The autoscaler check alone takes over a minute.
 ROW_SECONDS = 150.0
 # How long the test objects of a small lab wait for the probes to finish.
@@ -92,21 +91,21 @@ class Session:
                 self.nodes[node.name].close()
             self.nodes[node.name] = (
                 # A stopped node gets a stand-in that fails every check without contacting it.
-                RecordingView(self.topology, node, set())
+                StoppedView(self.topology, node)
                 if node.name in self._off
                 else NodeView(self.topology, node, peers=self.nodes)
             )
 
-    def fixture(self, name: str, row: Row, nodes: Mapping[str, NodeView]) -> Any:
+    def fixture(self, name: str, row: Row) -> Any:
         """Return the value of a check's parameter."""
         if name in {"where", "script"}:
             return row.label if name == "where" else row.check.script
         if name == "node":
-            return nodes[row.nodes[0]]
+            return self.nodes[row.nodes[0]]
         if name == "host":
-            return nodes[row.nodes[0]].host
+            return self.nodes[row.nodes[0]].host
         if name == "lab":
-            return Lab(self.topology, nodes)
+            return Lab(self.topology, self.nodes)
         if name == "api":
             return self.api
         if name == "cluster":
@@ -124,31 +123,30 @@ class Session:
     def _parameters(self, row: Row) -> set[str]:
         return set(inspect.signature(self.functions[row.id]).parameters)
 
-    def run(self, row: Row, nodes: Mapping[str, NodeView] | None = None) -> float:
-        """Run one check, and return its duration in seconds. `nodes` replaces the real views."""
-        started_at, nodes = time.monotonic(), nodes or self.nodes
+    def run(self, row: Row) -> float:
+        """Run one check, and return its duration in seconds."""
+        started_at = time.monotonic()
         if stopped := self.failures.stopped_node(row):
             raise CheckFailed(f"{stopped} {self._off[stopped]}", node=stopped, final=True)
         if row.check.uses and self._cluster is not None:
             self._cluster.require(row.check.uses)
         function = self.functions[row.id]
         try:
-            function(**{name: self.fixture(name, row, nodes) for name in self._parameters(row)})
+            function(**{name: self.fixture(name, row) for name in self._parameters(row)})
         except CheckFailed as error:
             # This is decided only after a failure, so that passing checks wait for no other node.
-            if not self._is_disabled(row, nodes):
+            if not self._is_disabled(row):
                 if isinstance(error, CheckTimeout) and self._cluster is not None and row.check.uses:
                     self._cluster.expect_started(row.check.uses, row.nodes)
                 raise
         return time.monotonic() - started_at
 
-    def _is_disabled(self, row: Row, nodes: Mapping[str, NodeView]) -> bool:
+    def _is_disabled(self, row: Row) -> bool:
         """Return whether the user has manually disabled the feature that a check tests."""
         name, deciding = row.check.name, list[str]()
         tunnel = self.topology.cni.tunnel
         if tunnel and configuration.needs_default_backend(tunnel, name, row.label):
-            is_dry_run = isinstance(nodes[row.nodes[0]], RecordingView)
-            return not is_dry_run and self._has_other_backend(tunnel)
+            return self._has_other_backend(tunnel)
         if name in configuration.OPTIONAL_PER_NODE:
             deciding = list(row.nodes)
         elif name in configuration.OPTIONAL_PER_CLUSTER:
@@ -156,7 +154,7 @@ class Session:
         if name.endswith("-LEADER") and len(self.topology.masters) > 1:
             return False  # without leader election, all instances would be active at once
         return bool(deciding) and all(
-            name in configuration.inapplicable(nodes[node].running) for node in deciding
+            name in configuration.inapplicable(self.nodes[node].running) for node in deciding
         )
 
     def _has_other_backend(self, tunnel: Tunnel) -> bool:
@@ -169,31 +167,18 @@ class Session:
     def _start_probes(self, rows: list[Row]) -> None:
         """Start the probes on all needed nodes, and the checks that do not use the API.
 
-        If there are few checks, a dry run records the first job that each reads, and only those
-        jobs are started. Further jobs run on demand.
+        Only the jobs that these checks declare are started. Further jobs run on demand.
         """
         probing_rows = [row for row in rows if {"node", "lab"} & self._parameters(row)]
-        job_keys = (
-            self._first_job_keys(probing_rows)
-            if len(probing_rows) <= SELECTIVE_PROBE_LIMIT
-            else None
-        )
+        checks = {row.check.name for row in probing_rows}
         for name in {name for row in probing_rows for name in row.nodes or self.nodes}:
-            self.nodes[name].start_probe(job_keys)
+            view = self.nodes[name]
+            view.start_probe(declared_jobs(self.topology, view.node, only=checks))
         rows_without_api = [row for row in rows if not self.uses_api(row)]
         for nodes in {row.nodes for row in rows_without_api}:
             self._run_in_background(
                 [row for row in rows_without_api if row.nodes == nodes], threads=1
             )
-
-    def _first_job_keys(self, rows: list[Row]) -> set[str]:
-        job_keys: set[str] = set()
-        recorders = {n.name: RecordingView(self.topology, n, job_keys) for n in self.topology.nodes}
-        for row in rows:
-            if not self.uses_api(row):
-                with suppress(CheckFailed):
-                    self.run(row, recorders)
-        return job_keys
 
     # --- running checks ---------------------------------------------------------
 
