@@ -11,13 +11,13 @@ from pathlib import Path
 from typing import Any
 
 import httpx2
-import yaml
 
 from labtool import parallel
 from labtool.clients.kube.json_client import JsonClient, message_of
 from labtool.diagnosis.drift import objects
 from labtool.diagnosis.drift.managed_objects import managed_objects
 from labtool.diagnosis.root_cause import kubeadm_facts, work_facts
+from labtool.diagnosis.root_cause.clues.parsing import mapping
 from labtool.diagnosis.root_cause.model import NO_RESPONSE_KINDS
 from labtool.diagnosis.root_cause.observation import ApiFacts
 from labtool.diagnosis.root_cause.parts import TEST_NAMESPACE, namespaces
@@ -35,6 +35,7 @@ from labtool.provision.providers import NodeAccess
 
 _FAILURES = (httpx2.HTTPError, OSError, ValueError, LabtoolError)
 _EVENT_SECONDS = 300
+_ADMISSION_POD = mapping(Path(__file__).with_name("admission_pod.yaml").read_text(encoding="utf-8"))
 
 
 def collect(
@@ -171,7 +172,6 @@ def _fails(container: Json) -> bool:
 
 
 def _leases(api: JsonClient) -> dict[str, Json]:
-    response = api.get("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases")
     return {
         name: {
             "holder": (lease["spec"].get("holderIdentity") or "").rpartition("_")[0],
@@ -179,7 +179,7 @@ def _leases(api: JsonClient) -> dict[str, Json]:
             "held_for": api.age(lease["spec"].get("acquireTime") or lease["spec"]["renewTime"]),
             "duration": lease["spec"].get("leaseDurationSeconds", 0),
         }
-        for lease in response.json()["items"]
+        for lease in api.items("coordination.k8s.io/v1", "leases", "kube-system")
         if (name := lease["metadata"]["name"]) in ELECTED and lease["spec"].get("renewTime")
     }
 
@@ -197,8 +197,7 @@ def _admission(api: JsonClient, timeout: float) -> str:
     # With a timeout, the API server reports which webhook it was waiting for.
     query = {"dryRun": "All", "timeout": f"{timeout:.1f}s"}
     pods = "/api/v1/namespaces/default/pods"
-    pod = yaml.safe_load(Path(__file__).with_name("admission_pod.yaml").read_bytes())
-    response = api.send("POST", pods, json=pod, params=query, timeout=2 * timeout)
+    response = api.send("POST", pods, json=_ADMISSION_POD, params=query, timeout=2 * timeout)
     error = _error(response) if response.is_error else ""
     return error if response.is_server_error or failed_policy(error) else ""
 
