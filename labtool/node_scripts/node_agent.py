@@ -280,8 +280,8 @@ class NodeAgent:
         load_client_certificate(context, "/etc/kubernetes/admin.conf")
         return self._get(10259, "/metrics", context)
 
-    def proxy_rule(self, service: str, address: str) -> dict[str, str] | None:
-        """Return kube-proxy's rule from a Service to a pod, if it exists, and its metrics."""
+    def proxy_rule(self, service: str, address: str) -> dict[str, Any] | None:
+        """Return kube-proxy's rule from a Service to a pod, if it exists, and its sync time."""
         family, save = ("ip6", "ip6tables-save") if ":" in address else ("ip", "iptables-save")
         rules = _run("nft", "list", "table", family, "kube-proxy") or _run(save, "-t", "nat")
         # Match a DNAT rule whose destination is the pod's address, in nft or iptables syntax.
@@ -290,17 +290,17 @@ class NodeAgent:
         for line in map(str.strip, rules.splitlines()):
             chain = line if line.startswith("chain ") else chain
             if service in chain + line and target.search(line):
-                return {"rule": line, "metrics": self._proxy_metrics()}
+                return {"rule": line, "synced": self._proxy_sync_time()}
         # In ipvs mode, the pod is a real server. Virtual servers do not have the Service's name.
         real_server = rf"(?m)^-a .* -r \[?{re.escape(address)}\]?:.*"
         if Path("/sys/class/net/kube-ipvs0").exists() and (
             match := re.search(real_server, _run("ipvsadm", "--save", "--numeric"))
         ):
-            return {"rule": match[0], "metrics": self._proxy_metrics()}
+            return {"rule": match[0], "synced": self._proxy_sync_time()}
         return None
 
-    def _proxy_metrics(self) -> str:
-        """Return kube-proxy's metrics. It records a sync only after the new rules are visible."""
+    def _proxy_sync_time(self) -> float:
+        """Return when kube-proxy last synced. It records that only after the rules are visible."""
         for _ in range(_SYNC_POLLS):
             text = self._get(10249, "/metrics")
             queued, synced = (
@@ -310,7 +310,7 @@ class NodeAgent:
             if synced >= queued:
                 break
             time.sleep(0.05)
-        return text
+        return synced
 
     def _connect_etcd(self) -> http.client.HTTPConnection:
         url, certificate, key, ca, check_hostname = self._etcd_client

@@ -79,7 +79,7 @@ def test_proxy_metrics_are_read_again_until_the_queued_sync_is_recorded(monkeypa
 
     pages = iter([page("1.4e+09"), page("1.6e+09")])
     monkeypatch.setattr(NodeAgent, "_get", lambda *_: next(pages))
-    assert NodeAgent("127.0.0.1")._proxy_metrics() == page("1.6e+09")
+    assert NodeAgent("127.0.0.1")._proxy_sync_time() == 1.6e9
 
 
 def test_agent_reads_a_whole_long_response_and_nothing_from_a_closed_port():

@@ -13,7 +13,6 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from http import HTTPStatus
 
-from labtool.clients.etcd.metrics import Metrics
 from labtool.diagnosis.trace import cri_calls
 from labtool.diagnosis.trace.follow import Obstacle, Progress
 from labtool.diagnosis.trace.recorder import ATTEMPT_METRIC, Evidence, etcd_key
@@ -38,7 +37,6 @@ _STEPS = {
     "connection": ("A client connects to the Service", "labtool"),
 }
 _POD_CONTROLLER = ("Controller creates the pod", _KCM)
-_SYNC_METRIC = "kubeproxy_sync_proxy_rules_last_timestamp_seconds"
 
 
 class StepState(StrEnum):
@@ -338,12 +336,10 @@ class Timeline:
 
     def _proxy(self) -> TraceStep:
         rule = self._progress.proxy_rule
-        samples = Metrics.parse(rule["metrics"]).samples.get(_SYNC_METRIC, ())
-        synced = max((value for _, value in samples), default=0)
         return TraceStep(
             node=self._node,
             call="watch endpointslices; sync rules",
-            start_ms=self._ms(synced, self._node) if synced else None,
+            start_ms=self._ms(rule["synced"], self._node) if rule["synced"] else None,
             evidence=(f"rule: {rule['rule']}",),
         )
 
