@@ -36,9 +36,9 @@ class Recording:
     ) -> Recording:
         """Create a recording. `report` is the JSON report of `verify`."""
         if report is None:
-            return cls(topology.as_dict(), observation.as_dict())
+            return cls(topology.as_dict(), asdict(observation))
         failures = {r["id"]: r["failure"] and r["failure"] | {"log": ""} for r in report["results"]}
-        return cls(topology.as_dict(), observation.as_dict(), report["facts"], failures)
+        return cls(topology.as_dict(), asdict(observation), report["facts"], failures)
 
     def save(self, path: Path) -> None:
         path.write_bytes(lzma.compress(json.dumps(asdict(self)).encode()))
@@ -73,10 +73,9 @@ class Recording:
         diagnoses = {"status": diagnose(topology, observation)}
         if self.failures is not None and self.facts is not None:
             results = self.results()
-            checks = {check.name: check for check in check_registry.checks()}
             mutations = self.facts["changed"], tuple(self.facts["changers"])
             facts = Facts(stopped_nodes(observation), *mutations, self.facts.get("load", 0))
-            diagnoses["verify"] = causes.find_causes(topology, checks, results, facts, observation)
+            diagnoses["verify"] = causes.find_causes(topology, results, facts, observation)
         return diagnoses
 
     def contradictions(self) -> list[str]:

@@ -7,7 +7,7 @@ An empty value means that the thing is absent.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
@@ -195,12 +195,8 @@ class Observation:
             if (facts := self.nodes.get(node)) and part.component in facts.components:
                 yield Part(part.component, node), facts, facts.components[part.component]
 
-    def as_dict(self) -> Json:
-        """Return the observation as plain data."""
-        return asdict(self)
-
     @classmethod
     def from_dict(cls, data: Json) -> Observation:
-        """Parse the result of `as_dict`."""
+        """Parse the result of `dataclasses.asdict`."""
         nodes = {name: NodeFacts.from_dict(facts) for name, facts in data["nodes"].items()}
         return cls(**{**data, "nodes": nodes, "api": data["api"] and ApiFacts(**data["api"])})

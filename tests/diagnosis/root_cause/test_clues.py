@@ -26,7 +26,7 @@ class Lab:
     """A copy of the healthy observation, with the edits that a user's actions would cause on m2."""
 
     def __init__(self):
-        self.data = copy.deepcopy(HEALTHY.as_dict())
+        self.data = copy.deepcopy(asdict(HEALTHY))
         self.m2 = self.data["nodes"]["m2"]
 
     def edit(self, path, old, new, *, age=600):

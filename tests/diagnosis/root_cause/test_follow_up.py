@@ -4,7 +4,7 @@ import copy
 import json
 import re
 import threading
-from dataclasses import replace
+from dataclasses import asdict, replace
 
 import pytest
 import recordings
@@ -21,7 +21,7 @@ TOPOLOGY, HEALTHY = recordings.load("healthy")
 
 def without_details(observation):
     """Return what a survey would have found."""
-    data = copy.deepcopy(observation.as_dict())
+    data = copy.deepcopy(asdict(observation))
     for facts in data["nodes"].values():
         facts["stale_addresses"] = None
         for test in facts["kubeconfigs"].values():
@@ -116,7 +116,7 @@ def time_out_api(data):
 
 
 def edited(*edits):
-    data = copy.deepcopy(HEALTHY.as_dict())
+    data = copy.deepcopy(asdict(HEALTHY))
     for facts in data["nodes"].values():
         facts["time"] += 600  # no component is still starting
     for edit in edits:
@@ -181,7 +181,7 @@ class Nodes:
             return ExecResult(127, "nice: 'python3': No such file or directory\n")
         elif behavior == "is unreachable":
             raise ProviderError("connection lost")
-        return ExecResult(0, json.dumps(HEALTHY.as_dict()["nodes"][node.name]))
+        return ExecResult(0, json.dumps(asdict(HEALTHY)["nodes"][node.name]))
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sys
 import time
+from dataclasses import asdict
 from typing import Any
 
 import httpx2
@@ -170,7 +171,7 @@ def test_status_mentions_a_missing_cni_plugin_for_a_node_that_is_not_ready(cni: 
 )
 def test_api_that_serves_requests_is_not_ready_if_all_servers_fail_readyz(unready, state):
     topology, healthy = recordings.load("healthy")
-    data = healthy.as_dict()
+    data = asdict(healthy)
     for node in unready:
         data["nodes"][node]["components"]["kube-apiserver"]["health"]["status"] = 500
     assert status._api_state(topology, Observation.from_dict(data)) == state
