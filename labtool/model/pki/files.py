@@ -12,15 +12,7 @@ from cryptography import x509
 
 from labtool.model.kubeconfig import user_config
 from labtool.model.pki import user_access
-from labtool.model.pki.cert_specs import (
-    KUBELET_PKI,
-    PKI,
-    CertSpec,
-    etcd_member_leaves,
-    identity_leaves,
-    kubelet_serving_leaf,
-    master_leaves,
-)
+from labtool.model.pki.cert_specs import KUBELET_PKI, PKI, CertSpec, identity_leaves, node_leaves
 from labtool.model.pki.certificates import issued_at
 from labtool.model.pki.kubeconfigs import compose_kubeconfig
 from labtool.model.pki.rotation import signing_pair
@@ -50,71 +42,55 @@ def node_files(store: Store, lab: dict[str, Any], node: dict[str, Any]) -> list[
 
 
 def _cluster_files(store: Store, lab: dict[str, Any], node: dict[str, Any]) -> list[NodeFile]:
-    ca = store.authority("ca").certificate
-    if node["role"] == "load_balancer":
-        return [NodeFile("/etc/haproxy/ca.crt", ca)]
-    if node["role"] == "etcd":
-        return _etcd_member_files(store, node)
-    files = [NodeFile(f"{PKI}/ca.crt", ca)]
-    if lab.get("node_proxy"):
-        files.append(NodeFile("/etc/haproxy/ca.crt", ca))
-    serving = kubelet_serving_leaf(node["name"], node["addresses"])
-    files += _pair_files(serving.path, store.leaf(node["name"], serving))
-    if node["role"] == "worker":
-        return [*files, _bootstrap_kubeconfig(store, lab), *_worker_identity(store, lab, node)]
-    files += _master_files(store, lab, node)
-    if lab["etcd_external"]:
-        return [*files, _etcd_ca(store)]
-    etcd_key = NodeFile(f"{PKI}/etcd/ca.key", store.authority("etcd-ca").key, 0o600)
-    return [*files, etcd_key, *_etcd_member_files(store, node)]
+    """Return a node's CAs, and the files of each of its leaf certificates.
 
-
-def _etcd_ca(store: Store) -> NodeFile:
-    return NodeFile(f"{PKI}/etcd/ca.crt", store.authority("etcd-ca").certificate)
-
-
-def _etcd_member_files(store: Store, node: dict[str, Any]) -> list[NodeFile]:
-    """Return the files that an etcd member needs, which include no CA key.
-
-    Source: https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/setup-ha-etcd-with-kubeadm/
+    On a control-plane node, components use the local API server, and administrators use the shared
+    endpoint. kubeadm does the same, for the kubelet on nodes that join or are upgraded
+    (cmd/kubeadm/app/cmd/phases/join/kubelet.go, phases/upgrade/postupgrade.go).
     """
-    files = [_etcd_ca(store)]
-    for leaf in etcd_member_leaves(node["name"], node["addresses"]):
-        files += _pair_files(leaf.path, store.leaf(node["name"], leaf))
+    name, role = node["name"], node["role"]
+    local, shared = f"https://{host_port(node['address'], 6443)}", f"https://{lab['endpoint']}"
+    files = _authority_files(store, lab, role)
+    for file, leaf in node_leaves(lab, node).items():
+        if file.endswith(".conf"):
+            content = store.kubeconfig(name, leaf, shared if "admin" in file else local)
+            files.append(NodeFile(f"/etc/kubernetes/{file}", content, 0o600))
+        elif file != "kubelet-client":
+            files += _pair_files(leaf.path, store.leaf(name, leaf))
+        elif role == "master":
+            files += _kubelet_identity(store, local, name, leaf)
+        else:
+            files.append(_bootstrap_kubeconfig(store, lab))
+            # A worker uses its bootstrapped credentials, unless labtool has issued others.
+            if store.stored_leaf(name, leaf):
+                files += _kubelet_identity(store, shared, name, leaf)
     return files
 
 
-def _master_files(store: Store, lab: dict[str, Any], node: dict[str, Any]) -> list[NodeFile]:
-    name, address = node["name"], node["address"]
-    front_proxy, account = store.authority("front-proxy-ca"), store.service_account()
-    files = [
-        NodeFile(f"{PKI}/ca.key", store.authority("ca").key, 0o600),
-        *_pair_files(f"{PKI}/front-proxy-ca", front_proxy),
-        *_signing_files(store),
-        NodeFile(f"{PKI}/sa.pub", account.certificate, 0o600),
-        NodeFile(f"{PKI}/sa.key", account.key, 0o600),
-    ]
-    for leaf in master_leaves(lab["api_sans"]):
-        files += _pair_files(leaf.path, store.leaf(name, leaf))
-    return files + _kubeconfigs(store, lab, name, address)
+def _authority_files(store: Store, lab: dict[str, Any], role: str) -> list[NodeFile]:
+    """Return the CAs and signing keys that a role needs. An external etcd member gets no CA key.
 
-
-def _kubeconfigs(store: Store, lab: dict[str, Any], name: str, address: str) -> list[NodeFile]:
-    """Return a control-plane node's kubeconfigs.
-
-    Components use the local API server, and administrators use the shared endpoint. kubeadm does
-    the same, for the kubelet on nodes that join or are upgraded
-    (cmd/kubeadm/app/cmd/phases/join/kubelet.go, phases/upgrade/postupgrade.go).
+    Source: https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/setup-ha-etcd-with-kubeadm/
     """
+    ca, etcd_ca = store.authority("ca"), store.authority("etcd-ca")
     files = []
-    local, shared = f"https://{host_port(address, 6443)}", f"https://{lab['endpoint']}"
-    for file, leaf in identity_leaves(name).items():
-        server = shared if "admin" in file else local
-        if file == "kubelet.conf":
-            files += _kubelet_identity(store, server, name, leaf)
-        else:
-            content = store.kubeconfig(name, leaf, server)
-            files.append(NodeFile(f"/etc/kubernetes/{file}", content, 0o600))
+    if role in {"master", "worker"}:
+        files.append(NodeFile(f"{PKI}/ca.crt", ca.certificate))
+    if role == "load_balancer" or (role != "etcd" and lab.get("node_proxy")):
+        files.append(NodeFile("/etc/haproxy/ca.crt", ca.certificate))
+    if role in {"master", "etcd"}:
+        files.append(NodeFile(f"{PKI}/etcd/ca.crt", etcd_ca.certificate))
+    if role == "master":
+        account = store.service_account()
+        files += [
+            NodeFile(f"{PKI}/ca.key", ca.key, 0o600),
+            *_pair_files(f"{PKI}/front-proxy-ca", store.authority("front-proxy-ca")),
+            *_signing_files(store),
+            NodeFile(f"{PKI}/sa.pub", account.certificate, 0o600),
+            NodeFile(f"{PKI}/sa.key", account.key, 0o600),
+        ]
+        if not lab["etcd_external"]:
+            files.append(NodeFile(f"{PKI}/etcd/ca.key", etcd_ca.key, 0o600))
     return files
 
 
@@ -148,14 +124,6 @@ def kubelet_client_path(pair: Pair) -> str:
     """
     issued = issued_at(x509.load_pem_x509_certificate(pair.certificate))
     return f"{KUBELET_PKI}/kubelet-client-{issued:%Y-%m-%d-%H-%M-%S}.pem"
-
-
-def _worker_identity(store: Store, lab: dict[str, Any], node: dict[str, Any]) -> list[NodeFile]:
-    """Return a worker's kubelet credentials, or none if it uses its bootstrapped ones."""
-    name, leaf = node["name"], identity_leaves(node["name"])["kubelet.conf"]
-    if store.stored_leaf(name, leaf) is None:
-        return []
-    return _kubelet_identity(store, f"https://{lab['endpoint']}", name, leaf)
 
 
 def _bootstrap_kubeconfig(store: Store, lab: dict[str, Any]) -> NodeFile:
