@@ -92,8 +92,6 @@ def kubectl(version: str, servers: Mapping[str, str]) -> str:
 
 def upgrade(current: str, target: str) -> str:
     """Check that an upgrade goes to a later patch or to the next minor version."""
-    if target == current:
-        return ""
     if minor(target) > minor(current) + 1:
         return (
             f"{current} and {target} are {minor(target) - minor(current)} minor versions apart; "

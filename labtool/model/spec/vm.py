@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Annotated, Any
 
-from pydantic import Field, ValidationInfo, field_validator, model_validator
+from pydantic import BeforeValidator, Field, field_validator, model_validator
 
 from labtool.model.spec.fields import Strict
 
@@ -31,6 +31,10 @@ def parse_size(value: Any, unit: str) -> Any:
     )
 
 
+IN_MIB = BeforeValidator(lambda value: parse_size(value, "m"))
+_IN_GIB = BeforeValidator(lambda value: parse_size(value, "g"))
+
+
 class Vm(Strict):
     """Nodes that run as virtual machines (docs/labs/vms.md)."""
 
@@ -40,10 +44,10 @@ class Vm(Strict):
     cpus: Annotated[int, Field(ge=0, le=64)] = Field(
         0, description="CPUs of each VM; 0 selects them by role"
     )
-    memory: Annotated[int, Field(ge=0, le=1024 * 1024)] = Field(
+    memory: Annotated[int, Field(ge=0, le=1024 * 1024), IN_MIB] = Field(
         0, description="memory of each VM in MiB, or such as 2Gi; 0 selects it by role"
     )
-    disk: Annotated[int, Field(ge=_MIN_DISK_GIB, le=2048)] = Field(
+    disk: Annotated[int, Field(ge=_MIN_DISK_GIB, le=2048), _IN_GIB] = Field(
         16, description="size of each disk in GiB; only written data takes space"
     )
 
@@ -64,11 +68,6 @@ class Vm(Strict):
                 raise ValueError(f"unknown role {given!r}: use {ALL}, or {', '.join(ROLES)}")
             roles.add(role)
         return (ALL,) if ALL in roles else tuple(role for role in ROLES if role in roles)
-
-    @field_validator("memory", "disk", mode="before")
-    @classmethod
-    def _convert_size(cls, value: Any, info: ValidationInfo) -> Any:
-        return parse_size(value, "m" if info.field_name == "memory" else "g")
 
     @model_validator(mode="after")
     def _require_roles(self) -> Vm:
