@@ -109,7 +109,8 @@ def test_host_reset_restores_binaries_that_the_lab_replaced(
         archive.unlink(missing_ok=True)  # an upgrade reads it from standard input
         assert {f.name for f in records.iterdir()} == {"bundle", "kept", "lab", "programs"}
     monkeypatch.setattr(reset, "ROOT", tmp_path)
-    monkeypatch.setattr(reset, "RECORDS", records)
+    for module in (deploy_records, reset):
+        monkeypatch.setattr(module, "RECORDS", records)
     remover = reset.Reset(mock.Mock(params={"role": "worker", "leaves": {}}))
     remover.remove_binaries()
     remover.restore_originals()

@@ -14,7 +14,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ansible_collections.labtool.node.plugins.module_utils.deployment.paths import MANIFESTS
+from ansible_collections.labtool.node.plugins.module_utils.deployment.files import MANIFESTS
 
 if TYPE_CHECKING:
     from ansible.module_utils.basic import AnsibleModule

@@ -96,11 +96,6 @@ LABEL = "node-role.kubernetes.io/control-plane"
 PATCH = re.compile(r"(?<=applying patch:\n).*?(?=\nto:\n)", re.DOTALL)
 
 
-def kubectl(module: AnsibleModule, *args: str) -> list[str]:
-    """Return a kubectl command line that uses this node's API server."""
-    return [*KUBECTL, f"--server={module.params['server']}", *args]
-
-
 def readiness_error(server: http.client.HTTPSConnection) -> str:
     """Return why this node's API server is not ready, or an empty string if it is."""
     try:
@@ -250,7 +245,7 @@ def split_crds(directory: Path) -> tuple[list[str], list[str]]:
 
 def apply(module: AnsibleModule, directory: str) -> dict[str, None]:
     """Apply a directory of manifests and return the objects that were created or changed."""
-    argv = kubectl(module, "apply", *SKIP_OPENAPI)
+    argv = [*KUBECTL, f"--server={module.params['server']}", "apply", *SKIP_OPENAPI]
     if module.check_mode:
         argv.append("--dry-run=server")
     deadline = time.monotonic() + APPLY_SECONDS * module.params["patience"]

@@ -20,6 +20,7 @@ import time
 from pathlib import Path
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.labtool.node.plugins.module_utils.deployment import records
 from ansible_collections.labtool.node.plugins.module_utils.hosts_file import HOSTS, without_block
 
 DOCUMENTATION = """
@@ -64,7 +65,7 @@ removed: {description: "the removed resources", type: list, returned: always}
 """
 
 ROOT = Path("/")
-RECORDS = Path("/var/lib/labtool")
+RECORDS = records.RECORDS
 # These paths must match those that labtool uses to install the binaries of add-ons.
 TOOLS = Path("/usr/local/lib/labtool")
 BIN = Path("/usr/local/bin")
@@ -153,22 +154,11 @@ class Reset:
                 **shared,
                 **WITHOUT_PODS[self.role],
             }
-        rows = [row for record in RECORDS.glob("*.json") for row in self._rows(record)]
-        # An interrupted or failed role has no record, but its paths are in this list.
-        path_list = RECORDS / "files"
-        listed = path_list.read_text(encoding="utf-8").splitlines() if path_list.exists() else []
-        self.files = [*dict.fromkeys([*(row["path"] for row in rows), *listed])]
+        self.files = records.managed_paths()
         if "/etc/systemd/system/crio.service" in self.files:
             is_shared = any(map(shutil.which, ("podman", "buildah")))
             storage = () if is_shared else CONTAINER_STORAGE
             self.resources["folders"] = [*self.resources["folders"], *CRI_O_DIRECTORIES, *storage]
-
-    @staticmethod
-    def _rows(record: Path) -> list[dict[str, str]]:
-        with contextlib.suppress(OSError, ValueError):
-            rows: list[dict[str, str]] = json.loads(record.read_text(encoding="utf-8"))["files"]
-            return rows
-        return []
 
     def run(self, *argv: str) -> str:
         """Run a command and return its output. A failed or missing command is not an error."""

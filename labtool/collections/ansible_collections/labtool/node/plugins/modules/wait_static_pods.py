@@ -15,7 +15,7 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.labtool.node.plugins.module_utils import crash_loops
-from ansible_collections.labtool.node.plugins.module_utils.deployment.paths import MANIFESTS
+from ansible_collections.labtool.node.plugins.module_utils.deployment.files import MANIFESTS
 
 DOCUMENTATION = """
 module: wait_static_pods

@@ -14,8 +14,7 @@ import re
 from pathlib import Path
 
 from ansible_collections.labtool.node.plugins.module_utils.deployment import records
-from ansible_collections.labtool.node.plugins.module_utils.deployment.files import Row
-from ansible_collections.labtool.node.plugins.module_utils.deployment.paths import MANIFESTS
+from ansible_collections.labtool.node.plugins.module_utils.deployment.files import MANIFESTS, Row
 
 # The annotation in a static pod manifest that holds a digest of the role's other files. The digest
 # changes even if only their comments do.

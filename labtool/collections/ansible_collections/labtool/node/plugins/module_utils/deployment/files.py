@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 Row = dict[str, Any]
+MANIFESTS = Path("/etc/kubernetes/manifests")
 
 
 def write(row: Row, *, check_mode: bool) -> bool:

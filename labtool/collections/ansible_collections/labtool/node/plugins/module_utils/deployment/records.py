@@ -85,6 +85,15 @@ def obsolete_paths(role: str, entries: list[Row], previous: list[Row]) -> list[s
     return [path for path in dropped if path not in shared]
 
 
+def managed_paths() -> list[str]:
+    """Return the paths that all roles have deployed."""
+    entries = [entry for record in RECORDS.glob("*.json") for entry in load(record.stem)["files"]]
+    # An interrupted or failed role has no record, but its paths are in this list.
+    path_list = RECORDS / "files"
+    listed = path_list.read_text(encoding="utf-8").splitlines() if path_list.exists() else []
+    return [*dict.fromkeys([*(entry["path"] for entry in entries), *listed])]
+
+
 def save_originals(rows: list[Row]) -> None:
     """Move aside the host owner's files that the rows would replace, for labtool.node.reset.
 
@@ -93,10 +102,7 @@ def save_originals(rows: list[Row]) -> None:
     """
     if not (RECORDS / "lab").exists():  # a container has only the files of the node image
         return
-    path_list = RECORDS / "files"
-    managed = path_list.read_text(encoding="utf-8").splitlines() if path_list.exists() else []
-    for record in RECORDS.glob("*.json"):
-        managed += [entry["path"] for entry in load(record.stem)["files"]]
+    managed = managed_paths()
     new = [row["path"] for row in rows if not row["once"] and row["path"] not in managed]
     for path in filter(os.path.lexists, new):
         import shutil  # noqa: PLC0415 - rarely needed
@@ -105,5 +111,5 @@ def save_originals(rows: list[Row]) -> None:
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.move(path, target)
     if new:
-        with path_list.open("a", encoding="utf-8") as file:
+        with (RECORDS / "files").open("a", encoding="utf-8") as file:
             file.write("".join(f"{path}\n" for path in new))

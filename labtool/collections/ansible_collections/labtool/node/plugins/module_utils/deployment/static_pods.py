@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 from ansible_collections.labtool.node.plugins.module_utils.deployment import commands, kubelet
-from ansible_collections.labtool.node.plugins.module_utils.deployment.paths import MANIFESTS
+from ansible_collections.labtool.node.plugins.module_utils.deployment.files import MANIFESTS
 
 CGROUPS = Path("/sys/fs/cgroup")
 PROC = Path("/proc")
