@@ -218,7 +218,7 @@ def _events(api: JsonClient, topology: Topology) -> list[Json]:
     for event in _in_namespaces(api, topology, "events", fieldSelector="type=Warning"):
         series = event.get("series") or {}
         seen = event.get("lastTimestamp") or series.get("lastObservedTime") or event["eventTime"]
-        age = api.age(seen)
+        age = api.age(seen or event["metadata"]["creationTimestamp"])
         subject = event["involvedObject"]
         if age < _EVENT_SECONDS:
             name = f"{subject.get('namespace', '')}_{subject.get('name', '')}"

@@ -359,3 +359,20 @@ def test_admission_is_tested_with_a_dry_run_of_a_restricted_pod():
     (post,) = (request for request in requests if request.method == "POST")
     assert post.url.params["dryRun"] == "All"
     assert json.loads(post.content)["spec"]["securityContext"]["runAsNonRoot"]
+
+
+def test_warning_event_without_a_time_is_dated_by_its_creation():
+    event = {
+        "metadata": {"creationTimestamp": "2026-12-26T05:00:00Z"},
+        "involvedObject": {"namespace": "kube-system", "name": "web"},
+        "lastTimestamp": None,
+        "eventTime": None,
+    }
+
+    def respond(request):
+        items = [event] if request.url.path.endswith("/kube-system/events") else []
+        headers = {"Date": "Sat, 26 Dec 2026 05:00:07 GMT"}
+        return httpx2.Response(200, json={"items": items}, headers=headers)
+
+    facts = api_facts.collect(discover(host()), (), ["events"], 5, httpx2.MockTransport(respond))
+    assert facts.events == [{"object": "kube-system_web", "age": 7, "message": ""}]
