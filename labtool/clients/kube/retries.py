@@ -9,12 +9,9 @@ rejected. A caller that needs at-most-once behaviour uses a client without retri
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
 from http import HTTPStatus
-from typing import TypeVar
 
 import httpx2
-from lightkube.core.exceptions import ApiError
 
 SECONDS = 30.0
 # The response extension that is true if the request was sent more than once.
@@ -22,8 +19,6 @@ RETRIED = "labtool_retried"
 # The request extension that disables retries if it is true.
 ONCE = "labtool_once"
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.2, 3.0
-
-_T = TypeVar("_T")
 
 
 class RetryTransport(httpx2.BaseTransport):
@@ -89,22 +84,3 @@ def _is_retryable(response: httpx2.Response, retry_after: float | None) -> bool:
         status == HTTPStatus.TOO_MANY_REQUESTS or status >= HTTPStatus.INTERNAL_SERVER_ERROR
     )
     return overloaded and retry_after is not None
-
-
-def on_conflict(change: Callable[[], _T]) -> _T:
-    """Retry a read-modify-write after a conflict, like client-go's RetryOnConflict.
-
-    Args:
-        change: reads the object and writes it back with its resourceVersion.
-
-    Raises:
-        ApiError: another error occurred, or the conflict persisted.
-    """
-    deadline = time.monotonic() + SECONDS
-    while True:
-        try:
-            return change()
-        except ApiError as error:
-            if error.status.code != HTTPStatus.CONFLICT or time.monotonic() > deadline:
-                raise
-        time.sleep(_FIRST_PAUSE)

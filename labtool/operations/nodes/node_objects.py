@@ -111,20 +111,24 @@ def patch_node(
     """Patch a node based on its current state, and return whether a patch was needed.
 
     A merge patch replaces the whole taint list, so resourceVersion guards against concurrent
-    changes.
+    changes. A conflict is retried, as in client-go's RetryOnConflict.
     """
-
-    def attempt() -> bool:
+    for _ in poll(retries.SECONDS, every=0.2):
         node = api.get(KubeNode, name)
         patch = build_patch(node)
         if patch is None:
             return False
         version = {"resourceVersion": node.metadata.resourceVersion if node.metadata else None}
         patch["metadata"] = {**patch.get("metadata", {}), **version}
-        api.patch(KubeNode, name, patch, patch_type=PatchType.MERGE)
-        return True
-
-    return retries.on_conflict(attempt)
+        try:
+            api.patch(KubeNode, name, patch, patch_type=PatchType.MERGE)
+        except ApiError as error:
+            if error.status.code != httpx2.codes.CONFLICT:
+                raise
+            conflict = error
+        else:
+            return True
+    raise conflict
 
 
 def taints_of(node: KubeNode) -> list[dict[str, Any]]:
