@@ -132,20 +132,6 @@ def require_cluster(topology: Topology, provider: NodeAccess) -> Topology:
     )
 
 
-def require_connection(topology: Topology, provider: NodeAccess) -> None:
-    """Like `connect`, right after the `stock` role has run.
-
-    Raises:
-        LabtoolError: no control-plane node has intact CAs.
-    """
-    if not connect(topology, provider):
-        raise LabtoolError(
-            f"failed to read the CAs of lab {topology.name} from its control-plane nodes",
-            cause="a CA certificate or key in /etc/kubernetes/pki is missing or damaged",
-            next_step=f"labtool status {topology.name}",
-        )
-
-
 def joined_topology(topology: Topology, provider: NodeAccess) -> Topology | None:
     """Return a topology with only the load balancers and the nodes that have joined the cluster.
 

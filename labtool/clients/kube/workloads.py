@@ -113,29 +113,19 @@ def unfinished(topology: Topology, api: Client, *, without_network: bool = False
                 elif ready < desired:
                     # Replicas that are spread across nodes, like CoreDNS's, cannot run on a
                     # cordoned one.
-                    desired = min(desired, max(1, _schedulable_nodes(api, topology.cni.domains)))
+                    schedulable = sum(not _is_unschedulable(topology, n) for n in api.list(Node))
+                    desired = min(desired, max(1, schedulable))
                 if ready < desired:
                     missing.append(f"{name} {ready}/{desired}")
     return missing
 
 
-def _schedulable_nodes(api: Client, cni_domains: tuple[str, ...]) -> int:
-    """Count the nodes that the user has neither cordoned nor tainted.
-
-    Args:
-        api: a client for the lab's API.
-        cni_domains: the domain suffixes of the taints that the CNI plugin sets during startup.
-    """
-    return sum(
-        not _is_unschedulable(node, (*_IGNORED_TAINT_DOMAINS, *cni_domains))
-        for node in api.list(Node)
-    )
-
-
-def _is_unschedulable(node: Node, ignored_domains: tuple[str, ...]) -> bool:
+def _is_unschedulable(topology: Topology, node: Node) -> bool:
     """Return whether a node is cordoned, or has a taint outside the ignored domains."""
     if node.spec is None:
         return False
+    # The CNI plugin sets its taints only during startup.
+    ignored_domains = (*_IGNORED_TAINT_DOMAINS, *topology.cni.domains)
     return bool(node.spec.unschedulable) or any(
         taint.effect in _BLOCKING_EFFECTS
         and not taint.key.partition("/")[0].endswith(ignored_domains)

@@ -15,8 +15,8 @@ from labtool.model.pki import Store
 from labtool.model.pki.cert_specs import identity_leaves
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
+from labtool.model.state import lab
 from labtool.operations.certs.inspection import inspect_node
-from labtool.operations.certs.install import InstallStep
 from labtool.operations.certs.renew import open_store, refresh_kubeconfigs
 from labtool.operations.restart.pods_and_units import Restart
 from labtool.provision.ansible.playbook import Playbook
@@ -28,17 +28,16 @@ def to_nodes(
 ) -> None:
     """Write the CAs and matching certificates, and restart the components that read them."""
     store = open_store(topology)
-    step = InstallStep(provider, topology, store, "certs", wait_for_ready=False)
     # A worker's bootstrapped client certificate may have been issued by the previous CA.
     for node in topology.workers:
         store.leaf(node.name, identity_leaves(node.name)["kubelet.conf"])
-    refresh_kubeconfigs(step)
+    refresh_kubeconfigs(topology, store)
     with console.step("Install the CAs on all nodes") as progress:
-        playbook = Playbook(step.playbook, step.state_dir, limit=[node.machine for node in nodes])
+        playbook = Playbook("certs", lab.state(topology), limit=[node.machine for node in nodes])
         playbook.start(overwrite=True).follow(progress.update)
         for node in nodes:
             observed = inspect_node(provider, store, topology, node)
-            restart = Restart(provider, topology, node, step.wait_for_ready)
+            restart = Restart(provider, topology, node, wait_for_ready=False)
             restart.components({*observed.stale, *observed.absent}, progress.update)
         progress.update("")
 

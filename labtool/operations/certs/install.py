@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from pathlib import Path
 
 from labtool.clients.kube import readiness
 from labtool.clients.nodes.probe_client import run_probe_jobs
@@ -51,11 +50,6 @@ class InstallStep:
     playbook: str
     wait_for_ready: bool
 
-    @property
-    def state_dir(self) -> Path:
-        """The lab's state directory."""
-        return lab.state(self.topology)
-
 
 def install_on_node(step: InstallStep, node: Node, report: Callable[[str], None]) -> list[str]:
     """Write a node's certificates from the store and make its components use them.
@@ -73,7 +67,7 @@ def install_on_node(step: InstallStep, node: Node, report: Callable[[str], None]
         WaitTimeoutError: a component did not become ready, or still serves the old certificate.
     """
     report("writing files")
-    play = Playbook(step.playbook, step.state_dir, limit=[node.machine]).start()
+    play = Playbook(step.playbook, lab.state(step.topology), limit=[node.machine]).start()
     play.follow(lambda _: None)
     observed = inspect_node(step.provider, step.store, step.topology, node)
     if observed.error:

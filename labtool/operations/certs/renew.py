@@ -84,7 +84,8 @@ def renew(
     with operations.lock(
         topology.name, {OperationKind.NODES, OperationKind.MEMBER, OperationKind.UPGRADE}
     ):
-        keys.collect(topology, provider, open_store(topology), console)
+        lab.require_keys(topology)
+        keys.collect(topology, provider, console)
         return renew_locked(topology, provider, console, request)
 
 
@@ -192,7 +193,7 @@ def _renew_on_node(
     with console.step(f"Issue certificates for {name}") as progress:
         issued = [n for n, leaf in leaves.items() if _issue(task, name, leaf)]
         if name == HOST:
-            refresh_kubeconfigs(step)
+            refresh_kubeconfigs(step.topology, step.store)
             restarted = []
         else:
             # The certificate of ~/.kube/config is renewed with the node's other client identities.
@@ -218,7 +219,7 @@ def _issue(task: _Task, node_name: str, leaf: CertSpec) -> bool:
     return True
 
 
-def refresh_kubeconfigs(step: InstallStep) -> None:
+def refresh_kubeconfigs(topology: Topology, store: Store) -> None:
     """Update the kubeconfig in the state directory, and the lab's entry in the user's, if any."""
-    pki.write_admin_kubeconfig(step.store, step.topology.name, step.topology.api_server)
-    user_config.refresh(lab.published_kubeconfig(step.topology), step.topology.context)
+    pki.write_admin_kubeconfig(store, topology.name, topology.api_server)
+    user_config.refresh(lab.published_kubeconfig(topology), topology.context)

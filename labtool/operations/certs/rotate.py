@@ -21,7 +21,7 @@ from labtool.model.pki import Store
 from labtool.model.pki.cert_specs import identity_leaves
 from labtool.model.pki.rotation import Rotation, Stage
 from labtool.model.plan.topology import Topology
-from labtool.model.state import operations
+from labtool.model.state import lab, operations
 from labtool.model.state.operations import OperationKind
 from labtool.operations import power
 from labtool.operations.certs.install import InstallStep, install_on_node
@@ -64,7 +64,7 @@ def rotate(topology: Topology, provider: Provider, console: Console, name: str) 
         topology.name, {OperationKind.ROTATION}, conflicts={OperationKind.SCENARIO}
     ):
         store = open_store(topology)
-        keys.collect(topology, provider, store, console)
+        keys.collect(topology, provider, console)
         rotation: Rotation | None = _resume_or_start(topology, store, name)
         _require_ready(topology, provider)
         if name != "etcd":
@@ -73,7 +73,7 @@ def rotate(topology: Topology, provider: Provider, console: Console, name: str) 
             step = InstallStep(
                 provider, topology, store.set_rotation(rotation), "rotation", wait_for_ready=True
             )
-            inventory.write(topology, step.state_dir)
+            inventory.write(topology, lab.state(topology))
             title = _STAGE_TITLES[rotation.stage]
             # Load balancers have a CA bundle but no leaf certificates.
             balancers = () if rotation.stage is Stage.LEAVES else topology.balancers
@@ -123,11 +123,11 @@ def _require_ready(topology: Topology, provider: Provider) -> None:
 def _update_cluster(step: InstallStep, rotation: Rotation, console: Console) -> list[str]:
     """Apply a stage to kubeconfigs and API objects, and return the pods with only the old CA."""
     stale_pods: list[str] = []
-    refresh_kubeconfigs(step)
+    refresh_kubeconfigs(step.topology, step.store)
     if rotation.stage is not Stage.LEAVES and "ca" in rotation.authorities:
         with console.step("Update ConfigMaps and restart system pods") as progress:
             progress.update("cluster-info")
-            Playbook("trust", step.state_dir).start().follow(progress.update)
+            Playbook("trust", lab.state(step.topology)).start().follow(progress.update)
             restart_workloads.wait_for_root_ca(step.topology, step.store, progress.update)
             published_at = dt.datetime.now(dt.UTC).replace(microsecond=0)
             restart_workloads.restart(step.topology, progress.update)

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING
 
 from labtool.clients.kube import blank
 from labtool.console import Console, counted
+from labtool.errors import LabtoolError
 from labtool.model import pki, render
 from labtool.model.plan import kvm
 from labtool.model.plan.addons import ADD_ONS
@@ -89,10 +90,6 @@ class Run(Request):
     @property
     def state(self) -> Path:
         return lab.state(self.topology)
-
-    @property
-    def store(self) -> pki.Store:
-        return lab.pki_store(self.topology)
 
 
 def restore_host_settings(run: Run) -> None:
@@ -179,7 +176,7 @@ def write_state(run: Run) -> None:
     """Write the topology, keys, kubeconfig and inventory to the state directory."""
     name = run.topology.name
     lab.save(run.topology)
-    store = run.store
+    store = lab.pki_store(run.topology)
     pki.write_admin_kubeconfig(store, name, run.topology.api_server)
     # Certificates that `labtool certs age` shortened are not renewed: they are an exercise.
     if aged := store.aged_leaves():
@@ -204,7 +201,7 @@ def collect_keys(run: Run) -> None:
     """Save the keys that the user added on the nodes, so that the roles do not overwrite them."""
     from labtool.operations.manual_changes import keys
 
-    keys.collect(run.available, run.provider, run.store, run.console, fresh=True)
+    keys.collect(run.available, run.provider, run.console, fresh=True)
 
 
 def begin_repair(run: Run) -> None:
@@ -274,7 +271,17 @@ def configure_nodes(run: Run, *, overwrite_edits: bool) -> None:
 
 
 def connect_to_cluster(run: Run) -> None:
-    blank.require_connection(run.topology, run.provider)
+    """Copy the CAs right after the `stock` role has run.
+
+    Raises:
+        LabtoolError: no control-plane node has intact CAs.
+    """
+    if not blank.connect(run.topology, run.provider):
+        raise LabtoolError(
+            f"failed to read the CAs of lab {run.topology.name} from its control-plane nodes",
+            cause="a CA certificate or key in /etc/kubernetes/pki is missing or damaged",
+            next_step=f"labtool status {run.topology.name}",
+        )
 
 
 def finish_repair(run: Run) -> None:

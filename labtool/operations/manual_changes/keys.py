@@ -21,6 +21,7 @@ from labtool.model.pki import CertSpec, Pair, Store, encryption
 from labtool.model.pki.cert_specs import node_leaves
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
+from labtool.model.state.lab import pki_store
 from labtool.operations.manual_changes.signers import Signers
 from labtool.provision.ansible import inventory
 from labtool.provision.providers import Provider
@@ -46,7 +47,7 @@ def probe_control_plane(
 
 
 def collect(
-    topology: Topology, provider: Provider, store: Store, console: Console, *, fresh: bool = False
+    topology: Topology, provider: Provider, console: Console, *, fresh: bool = False
 ) -> None:
     """Adopt keys before a command that keeps manual edits.
 
@@ -63,7 +64,7 @@ def collect(
         manifest = edited(report).get(_API_SERVER)
         if fresh or (manifest and "content" not in manifest):
             _reject_kms(topology, node, report)
-    _adopt(topology, store, reports, console, repair=False)
+    _adopt(topology, pki_store(topology), reports, console, repair=False)
 
 
 def adopt(topology: Topology, store: Store, reports: dict[Node, Report], console: Console) -> None:

@@ -179,9 +179,9 @@ def _join_etcd(context: ChangeContext, topology: Topology, node: Node) -> None:
     member = etcd.find_member(node)
     progress = join_state(member, data=has_data)
     if progress is JoinState.INCONSISTENT:
-        context.console.info(
-            f"Recreating {node.name}: {_describe_inconsistency(member, data=has_data)}."
-        )
+        data = "has data" if has_data else "has no data"
+        listed = member.description if member else "no member"
+        context.console.info(f"Recreating {node.name}: the node {data}, and etcd lists {listed}.")
         if member:
             etcd.remove(member)
         context.provider.remove(topology, node)
@@ -192,11 +192,6 @@ def _join_etcd(context: ChangeContext, topology: Topology, node: Node) -> None:
     if progress is not JoinState.VOTER:
         run_playbook(context, "join", topology, [node])
     promote(context, etcd, topology, node)
-
-
-def _describe_inconsistency(member: Member | None, *, data: bool) -> str:
-    data_state = "has data" if data else "has no data"
-    return f"the node {data_state}, and etcd lists {member.description if member else 'no member'}"
 
 
 def promote(context: ChangeContext, etcd: Etcd, topology: Topology, node: Node) -> None:

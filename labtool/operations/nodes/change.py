@@ -82,13 +82,7 @@ def save_keys(context: ChangeContext, topology: Topology, new: Role | None = Non
 
     Call this before changing any node. `new` is the role of a node that is about to be set up.
     """
-    keys.collect(
-        topology,
-        context.provider,
-        lab.pki_store(topology),
-        context.console,
-        fresh=new is Role.MASTER,
-    )
+    keys.collect(topology, context.provider, context.console, fresh=new is Role.MASTER)
 
 
 def run_playbook(

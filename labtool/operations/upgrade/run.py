@@ -100,7 +100,7 @@ def _prepare(
     """Check that the lab is healthy and fetch the archives, before changing anything."""
     lab.require_keys(topology)
     require_running(topology, provider, [n.name for n in topology.nodes])
-    keys.collect(topology, provider, lab.pki_store(topology), console)
+    keys.collect(topology, provider, console)
     with console.step("Wait for the API servers"):
         _wait_for_api_servers(topology)
     alarms.require_writes(topology, "an upgrade")

@@ -70,7 +70,8 @@ def collect(store, monkeypatch):
             return {node: by_node[node]}
 
         monkeypatch.setattr(keys, "probe", probe)
-        keys.collect(LAB, None, store, QUIET, **options)
+        monkeypatch.setattr(keys, "pki_store", lambda _: store)
+        keys.collect(LAB, None, QUIET, **options)
 
     return run
 
