@@ -27,6 +27,7 @@ from labtool.training.scenarios import (
 from labtool.training.scenarios import exam as exams
 from labtool.training.scenarios.exam import Exam, Examiner
 from labtool.training.scenarios.model import read
+from labtool.training.scenarios.script_runner import ScriptRunner
 
 _LAB = click.argument("lab", required=False)
 _TASK = click.argument("args", nargs=-1, metavar="[LAB] [NUMBER]")
@@ -292,7 +293,7 @@ def draw(topology: Topology, provider: Provider, console: Console, **options: An
     """Draw the exam that the options of `exam start` describe."""
     only, extra = options.pop("only"), options.pop("extra_dirs")
     scenarios = [*map(read, library.scenario_dirs(only))] if only else library.all_scenarios(extra)
-    return exams.compose(topology, provider, scenarios, console, **options)
+    return exams.compose(ScriptRunner(topology, provider), scenarios, console, **options)
 
 
 def _parse_task(args: tuple[str, ...]) -> tuple[Topology, Provider, int]:

@@ -231,7 +231,10 @@ def current(lab: str) -> Exam | None:
     """
     file = paths.lab_dir(lab) / _FILE
     try:
-        return _from_dict(lab, json.loads(file.read_text("utf-8")))
+        data = json.loads(file.read_text("utf-8"))
+        # Exams from releases with a fixed task order have no number.
+        data.setdefault("number", min(len(data["results"]) + 1, len(data["tasks"])))
+        return _EXAM.validate_python(data)
     except OSError:
         return None
     except (ValueError, KeyError, TypeError, AttributeError) as error:
@@ -239,16 +242,6 @@ def current(lab: str) -> Exam | None:
             f"the state of the exam on lab {lab} is damaged",
             next_step=f"remove {file}, which discards the exam",
         ) from error
-
-
-def _from_dict(lab: str, data: dict[str, Any]) -> Exam:
-    graded = [entry["folder"] for entry in data["results"]]
-    # Exams from releases with a fixed task order have no number.
-    data.setdefault("number", min(len(graded) + 1, len(data["tasks"])))
-    if "began" not in data:  # started by an older labtool
-        attempt = attempts.current(lab)
-        data["began"] = attempt.began if attempt and attempt.folder not in graded else 0.0
-    return _EXAM.validate_python(data)
 
 
 def of_class(lab: str) -> Exam | None:
@@ -299,8 +292,7 @@ def reject_help(topology: Topology) -> None:
 
 
 def compose(  # noqa: PLR0913 - the options of `exam start`
-    topology: Topology,
-    provider: Provider,
+    runner: ScriptRunner,
     scenarios: Sequence[Scenario],
     console: Console,
     *,
@@ -312,7 +304,7 @@ def compose(  # noqa: PLR0913 - the options of `exam start`
     """Draw tasks from the scenarios that the lab supports, without starting any."""
     # not used for security
     seed = random.randrange(_SEED_LIMIT) if seed is None else seed  # noqa: S311
-    supported = _supported(topology, provider, scenarios, certification, console)
+    supported = _supported(runner, scenarios, certification, console)
     drawn, outline = draw(supported, tasks, seed, certification), curriculum.load(certification)
     domains = Counter(scenario.domain_in(certification) for scenario in drawn)
     exam = Exam(
@@ -328,11 +320,7 @@ def compose(  # noqa: PLR0913 - the options of `exam start`
 
 
 def _supported(
-    topology: Topology,
-    provider: Provider,
-    scenarios: Sequence[Scenario],
-    certification: str,
-    console: Console,
+    runner: ScriptRunner, scenarios: Sequence[Scenario], certification: str, console: Console
 ) -> list[Scenario]:
     """Return the exam's scenarios that the lab supports, and list the others.
 
@@ -346,7 +334,7 @@ def _supported(
             f"none of the scenarios counts for the {name}",
             next_step="select another exam with --exam",
         )
-    runner, supported = ScriptRunner(topology, provider), []
+    supported = []
     skipped: dict[str, list[str]] = {}
     for scenario in candidates:
         if runner.unmet_requirements(scenario):
@@ -357,7 +345,7 @@ def _supported(
         console.info(f"Skipping {counted(len(ids), 'task')} (needs `{remedy}`): {', '.join(ids)}")
     if not supported:
         raise UsageError(
-            f"lab {topology.name} supports none of the scenarios for the {name}",
+            f"lab {runner.topology.name} supports none of the scenarios for the {name}",
             next_step=f"labtool scenario list --exam {certification}",
         )
     return supported

@@ -291,18 +291,6 @@ def test_exam_end_prints_the_score_even_if_reset_fails(
     assert exams.current(desk.lab.name) is None
 
 
-def test_exam_from_older_release_takes_start_time_from_its_scenario(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    desk = FakeExam(monkeypatch, SERVICE)
-    desk.begin()
-    file = paths.lab_dir(desk.lab.name) / "exam.json"
-    data = json.loads(file.read_text(encoding="utf-8"))
-    began = data.pop("began")
-    file.write_text(json.dumps(data), encoding="utf-8")
-    assert exams.require(desk.lab.name).began == began
-
-
 @pytest.fixture
 def sitting(monkeypatch):
     """A running exam with two isolated tasks and a cluster-wide one."""
