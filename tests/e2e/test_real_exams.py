@@ -12,6 +12,7 @@ from labtool.console import Console
 from labtool.operations import lookup
 from labtool.training.scenarios import attempts, exam, play, selftest
 from labtool.training.scenarios.grading import CheckState
+from labtool.training.scenarios.script_runner import ScriptRunner
 
 pytestmark = [pytest.mark.e2e, pytest.mark.learn]
 
@@ -44,7 +45,8 @@ def solve_current_task(lab):
         attempts.current(lab),
         exam.require(lab).task,
     )
-    selftest.solve(topology, provider, attempt, task.solutions[-1], Console(quiet=True))
+    runner = ScriptRunner(topology, provider, attempt.namespace)
+    selftest.solve(runner, task.solutions[-1], Console(quiet=True))
 
     def passes():
         return all(r.state is CheckState.PASSED for r in play.check(topology, provider, attempt))

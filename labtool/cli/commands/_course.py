@@ -12,8 +12,6 @@ from rich.text import Text
 
 from labtool.console import Console, counted, table
 from labtool.errors import UsageError
-from labtool.model.plan.topology import Topology
-from labtool.provision.providers import Provider
 from labtool.training.courses import (
     attempts,
     catalog,
@@ -28,7 +26,7 @@ from labtool.training.courses import (
 from labtool.training.courses.catalog import Entry
 from labtool.training.courses.model import Page, Scenario
 from labtool.training.courses.play import CheckResult, Opened
-from labtool.training.courses.scripts import ScriptResult
+from labtool.training.courses.scripts import Runner, ScriptResult
 from labtool.training.scenarios import library
 from labtool.training.scenarios.aliases import current_id
 from labtool.training.scenarios.grading import CheckState
@@ -94,17 +92,11 @@ def _entry_as_dict(entry: Entry, base: Path, solved: dict[str, Any]) -> dict[str
 
 @dataclass(slots=True)
 class Player:
-    """Runs one command of a course scenario, and prints its results as text or as JSON.
-
-    Attributes:
-        timeout: the limit for each script in seconds, or None for the defaults.
-    """
+    """Runs one command of a course scenario, and prints its results as text or as JSON."""
 
     console: Console
-    topology: Topology
-    provider: Provider
+    runner: Runner
     as_json: bool = False
-    timeout: float | None = None
     _scripts: list[ScriptResult] = field(default_factory=list)
 
     def start(
@@ -117,21 +109,22 @@ class Player:
         show: bool,
     ) -> None:
         """Report the gaps, ask for consent, and with `show` open the pages up to the first step."""
+        topology, provider = self.runner.topology, self.runner.provider
         lacking = []
         course = lessons.course_of(scenario.id)
         if show and not scenario.lesson:
-            play.require_startable(self.topology, self.provider, scenario)
-            lacking = gaps.find(self.topology, self.provider, scenario)
-        elif scenario.lesson and (text := course.question(self.topology, self.provider, scenario)):
+            play.require_startable(topology, provider, scenario)
+            lacking = gaps.find(topology, provider, scenario)
+        elif scenario.lesson and (text := course.question(topology, provider, scenario)):
             self.console.confirm(text, yes=yes)
         yes = yes or bool(scenario.lesson)  # a lesson's scripts are labtool's own
         for warning in scenario.warnings if show else ():
             self.console.warn(warning)
         if lacking:
             lines = "".join(f"\n  {gap}" for gap in lacking)
-            self.console.warn(f"lab {self.topology.name} lacks what the scenario may need:{lines}")
+            self.console.warn(f"lab {topology.name} lacks what the scenario may need:{lines}")
         self.console.confirm(
-            f"The scripts of {scenario.id} run as root on lab {self.topology.name}, and a node is "
+            f"The scripts of {scenario.id} run as root on lab {topology.name}, and a node is "
             "not a security boundary. Run them?",
             yes=yes,
         )
@@ -140,8 +133,8 @@ class Player:
             needs_network = any(gap.kind in {"images", "downloads"} for gap in lacking)
             block_network = click.confirm("Block it?", default=not needs_network, err=True)
         play.start(
-            self.topology,
-            self.provider,
+            topology,
+            provider,
             scenario,
             self.console,
             block_network=bool(block_network),
@@ -151,20 +144,18 @@ class Player:
             return
         first_step = (*scenario.steps, *scenario.pages)[0]
         for page in scenario.pages[: scenario.pages.index(first_step) + 1]:
-            self._enter(play.open_page(self.topology, self.provider, page.name))
+            self._enter(play.open_page(self.runner, page.name))
         self._finish(gaps=[asdict(gap) for gap in lacking])
 
     def show(self, name: str | None, *, expand: bool = False) -> None:
         """Open a page (default: the current one), and print it."""
-        self._enter(play.open_page(self.topology, self.provider, name), expand=expand)
+        self._enter(play.open_page(self.runner, name), expand=expand)
         self._finish()
 
     def advance(self, *, skip: bool) -> int:
         """Check the current step and open the next page. Return 1 if the check fails."""
         with self.console.step("Check the step", summary=False):
-            result, opened = play.advance(
-                self.topology, self.provider, skip=skip, seconds=self.timeout
-            )
+            result, opened = play.advance(self.runner, skip=skip)
         results = [result] if result else []
         self._print_results(results)
         if opened:
@@ -174,16 +165,13 @@ class Player:
 
     def check(self, name: str | None) -> int:
         """Check a step. On the closing page, check every step that has not passed yet."""
-        attempt = attempts.require_ready(self.topology.name)
+        attempt = attempts.require_ready(self.runner.topology.name)
         scenario = attempt.scenario
         pages = [scenario.page(name) if name else attempt.current_page]
         if pages[0].kind == "finish":
             pages = [page for page in scenario.graded_steps if page.name not in attempt.passed]
         with self.console.step("Check the step", summary=False):
-            results = [
-                play.check(self.topology, self.provider, page.name, seconds=self.timeout)
-                for page in pages
-            ]
+            results = [play.check(self.runner, page.name) for page in pages]
         self._print_results(results)
         self._finish(checks=[_result_as_dict(result) for result in results if result.page.verify])
         return int(not all(result.passed for result in results))
@@ -191,9 +179,7 @@ class Player:
     def _enter(self, opened: Opened, *, expand: bool = False) -> None:
         page = opened.page
         if opened.first_time:
-            outcomes = play.wait_for_setup(
-                self.topology, self.provider, page, self.console, seconds=self.timeout
-            )
+            outcomes = play.wait_for_setup(self.runner, page, self.console)
             self._scripts += outcomes
             for outcome in outcomes:
                 self._report_script(outcome)
@@ -210,7 +196,8 @@ class Player:
             "timed out": "timed out, and was stopped",
             "exited": f"exited with code {outcome.code}",
         }[outcome.state]
-        log = f"labtool shell {self.topology.name} {self.topology.masters[0].name} -- cat"
+        topology = self.runner.topology
+        log = f"labtool shell {topology.name} {topology.masters[0].name} -- cat"
         last = outcome.output.rpartition("\n")[2][:300] if outcome.kind == "background" else ""
         self.console.warn(
             f"the {outcome.kind} script {outcome.file} {problem}{f' ({last})' if last else ''}. "
@@ -219,14 +206,13 @@ class Player:
 
     def _print_page(self, scenario: Scenario, page: Page, *, expand: bool) -> None:
         position = f"step {page.name} of {len(scenario.steps)}: " if page.kind == "step" else ""
-        addresses = [node.url_host for node in environment.hosts(self.topology)]
+        addresses = [node.url_host for node in environment.hosts(self.runner.topology)]
         body, collapsed = terminal_text.render(page.text, addresses, expand=expand)
         text = Text.assemble("\n", (f"{scenario.title} - {position}{page.title}", "bold"))
         text.append("\n\n").append(body).append("\n")
         if collapsed:
-            hint = (
-                f"\nTo expand the sections marked ▸: labtool scenario hint {self.topology.name}\n"
-            )
+            lab = self.runner.topology.name
+            hint = f"\nTo expand the sections marked ▸: labtool scenario hint {lab}\n"
             text.append(hint, style="dim")
         self.console.show_unwrapped(text)
 
@@ -241,7 +227,7 @@ class Player:
 
     def _finish(self, **extra: Any) -> None:
         """Print the progress and the next command, or the whole result as JSON."""
-        attempt, name = attempts.require_ready(self.topology.name), self.topology.name
+        attempt, name = attempts.require_ready(self.runner.topology.name), self.runner.topology.name
         scenario, page = attempt.scenario, attempt.current_page
         if self.as_json:
             scripts = [asdict(outcome) for outcome in self._scripts]
@@ -250,7 +236,7 @@ class Player:
         if graded := len(scenario.graded_steps):
             text = Text(f"points: {len(attempt.passed)} / {graded}")
             self.console.show(text.append("   all checks passed" * bool(attempt.solved), "green"))
-        shell = f"work in labtool shell {name} {self.topology.masters[0].name}, then "
+        shell = f"work in labtool shell {name} {self.runner.topology.masters[0].name}, then "
         if page.verify and page.name not in attempt.passed:
             self.console.info(f"next: {shell}labtool scenario check {name}")
         elif scenario.page_after(page.name):

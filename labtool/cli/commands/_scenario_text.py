@@ -92,8 +92,8 @@ def as_dict(scenario: Scenario, results: Sequence[CheckResult], language: str) -
     }
 
 
-def next_hint(lab: str, attempt: Attempt, language: str) -> tuple[Attempt, Text]:
-    """Reveal one more hint, and return the saved state and all hints revealed so far.
+def next_hint(lab: str, attempt: Attempt, language: str) -> Text:
+    """Reveal one more hint, and return all hints revealed so far.
 
     After the last hint, the text points to `labtool scenario solve`.
     """
@@ -105,7 +105,7 @@ def next_hint(lab: str, attempt: Attempt, language: str) -> tuple[Attempt, Text]
         text.append(f"{hint.in_language(language).strip()}\n")
     if attempt.hints > len(hints):
         text.append(f"{say('no more hints; next', language)}: labtool scenario solve {lab}")
-    return attempt, text
+    return text
 
 
 def solution(scenario: Scenario, selected: int, language: str, namespace: str) -> Text:

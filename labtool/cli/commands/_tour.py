@@ -16,6 +16,7 @@ from labtool.provision.providers import Provider
 from labtool.training.courses import attempts, play, terminal_text
 from labtool.training.courses.built_in import BuiltInCourse
 from labtool.training.courses.model import Scenario
+from labtool.training.courses.scripts import Runner
 
 _KEYS = "s shell on m1 · h answers · n check and continue · k skip · b back · q quit"
 _INSTRUCTIONS = (
@@ -78,7 +79,7 @@ class Tour:
         play.start(self._topology, self._provider, lesson, self._console, language=self._language)
 
     def _open(self, name: str | None, *, expand: bool = False) -> None:
-        self._show(play.open_page(self._topology, self._provider, name), expand=expand)
+        self._show(play.open_page(Runner(self._topology, self._provider), name), expand=expand)
 
     def _show(self, opened: play.Opened, *, expand: bool = False) -> None:
         lesson = replace(opened.attempt, language=self._language).scenario
@@ -101,9 +102,8 @@ class Tour:
     def _next(self, *, skip: bool = False) -> None:
         number = attempts.require_ready(self._topology.name).scenario.lesson
         with self._console.step(translator(self._language)("Checking…"), summary=False):
-            result, opened = play.advance(
-                self._topology, self._provider, skip=skip, language=self._language
-            )
+            runner = Runner(self._topology, self._provider)
+            result, opened = play.advance(runner, skip=skip, language=self._language)
         if result and not result.passed:
             self._print("✗ {output}", "red", output=result.output)
             return

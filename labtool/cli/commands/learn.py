@@ -15,7 +15,6 @@ from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.plan.topology import Topology
 from labtool.operations import lookup
-from labtool.provision.providers import Provider
 from labtool.training.courses import attempts as course_attempts
 from labtool.training.courses import lessons
 from labtool.training.scenarios import (
@@ -29,6 +28,7 @@ from labtool.training.scenarios import (
     readiness,
 )
 from labtool.training.scenarios.aliases import current_id
+from labtool.training.scenarios.attempts import Attempt
 from labtool.training.scenarios.grading import CheckResult, CheckState
 from labtool.training.scenarios.model import Scenario
 from labtool.training.scenarios.script_runner import ScriptRunner
@@ -129,7 +129,7 @@ class _Practice:
         self._topology = topology
         self._extra_dirs = extra_dirs
         self._language = language
-        self._provider: Provider = lookup.provider_for(topology)
+        self._provider = lookup.provider_for(topology)
         self._results: list[CheckResult] = []
         self._message = Text()
         self._exam = curriculum.DEFAULT
@@ -168,7 +168,7 @@ class _Practice:
         try:
             if key in "chs":  # checks, hints and solutions are disabled during an exam
                 exam.reject_help(self._topology)
-            handler()
+            handler(attempts.require_ready(self._topology))
         except LabtoolError as error:
             attempt = attempts.current(self._topology.name)
             if attempt is None or not attempt.began:
@@ -223,35 +223,30 @@ class _Practice:
         self._results, self._message = [], Text()
         play.start(self._topology, self._provider, scenario, self._console)
 
-    def _check(self) -> None:
+    def _check(self, attempt: Attempt) -> None:
         with self._console.step(phrases.say("checking", self._language)):
-            attempt = attempts.require_ready(self._topology)
             self._results = play.check(self._topology, self._provider, attempt)
         self._message = Text()
         if self._solved:
             explanation = attempt.scenario.explanation.in_language(self._language)
             self._message = Text(f"\n{explanation.strip()}")
 
-    def _hint(self) -> None:
-        attempt = attempts.require_ready(self._topology)
-        _, self._message = _scenario_text.next_hint(self._topology.name, attempt, self._language)
+    def _hint(self, attempt: Attempt) -> None:
+        self._message = _scenario_text.next_hint(self._topology.name, attempt, self._language)
 
-    def _solution(self) -> None:
-        attempt = attempts.require_ready(self._topology)
+    def _solution(self, attempt: Attempt) -> None:
         self._message = _scenario_text.solution(
             attempt.scenario, 1, self._language, attempt.namespace
         )
 
-    def _restart(self) -> None:
-        attempt = attempts.require_ready(self._topology)
+    def _restart(self, attempt: Attempt) -> None:
         play.reset(self._topology, self._provider, attempt, self._console)
         self._start(attempt.scenario)
 
-    def _advance(self) -> None:
+    def _advance(self, attempt: Attempt) -> None:
         if not self._solved:
             self._message = Text(f"\n{phrases.say('n goes on', self._language)}")
             return
-        attempt = attempts.require_ready(self._topology)
         play.reset(self._topology, self._provider, attempt, self._console)
         self._finished.add(attempt.scenario.id)
         self._start(self._next_scenario())

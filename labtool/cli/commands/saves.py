@@ -46,7 +46,8 @@ def list_command(console: Console, lab: str | None, *, as_json: bool) -> None:
     cells = []
     for save in saves:
         created, size = save.made[:19].replace("T", " "), f"{save.size / 1e6:.0f}"
-        details = (_kubernetes(save), _running_nodes(save), "; ".join(save.lacks) or "-")
+        nodes = f"{len(save.running_nodes)}/{len(save.states)} running"
+        details = (_kubernetes(save), nodes, "; ".join(save.lacks) or "-")
         cells.append((save.lab, save.name, created, size, *details))
     titles = ("lab", "save", "created", "MB", "kubernetes", "nodes", "not ready")
     console.show(table(titles, cells))
@@ -54,10 +55,6 @@ def list_command(console: Console, lab: str | None, *, as_json: bool) -> None:
 
 def _kubernetes(save: catalog.Save) -> str:
     return str(save.lab_data["versions"]["kubernetes"])
-
-
-def _running_nodes(save: catalog.Save) -> str:
-    return f"{len(save.running_nodes)}/{len(save.states)} running"
 
 
 def _as_json(save: catalog.Save) -> dict[str, object]:

@@ -24,7 +24,7 @@ from labtool.operations import lookup
 from labtool.paths import asset
 from labtool.training.courses import attempts as course_attempts
 from labtool.training.courses import play as course_play
-from labtool.training.courses.scripts import SETUP_SECONDS, VERIFY_SECONDS
+from labtool.training.courses.scripts import SETUP_SECONDS, VERIFY_SECONDS, Runner
 from labtool.training.scenarios import attempts, curriculum, exam, library, phrases, play
 from labtool.training.scenarios.attempts import Attempt
 from labtool.training.scenarios.grading import CheckState
@@ -201,17 +201,17 @@ def start(  # noqa: PLR0913 - one per option
     topology, rest = split_lab(args, "labtool scenario start LAB SCENARIO")
     if len(rest) != 1:
         raise UsageError("specify exactly one scenario", next_step="labtool scenario list")
-    language = phrases.language(lang)
+    language, provider = phrases.language(lang), lookup.provider_for(topology)
     if imported := _course.find(rest[0], extra_dirs):
         if imported.lesson and offline:
             raise UsageError("a lesson downloads nothing", next_step="omit --offline")
         exam.reject_help(topology)
-        player = _course.Player(console, topology, lookup.provider_for(topology), as_json, timeout)
+        player = _course.Player(console, Runner(topology, provider, timeout), as_json)
         player.start(imported, language, yes=yes, block_network=offline, show=not (yes and no_open))
         return
     scenario = library.find(rest[0], extra_dirs)
     _reject_course_options(offline=offline, timeout=timeout)
-    scenario = play.start(topology, lookup.provider_for(topology), scenario, console).scenario
+    scenario = play.start(topology, provider, scenario, console).scenario
     if as_json:
         title, text = scenario.title.in_language(language), scenario.story.in_language(language)
         console.data(
@@ -234,7 +234,7 @@ def next_(
 
     Checks the current step first, and exits with code 1 if it does not pass.
     """
-    return _course.Player(console, *_labs.find(lab), as_json, timeout).advance(skip=skip)
+    return _course.Player(console, Runner(*_labs.find(lab), timeout), as_json).advance(skip=skip)
 
 
 @command.command()
@@ -247,7 +247,7 @@ def show(
     console: Console, lab: str | None, step: str | None, timeout: int | None, *, as_json: bool
 ) -> None:
     """Show the current step of a course's scenario, or go to another one."""
-    _course.Player(console, *_labs.find(lab), as_json, timeout).show(step)
+    _course.Player(console, Runner(*_labs.find(lab), timeout), as_json).show(step)
 
 
 @command.command()
@@ -272,7 +272,7 @@ def check(  # noqa: PLR0913 - one per option
     """
     topology, provider = _labs.find(lab)
     if course_attempts.current(topology.name):
-        return _course.Player(console, topology, provider, as_json, timeout).check(step)
+        return _course.Player(console, Runner(topology, provider, timeout), as_json).check(step)
     attempt = _running_scenario(topology)
     _reject_course_options(step=step, timeout=timeout)
     results, language = play.check(topology, provider, attempt), phrases.language(lang)
@@ -291,11 +291,10 @@ def hint(console: Console, lab: str | None, lang: str | None) -> None:
     """Show the next hint. In a course, expand the hints and solutions of the current step."""
     topology, provider = _labs.find(lab)
     if course_attempts.current(topology.name):
-        _course.Player(console, topology, provider).show(None, expand=True)
+        _course.Player(console, Runner(topology, provider)).show(None, expand=True)
         return
     attempt = _running_scenario(topology)
-    attempt, text = _scenario_text.next_hint(topology.name, attempt, phrases.language(lang))
-    console.show(text)
+    console.show(_scenario_text.next_hint(topology.name, attempt, phrases.language(lang)))
 
 
 @command.command()
@@ -326,7 +325,8 @@ def solve(console: Console, lab: str | None, lang: str | None, number: int, *, a
     if apply:
         from labtool.training.scenarios import selftest  # noqa: PLC0415 - slow to import
 
-        selftest.solve(topology, provider, attempt, scenario.solutions[number - 1], console)
+        runner = ScriptRunner(topology, provider, attempt.namespace)
+        selftest.solve(runner, scenario.solutions[number - 1], console)
 
 
 @command.command()
@@ -339,14 +339,13 @@ def reset(console: Console, lab: str | None) -> None:
     lesson of the tour, it reverts only what the lessons change.
     """
     topology, provider = _labs.find(lab)
+    started = time.monotonic()
     if course_play.can_reset(topology.name):
-        started = time.monotonic()
         restored = course_play.reset(topology, provider, console)
         user_config.refresh(published_kubeconfig(restored), restored.context)
-        seconds = time.monotonic() - started
     else:
-        seconds = play.reset(topology, provider, attempts.require_started(topology), console)
-    console.info(f"Scenario reset on lab {topology.name} ({seconds:.0f} s)")
+        play.reset(topology, provider, attempts.require_started(topology), console)
+    console.info(f"Scenario reset on lab {topology.name} ({time.monotonic() - started:.0f} s)")
 
 
 @command.command()
@@ -440,11 +439,7 @@ def test(
         results = selftest.run_all(topology, provider, scenario, console)
         for result in islice(results, 1 if first else None):
             failures += bool(result.problem)
-            start_seconds, reset_seconds = result.seconds
-            outcome = "fails as expected" if result.mistake else "passes"
-            timing = f"start {start_seconds:.0f} s, reset {reset_seconds:.0f} s"
-            state = result.problem or f"{outcome}; {timing}"
-            console.show(Text(f"{scenario.id}: {result.name}: {state}"))
+            console.show(Text(f"{scenario.id}: {result.name}: {result.problem or result.summary}"))
             for observation in result.messages:
                 console.info(f"   {observation}")
     return 1 if failures else 0

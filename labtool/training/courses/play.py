@@ -123,29 +123,28 @@ def start(  # noqa: PLR0913 - two are options
         return attempts.update(topology.name, lambda attempt: replace(attempt, began=time.time()))
 
 
-def open_page(topology: Topology, provider: Provider, name: str | None = None) -> Opened:
+def open_page(runner: Runner, name: str | None = None) -> Opened:
     """Make a page the current one. The first time, start its background script without waiting.
 
     The caller runs the foreground script: in a terminal with `Opened.terminal_command`, or else
     with `wait_for_setup`.
 
     Args:
-        topology: the lab.
-        provider: runs commands on its nodes.
+        runner: runs scripts on the lab.
         name: a page that was opened before, or the first one that was not. The default is the
             current page, which after `start` is the first.
 
     Raises:
         UsageError: no scenario is running, or an earlier page has not been opened yet.
     """
-    attempt = attempts.require_ready(topology.name)
+    attempt = attempts.require_ready(runner.topology.name)
     scenario = attempt.scenario
     page = scenario.page(name) if name else attempt.current_page
     earlier = scenario.pages[: scenario.pages.index(page)]
     if skipped := [other for other in earlier if other.name not in attempt.opened]:
         raise UsageError(
             f"cannot open {page.label} before {skipped[0].label}, whose scripts must run first",
-            next_step=f"labtool scenario next {topology.name}",
+            next_step=f"labtool scenario next {runner.topology.name}",
         )
     first_time = False
 
@@ -153,31 +152,23 @@ def open_page(topology: Topology, provider: Provider, name: str | None = None) -
         nonlocal first_time
         if page.name not in stored.opened:
             first_time = True
-            failed_check.clear(topology.name)
+            failed_check.clear(runner.topology.name)
             if page.background:
-                Runner(topology, provider).launch(page, "background")
+                runner.launch(page, "background")
             stored = replace(stored, opened=(*stored.opened, page.name))
         return _record_if_solved(replace(stored, page=page.name), scenario)
 
-    attempt = attempts.update(topology.name, enter)
+    attempt = attempts.update(runner.topology.name, enter)
     return Opened(attempt, page, first_time, scripts.terminal_command(page) if first_time else "")
 
 
-def wait_for_setup(
-    topology: Topology,
-    provider: Provider,
-    page: Page,
-    console: Console,
-    *,
-    seconds: float | None = None,
-) -> list[ScriptResult]:
+def wait_for_setup(runner: Runner, page: Page, console: Console) -> list[ScriptResult]:
     """Run a newly opened page's foreground script, and wait for it and the background script.
 
-    After `seconds`, the foreground script is stopped. The background script keeps running, because
-    some are meant to, such as one that forwards a port.
+    After the timeout, the foreground script is stopped. The background script keeps running,
+    because some are meant to, such as one that forwards a port.
     """
-    runner = Runner(topology, provider)
-    limit = seconds or scripts.SETUP_SECONDS * topology.patience
+    limit = runner.timeout or scripts.SETUP_SECONDS * runner.topology.patience
     deadline = time.monotonic() + limit
     waits: list[tuple[ScriptKind, float]] = [("background", deadline)] if page.background else []
     if page.foreground:
@@ -193,14 +184,7 @@ def wait_for_setup(
     return outcomes
 
 
-def check(
-    topology: Topology,
-    provider: Provider,
-    name: str | None = None,
-    *,
-    seconds: float | None = None,
-    language: str = "",
-) -> CheckResult:
+def check(runner: Runner, name: str | None = None, *, language: str = "") -> CheckResult:
     """Run the verify script of a page (default: the current one), and record a pass.
 
     A step stays passed, because a later step may undo its result.
@@ -208,6 +192,7 @@ def check(
     Raises:
         UsageError: no scenario is running, or the page has not been opened.
     """
+    topology, provider = runner.topology, runner.provider
     attempt = attempts.require_ready(topology.name)
     scenario = attempt.scenario
     page = scenario.page(name) if name else attempt.current_page
@@ -219,8 +204,8 @@ def check(
             next_step=f"labtool scenario next {topology.name}",
         )
     require_running(topology, provider, [topology.masters[0].name])
-    limit = seconds or scripts.VERIFY_SECONDS * topology.patience
-    outcome = Runner(topology, provider).verify(page, limit, language or attempt.language)
+    limit = runner.timeout or scripts.VERIFY_SECONDS * topology.patience
+    outcome = runner.verify(page, limit, language or attempt.language)
     if outcome.code == 0 and scenario.lesson:
         failure = lessons.course_of(scenario.id).complete_check(topology, provider, scenario, page)
         outcome = replace(outcome, code=1, output=failure) if failure else outcome
@@ -247,12 +232,7 @@ def check(
 
 
 def advance(
-    topology: Topology,
-    provider: Provider,
-    *,
-    skip: bool = False,
-    seconds: float | None = None,
-    language: str = "",
+    runner: Runner, *, skip: bool = False, language: str = ""
 ) -> tuple[CheckResult | None, Opened | None]:
     """Check the current page, and open the next one if it passes.
 
@@ -260,16 +240,16 @@ def advance(
         The check, or None if the page needed none or `skip` is set; and the opened page, or None
         if the check failed or this is the last page.
     """
-    attempt = attempts.require_ready(topology.name)
+    attempt = attempts.require_ready(runner.topology.name)
     if not attempt.page:
-        return None, open_page(topology, provider)
+        return None, open_page(runner)
     page, result = attempt.current_page, None
     if page.verify and page.name not in attempt.passed and not skip:
-        result = check(topology, provider, seconds=seconds, language=language)
+        result = check(runner, language=language)
         if not result.passed:
             return result, None
     following = attempt.scenario.page_after(page.name)
-    return result, open_page(topology, provider, following.name) if following else None
+    return result, open_page(runner, following.name) if following else None
 
 
 def _record_if_solved(attempt: Attempt, scenario: Scenario) -> Attempt:

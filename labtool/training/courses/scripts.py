@@ -83,10 +83,15 @@ def terminal_command(page: Page) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Runner:
-    """Runs the scripts that `environment.install` has copied to a lab."""
+    """Runs the scripts that `environment.install` has copied to a lab.
+
+    Attributes:
+        timeout: the limit for each script in seconds, or None for the defaults.
+    """
 
     topology: Topology
     provider: Provider
+    timeout: float | None = None
 
     def shell(self, script: str) -> str:
         """Run one of labtool's own scripts on the first node, and return its output.

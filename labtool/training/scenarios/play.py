@@ -227,16 +227,12 @@ def _check_protected_objects(runner: ScriptRunner, uids: dict[str, str]) -> Chec
 # -- reset -------------------------------------------------------------------------------------
 
 
-def reset(topology: Topology, provider: Provider, attempt: Attempt, console: Console) -> float:
+def reset(topology: Topology, provider: Provider, attempt: Attempt, console: Console) -> None:
     """Revert the scenario, whatever the learner did, and wait until the lab has recovered.
-
-    Returns:
-        The duration in seconds.
 
     Raises:
         LabtoolError: the lab did not recover. The error suggests how to repair it.
     """
-    started = time.monotonic()
     with operations.lock(topology.name):
         runner, scenario = ScriptRunner(topology, provider, attempt.namespace), attempt.scenario
         # After an interruption, a reverted fault must not count as the learner's repair.
@@ -254,7 +250,6 @@ def reset(topology: Topology, provider: Provider, attempt: Attempt, console: Con
             )
             raise
         operations.finish(topology.name, OperationKind.SCENARIO)
-    return time.monotonic() - started
 
 
 def _undo(runner: ScriptRunner, scenario: Scenario, attempt: Attempt) -> None:

@@ -32,15 +32,13 @@ class SelftestResult:
     Attributes:
         name: the name of the solution or mistake.
         problem: the problem found in the scenario, or an empty string.
-        seconds: the durations of the start and of the reset.
-        mistake: it is a wrong solution, which must fail.
+        summary: the expected outcome, with the durations of the start and of the reset.
         messages: what the failing checks reported for a mistake.
     """
 
     name: str
     problem: str
-    seconds: tuple[float, float]
-    mistake: bool = False
+    summary: str
     messages: tuple[str, ...] = ()
 
 
@@ -58,25 +56,20 @@ def run_all(
         try:
             problem = _initial_state_problem(play.check(topology, provider, attempt))
             if not problem:
-                solve(topology, provider, attempt, solution, console)
+                solve(ScriptRunner(topology, provider, attempt.namespace), solution, console)
                 problem, messages = _wait_for_results(topology, provider, attempt, fails)
         except LabtoolError as error:
             problem = str(error)
         finally:
-            reset_seconds = play.reset(topology, provider, attempt, console)
-        seconds = (round(start_seconds, 1), round(reset_seconds, 1))
-        yield SelftestResult(solution.name.en, problem, seconds, bool(fails), messages)
+            began = time.monotonic()
+            play.reset(topology, provider, attempt, console)
+        outcome = "fails as expected" if fails else "passes"
+        timing = f"start {start_seconds:.0f} s, reset {time.monotonic() - began:.0f} s"
+        yield SelftestResult(solution.name.en, problem, f"{outcome}; {timing}", messages)
 
 
-def solve(
-    topology: Topology,
-    provider: Provider,
-    attempt: Attempt,
-    solution: Solution,
-    console: Console,
-) -> None:
+def solve(runner: ScriptRunner, solution: Solution, console: Console) -> None:
     """Run all steps of a solution."""
-    runner = ScriptRunner(topology, provider, attempt.namespace)
     for number, step in enumerate(solution.steps, start=1):
         with console.step(f"Step {number} of {len(solution.steps)}, on {step.where}"):
             runner.run_step(step)

@@ -166,7 +166,8 @@ def text(session: UiSession, parameters: Parameters) -> Json:
 
 def open_page(session: UiSession, parameters: Parameters) -> Json:
     """Open a page. Only the first request gets the command that runs its foreground script."""
-    opened = play.open_page(session.topology, session.provider, parameters["page"] or None)
+    runner = scripts.Runner(session.topology, session.provider)
+    opened = play.open_page(runner, parameters["page"] or None)
     return {"command": opened.terminal_command}
 
 
@@ -180,7 +181,8 @@ def background(session: UiSession, parameters: Parameters) -> Json:
 def check(session: UiSession, parameters: Parameters) -> Json:
     """Run a step's verify script."""
     _, page = _opened_page(session, parameters)
-    result = play.check(session.topology, session.provider, page.name, language=parameters.language)
+    runner = scripts.Runner(session.topology, session.provider)
+    result = play.check(runner, page.name, language=parameters.language)
     return {"passed": result.passed, "output": result.output}
 
 

@@ -39,6 +39,7 @@ class LocalShell:
 
 
 LAB = (plan("1-node"), LocalShell())
+RUNNER = scripts.Runner(*LAB)
 
 
 @pytest.fixture
@@ -60,7 +61,7 @@ def begin(tmp_path, monkeypatch):
                 Path(scripts.path(page, kind)).chmod(0o700)
         attempt = attempts.Attempt("1-node", "before-scenario", began=time.time())
         attempts.begin(attempt, Scenario("c/s", tmp_path, "", "", "", 1, pages))
-        return play.open_page(*LAB)
+        return play.open_page(RUNNER)
 
     return start
 
@@ -81,14 +82,14 @@ def begin(tmp_path, monkeypatch):
 )
 def test_exit_code_decides_a_check(begin, script, passed):
     begin({"verify": script})
-    result = play.check(*LAB, seconds=2)
+    result = play.check(scripts.Runner(*LAB, 2))
     assert (result.passed, result.timed_out) == (passed, False)
 
 
 @pytest.mark.parametrize("prefix", ["", "trap '' TERM; ", "trap 'exit 0' TERM; "])
 def test_hanging_check_times_out_and_keeps_its_output(begin, prefix):
     begin({"verify": prefix + r"printf '\033[31mwaiting\n'; sleep 9"})
-    result = play.check(*LAB, seconds=1)
+    result = play.check(scripts.Runner(*LAB, 1))
     assert (result.passed, result.timed_out) == (False, True)
     assert result.output.startswith("waiting\n")
     assert result.output.endswith("s.sh timed out after 1 s")
@@ -99,7 +100,7 @@ def test_scripts_run_concurrently_and_their_children_outlive_them(begin, tmp_pat
         "background": "until [ -e a ]; do sleep .1; done; sleep 20 & echo $! >pid; touch b; exit 3",
         "foreground": "touch a; until [ -e b ]; do sleep .1; done; echo ready",
     })  # fmt: skip
-    outcomes = play.wait_for_setup(*LAB, opened.page, Console(quiet=True), seconds=10)
+    outcomes = play.wait_for_setup(scripts.Runner(*LAB, 10), opened.page, Console(quiet=True))
     assert [(outcome.code, outcome.output) for outcome in outcomes] == [(3, ""), (0, "ready")]
     os.kill(int((tmp_path / "pid").read_text()), signal.SIGTERM)
 
@@ -112,18 +113,18 @@ def test_steps_open_in_order_run_their_scripts_once_and_record_progress(begin, t
     )
     assert first.terminal_command.startswith("source ")
     with pytest.raises(UsageError, match="cannot open step 3 before step 2"):
-        play.open_page(*LAB, "3")
-    assert play.advance(*LAB)[1] is None
-    _, second = play.advance(*LAB, skip=True)
-    play.wait_for_setup(*LAB, second.page, Console(quiet=True))
-    assert play.open_page(*LAB, "1").terminal_command == ""
-    assert not play.open_page(*LAB, "2").first_time
-    assert play.advance(*LAB)[1].terminal_command.startswith("bash ")
+        play.open_page(RUNNER, "3")
+    assert play.advance(RUNNER)[1] is None
+    _, second = play.advance(RUNNER, skip=True)
+    play.wait_for_setup(RUNNER, second.page, Console(quiet=True))
+    assert play.open_page(RUNNER, "1").terminal_command == ""
+    assert not play.open_page(RUNNER, "2").first_time
+    assert play.advance(RUNNER)[1].terminal_command.startswith("bash ")
     assert (tmp_path / "runs").read_text() == "run\n"
-    assert not play.check(*LAB).attempt.solved
+    assert not play.check(RUNNER).attempt.solved
     assert not progress.solved()
     (tmp_path / "one").touch()
-    assert play.check(*LAB, "1").attempt.as_dict()["reached"] == 2
+    assert play.check(RUNNER, "1").attempt.as_dict()["reached"] == 2
     assert list(progress.solved()) == ["c/s"]
 
 
@@ -160,7 +161,7 @@ def zipped(tmp_path):
 
 def solve(directory):
     attempts.begin(attempts.Attempt("1-node", "save", began=time.time()), loader.load(directory))
-    assert play.open_page(*LAB).attempt.solved
+    assert play.open_page(RUNNER).attempt.solved
 
 
 def listing(course, capsys):
