@@ -71,6 +71,8 @@ class Client:
 
     Attributes:
         overhead: seconds that the relay added to the last request.
+        clock_offset: lower and upper bounds, in seconds, on how far the member's clock is ahead.
+            A `Date` header has one-second resolution, so the bounds narrow with each response.
     """
 
     def __init__(
@@ -97,17 +99,12 @@ class Client:
             trust_env=False,
             timeout=httpx2.Timeout(self._response_seconds, connect=self._connect_seconds),
         )
-        # Lower and upper bounds on the member's clock offset, narrowed by each response.
-        self._clock_offset = [float("-inf"), float("inf")]
+        self.clock_offset = (float("-inf"), float("inf"))
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.close()
-
-    def close(self) -> None:
-        """Close the client's connections."""
         self._http.close()
 
     # -- Reads
@@ -156,13 +153,6 @@ class Client:
     def v2_keys(self) -> int:
         """Count the top-level keys of the v2 API. A quorum read would itself block an upgrade."""
         return len(self.page("/v2/keys/").get("node", {}).get("nodes", ()))
-
-    def clock_offset(self) -> tuple[float, float]:
-        """Return lower and upper bounds, in seconds, on how far the member's clock is ahead.
-
-        A `Date` header has one-second resolution, so the bounds narrow with each response.
-        """
-        return self._clock_offset[0], self._clock_offset[1]
 
     def get(self, key: str, *, serializable: bool = False) -> bytes | None:
         """Return a key's value, or None if it does not exist.
@@ -386,8 +376,8 @@ class Client:
             return
         member_time = parsedate_to_datetime(response.headers["date"]).timestamp()
         # The member wrote that time at some point between the request and now.
-        self._clock_offset[0] = max(self._clock_offset[0], member_time - time.time())
-        self._clock_offset[1] = min(self._clock_offset[1], member_time + 1 - sent)
+        low, high = self.clock_offset
+        self.clock_offset = (max(low, member_time - time.time()), min(high, member_time + 1 - sent))
 
 
 def encode(text: str) -> str:

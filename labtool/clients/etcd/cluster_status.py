@@ -265,9 +265,7 @@ def inspect_member(target: Target, url: str) -> MemberStatus:
             responded = not isinstance(error, (UnreachableError, NoResponseError))
             return MemberStatus(url, error.what, responded=responded)
         linear = ReadProbe() if status.learner else probe_read(client, serializable=False)
-        return MemberStatus(
-            url, "", status, members, metrics, linear, serial, client.clock_offset()
-        )
+        return MemberStatus(url, "", status, members, metrics, linear, serial, client.clock_offset)
 
 
 def _metrics(target: Target, client: Client, status: Status) -> Metrics | None:
