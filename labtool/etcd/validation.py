@@ -224,7 +224,7 @@ def _drill(
     etcd: Path, size: int, settings: deployment.Deployment, data: seed.Seed | None, console: Console
 ) -> DrillSeries:
     members = [f"n{number + 1}" for number in range(size)]
-    clusters = LocalClusters(etcd, members, Options(), console, seed=data)
+    clusters = LocalClusters(etcd, members, seed=data)
     selected = [faults.BY_ID[fault] for fault in faults.runbook(size)]
     plan = DrillPlan(clusters, selected, Options(), console)
     return plan.run_series([data.fit(settings) if data else settings])

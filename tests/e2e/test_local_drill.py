@@ -22,7 +22,7 @@ from labtool.console import Console
 from labtool.etcd import known_bugs
 from labtool.etcd.drill import runner
 from labtool.etcd.drill.checkers.linearizability import Verdict
-from labtool.etcd.drill.faults import FAULTS, Fault
+from labtool.etcd.drill.faults import FAULTS, Fault, vm_faults
 from labtool.etcd.drill.injectors import local
 from labtool.etcd.drill.injectors.injector import wait_until_ready
 from labtool.etcd.drill.injectors.local import LocalCluster
@@ -315,8 +315,6 @@ class PowerFailureInjector(LocalInjector):
         super().__init__(cluster)
         self._disks = disks
 
-    clock = step_clock = slow_disk = fail_disk = NotImplemented
-
     def log(self, name: str) -> str:
         return self.member(name).log.read_text()
 
@@ -342,11 +340,12 @@ class PowerFailureInjector(LocalInjector):
     ("flags", "verdict"), [((), Verdict.YES), (("--unsafe-no-fsync",), Verdict.NO)]
 )
 def test_power_failure_fails_the_drill_only_without_fsync(
-    etcd_binaries: Binaries, tmp_path: Path, flags: tuple[str, ...], verdict: Verdict
+    etcd_binaries: Binaries, tmp_path: Path, flags: tuple[str, ...], verdict: Verdict, monkeypatch
 ) -> None:
     """All members lose power at once. With fsync, etcd keeps every acknowledged write."""
     if execute("losetup", "--find", code=None).code:
         pytest.skip("no loop device")
+    monkeypatch.setattr(vm_faults, "_machines", lambda injector: injector)
     directory = tmp_path / "c"
     with ExitStack() as stack:
         disks = stack.enter_context(Disks(directory, ("n1", "n2", "n3")))

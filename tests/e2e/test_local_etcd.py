@@ -764,7 +764,7 @@ def test_etcd_split_brain_is_detected_by_operation_history_and_by_etcd_check(
 ) -> None:
     """One member is restored alone and serves next to the others, which breaks linearizability."""
     with local.cluster(etcd_binaries.etcd, tmp_path / "c") as cluster:
-        clients = registers.etcd_connectors(cluster.target.client, cluster.target.urls)
+        clients = registers.etcd_connectors(cluster.target)
         with workload.Workload(clients, "k", clients=6, keys=2) as load:
             until(lambda: len(load.acknowledged) > 50, 60, "some writes")
             restore_one_member(cluster, cluster.members[2], etcd_binaries, tmp_path / "s.db")

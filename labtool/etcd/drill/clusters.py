@@ -11,12 +11,13 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtool.console import Console, counted
+from labtool.console import counted
+from labtool.etcd.drill.comparison import DrillPlan
+from labtool.etcd.drill.faults import DISK_STALL
 from labtool.etcd.drill.injectors import local
 from labtool.etcd.drill.injectors.injector import SETTLE_SECONDS, FaultInjector, wait_until_ready
 from labtool.etcd.drill.injectors.lab_injector import REPAIR_SECONDS, LabInjector
 from labtool.etcd.drill.injectors.local_injector import LocalInjector, Upgrade
-from labtool.etcd.drill.runner import Options
 from labtool.etcd.drill.settings.deployment import Deployment, upgraded, version
 from labtool.etcd.drill.settings.seed import Seed
 from labtool.model.plan.topology import Topology
@@ -33,27 +34,25 @@ class LocalClusters:
 
     etcd: Path  # the etcd binary
     names: Sequence[str]  # the members' names
-    options: Options
-    console: Console
     upgrade_to: Path | None = None  # the binary for upgrade-members
-    stallable: bool = False  # whether stall-disk can stall the members' disks
     seed: Seed | None = None  # the snapshot that the members start from
 
     @contextmanager
-    def __call__(self, deployment: Deployment) -> Iterator[FaultInjector]:
+    def __call__(self, plan: DrillPlan, deployment: Deployment) -> Iterator[FaultInjector]:
         """Start the members, and delete them afterwards."""
         flags, upgrade = deployment.arguments, None
         if self.upgrade_to:
             new_flags = upgraded(deployment, self.etcd, self.upgrade_to).arguments
             upgrade = Upgrade(self.upgrade_to, flags, new_flags)
+        stallable = any(fault.id == DISK_STALL for fault in plan.faults)
         title = f"Start {counted(len(self.names), 'local member')} (etcd {version(self.etcd)})"
         with scratch.directory() as directory, ExitStack() as stack:
             members = local.cluster(
-                self.etcd, directory, self.names, flags, stallable=self.stallable, seed=self.seed
+                self.etcd, directory, self.names, flags, stallable=stallable, seed=self.seed
             )
-            with self.console.step(f"{title} from {self.seed}" if self.seed else title):
+            with plan.console.step(f"{title} from {self.seed}" if self.seed else title):
                 cluster = stack.enter_context(members)
-            shapes = self.options.sites.shapes if self.options.sites else {}
+            shapes = plan.options.sites.shapes if plan.options.sites else {}
             yield LocalInjector(cluster, shapes, upgrade)
 
 
@@ -63,18 +62,15 @@ class LabClusters:
 
     topology: Topology
     provider: Provider
-    faults: int  # the number of faults that each run injects
-    options: Options
-    console: Console
 
     @contextmanager
-    def __call__(self, deployment: Deployment) -> Iterator[FaultInjector]:
+    def __call__(self, plan: DrillPlan, deployment: Deployment) -> Iterator[FaultInjector]:
         """Lock and reconfigure the lab."""
-        topology, options = self.topology, self.options
+        topology, options, faults = self.topology, plan.options, len(plan.faults)
         with operations.lock(topology.name), ExitStack() as stack:
             # The fault duration, 0, is a placeholder. `lab.plan` sets it below.
             lab = LabInjector(topology, self.provider, 0)
-            with self.console.step(f"Prepare the etcd members of lab {topology.name}") as step:
+            with plan.console.step(f"Prepare the etcd members of lab {topology.name}") as step:
                 wait_until_ready(lab.target, SETTLE_SECONDS * topology.patience)
                 lab.record_readiness()
                 if not topology.configures_cluster:
@@ -82,8 +78,8 @@ class LabClusters:
                 stack.enter_context(timed_faults.record_drill(topology))
                 changes = lab.plan(deployment.flags, options.seconds)
                 # If labtool is killed, the nodes revert everything after this time.
-                lifetime = options.baseline + self.faults * lab.seconds
-                lifetime += (self.faults * SETTLE_SECONDS + REPAIR_SECONDS) * topology.patience
+                lifetime = options.baseline + faults * lab.seconds
+                lifetime += (faults * SETTLE_SECONDS + REPAIR_SECONDS) * topology.patience
                 for name, flags in changes.items():
                     step.update(f"restarting {name} with the drill's settings")
                     stack.enter_context(lab.reconfigure(name, flags, lifetime))
@@ -94,5 +90,5 @@ class LabClusters:
                 guests.flush_disks(topology.vm_nodes)
                 step.update("")
             yield lab
-            with self.console.step("Restore the lab's own settings", summary=bool(changes)):
+            with plan.console.step("Restore the lab's own settings", summary=bool(changes)):
                 stack.close()

@@ -25,7 +25,7 @@ from labtool.etcd.drill.settings.sites import Sites
 from labtool.etcd.drill.timing import Timing
 
 # Provides a healthy cluster that runs with the given settings (see clusters.py).
-ClusterFactory = Callable[[Deployment], AbstractContextManager[FaultInjector]]
+ClusterFactory = Callable[["DrillPlan", Deployment], AbstractContextManager[FaultInjector]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +87,7 @@ class DrillPlan:
         return DrillSeries(runs + confirming_runs, assess(confirming_runs[0], self.faults))
 
     def _run(self, deployment: Deployment) -> DrillResult:
-        with self.new_cluster(deployment) as injector:
+        with self.new_cluster(self, deployment) as injector:
             self.console.info(f"Drill with {deployment.name}: {injector.timing}")
             result = runner.run(injector, self.faults, self.console, self.options)
         if all(window.recovered for window in result.windows):

@@ -173,7 +173,6 @@ def _run(
     with console.step("Check the watches, transactions and leases", summary=bool(store)):
         watches = (*watch_checks.check(registers), *watch_checks.check(observed))
         violated = violations.condense([*watches, *store_checks.check(observed)])
-    statuses = (s.status for s in (*initial.endpoints, *final.endpoints) if s.status)
     terms = leadership.leader_terms(
         monitor.samples, start_time, end_time, len(injector.names), patience
     )
@@ -197,7 +196,7 @@ def _run(
         baseline_seconds=baseline_span[1] - baseline_span[0],
         unforced_elections=leadership.elections(monitor.samples, *baseline_span),
         round_trips=round_trips,
-        versions=tuple(dict.fromkeys(status.version for status in statuses)),
+        versions=tuple(dict.fromkeys(s.version for s in initial.statuses + final.statuses)),
         unsafe_flags=_unsafe_flags(injector),
         extended_load=observed.totals() if store else {},
         seed=injector.seed,
@@ -268,7 +267,6 @@ def _workloads(injector: FaultInjector, clients: int | None) -> dict[str, Worklo
     return {
         client_kind: Workload(
             connectors,
-            key_prefix(client_kind),
             name=client_kind,
             clients=clients_per_kind,
             slowdown=slowdown(injector.target),

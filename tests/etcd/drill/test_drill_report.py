@@ -307,6 +307,6 @@ def test_drill_waits_for_kubernetes_only_if_etcd_recovered(recovered, monkeypatc
     result, waits = replace(drill_result(), windows=(replace(WINDOW, recovered=recovered),)), []
     monkeypatch.setattr(drills, "run", lambda *_: result)
     injector = SimpleNamespace(timing=Timing(), wait_for_dependents=waits.append)
-    drill = DrillPlan(lambda _: nullcontext(injector), (), drills.Options(), Console(quiet=True))
+    drill = DrillPlan(lambda *_: nullcontext(injector), (), drills.Options(), Console(quiet=True))
     drill.run_series([Deployment()])
     assert bool(waits) is recovered

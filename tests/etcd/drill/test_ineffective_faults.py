@@ -15,7 +15,8 @@ from labtool.clients.etcd.metrics import Metrics
 from labtool.errors import LabtoolError
 from labtool.etcd.drill import failover, faults
 from labtool.etcd.drill.failover import NoEffectError
-from labtool.etcd.drill.faults import effects, repairs, vm_faults
+from labtool.etcd.drill.faults import effects, repairs
+from labtool.etcd.drill.injectors.lab_injector import LabInjector
 from labtool.etcd.drill.timing import Timing
 from labtool.operations.etcd import maintenance
 
@@ -31,7 +32,7 @@ def injector(monkeypatch):
         monkeypatch.setattr(module, "inspect_cluster", lambda _: etcd_fakes.cluster_status())
     monkeypatch.setattr(repairs, "_POLL_SECONDS", 0.001)
     monkeypatch.setattr(repairs, "SETTLE_SECONDS", 0.5)
-    fake = MagicMock(names=("m1", "m2", "m3"), timing=Timing(), client=Mock())
+    fake = MagicMock(LabInjector, names=("m1", "m2", "m3"), timing=Timing(), client=Mock())
     fake.target = Mock(urls=etcd_fakes.URLS, patience=1, client=lambda _: nullcontext(fake.client))
     return fake
 
@@ -164,8 +165,7 @@ def test_network_fault_has_an_effect_only_if_reads_wait(
         run(fault, injector, seconds=5)
 
 
-def test_clock_step_has_an_effect_only_if_the_clock_stays_ahead(injector, monkeypatch):
-    monkeypatch.setattr(vm_faults, "_machines", lambda injector: injector)
+def test_clock_step_has_an_effect_only_if_the_clock_stays_ahead(injector):
     injector.clock.return_value = time.time() + 3600
     run("step-clock", injector)
     injector.clock.return_value = time.time()
@@ -173,8 +173,7 @@ def test_clock_step_has_an_effect_only_if_the_clock_stays_ahead(injector, monkey
         run("step-clock", injector)
 
 
-def test_slow_virtual_disk_has_an_effect_only_if_the_leader_waits_for_it(injector, monkeypatch):
-    monkeypatch.setattr(vm_faults, "_machines", lambda injector: injector)
+def test_slow_virtual_disk_has_an_effect_only_if_the_leader_waits_for_it(injector):
     injector.client.metrics.side_effect = [syncs(), syncs(0.2), syncs(), syncs(0.002)]
     run("slow-disk", injector)
     with pytest.raises(NoEffectError, match=r"writes of m1$"):

@@ -73,7 +73,7 @@ def run_workload(monkeypatch: pytest.MonkeyPatch, store: FakeEtcd) -> Workload:
     monkeypatch.setattr(workload, "_ERROR_PAUSE_SECONDS", 0.001)
     enough = threading.Event()
     etcd = etcd_fakes.target()
-    with Workload(etcd_connectors(etcd.client, etcd.urls), "k", clients=4, keys=2) as clients:
+    with Workload(etcd_connectors(etcd), "k", clients=4, keys=2) as clients:
         while len(clients.acknowledged) < 100:
             enough.wait(0.01)
     clients.final_reads()

@@ -169,8 +169,7 @@ def _plan_local(
     selected, run_options = _faults_and_options(args, len(members), layout, options)
     if not args:
         selected = _runnable_defaults(selected, options["upgrade_to"] or etcd, console)
-    ids = {fault.id for fault in selected}
-    if faults.SNAPSHOT in ids:
+    if any(fault.id == faults.SNAPSHOT for fault in selected):
         deployments = [deployment.with_frequent_snapshots(d, etcd) for d in deployments]
     data = None
     if options["file"]:
@@ -180,9 +179,7 @@ def _plan_local(
     upgrade_to = options["upgrade_to"] and options["upgrade_to"].absolute()
     if upgrade_to and options["settings"]:
         console.warn("upgrade-members translates flags; etcd check --upgrade-to tests yours as is")
-    clusters = LocalClusters(
-        etcd, members, run_options, console, upgrade_to, faults.DISK_STALL in ids, data
-    )
+    clusters = LocalClusters(etcd, members, upgrade_to, data)
     return DrillPlan(clusters, selected, run_options, console), deployments
 
 
@@ -229,7 +226,7 @@ def _plan_lab(
             console.info(f"Skipping throttle-disks, which requires {faults.THROTTLE_REQUIREMENT}")
         else:
             console.info(f"Skipping the hardware faults, which require {vm_faults.REQUIREMENT}")
-    clusters = LabClusters(topology, provider, len(selected), run_options, console)
+    clusters = LabClusters(topology, provider)
     return DrillPlan(clusters, selected, run_options, console), deployments
 
 

@@ -42,6 +42,7 @@ from labtool.etcd.drill.injectors.injector import (
     FaultInjector,
     wait_until_ready,
 )
+from labtool.etcd.drill.injectors.lab_injector import LabInjector
 from labtool.etcd.drill.settings.sites import Sites
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.quorum import quorum_size
@@ -174,6 +175,8 @@ def _kill_majority(injector: FaultInjector) -> FaultContext:
 
 def _throttle_disks(injector: FaultInjector, seconds: float) -> FaultContext:
     """Throttle a follower's disk, which is harmless, then the leader's, which delays all writes."""
+    if not isinstance(injector, LabInjector):  # local members share this host's disk
+        raise UsageError("throttle-disks requires a lab")
     members = (followers_of(injector)[0], leader_of(injector))
     return effects.slowing_syncs(injector, members, injector.throttle_disk, seconds)
 

@@ -6,7 +6,6 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import Protocol, runtime_checkable
 
 from labtool.clients.etcd.cluster_status import inspect_cluster
 from labtool.clients.etcd.target import Target
@@ -21,10 +20,11 @@ from labtool.etcd.drill.injectors.injector import (
     FaultInjector,
     slowdown,
 )
+from labtool.etcd.drill.injectors.lab_injector import LabInjector
 from labtool.etcd.drill.workloads.ledger import DataLossError, Ledger
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.quorum import quorum_size
-from labtool.provision.providers.guest_faults import CLOCK_STEP_SECONDS
+from labtool.provision.providers import guest_faults
 from labtool.wait import poll, retry
 
 REQUIREMENT = "etcd members that are virtual machines (labtool create --vm etcd)"
@@ -35,36 +35,13 @@ _DAMAGE_SECONDS = 10
 _MAX_ERROR_LENGTH = 400
 
 
-@runtime_checkable
-class Machines(Protocol):
-    """The operations of an injector that controls the members' virtual machines."""
-
-    def cut_power(self, names: Sequence[str]) -> FaultContext:
-        """Cut the power to the members' machines, and boot them on exit."""
-
-    def step_clock(self, name: str) -> FaultContext:
-        """Step a member's clock forward, and back on exit."""
-
-    def clock(self, name: str) -> float:
-        """Return the Unix time on a member's machine."""
-
-    def slow_disk(self, name: str) -> FaultContext:
-        """Limit a member's virtual disk to a few writes per second."""
-
-    def fail_disk(self, name: str) -> FaultContext:
-        """Make all writes to a member's disk fail, and reboot its machine on exit."""
-
-    def log(self, name: str) -> str:
-        """Return the end of a member's log."""
-
-
 def supported(topology: Topology) -> bool:
     """Return whether all of a lab's etcd members are virtual machines."""
     return all(topology.capabilities(node).virtual_hardware for node in topology.etcd_members)
 
 
-def _machines(injector: FaultInjector) -> Machines:
-    if not isinstance(injector, Machines):
+def _machines(injector: FaultInjector) -> LabInjector:
+    if not isinstance(injector, LabInjector):
         raise UsageError(f"this fault requires {REQUIREMENT}")
     return injector
 
@@ -91,21 +68,21 @@ def clock_stepped(injector: FaultInjector, seconds: float) -> Iterator[None]:
         NoEffectError: the clock was no longer ahead at the end, for example because of NTP.
     """
     machines, leader = _machines(injector), leader_of(injector)
-    with hold(machines.step_clock(leader), seconds):
+    with hold(machines.on_machine(guest_faults.step_clock, leader), seconds):
         yield
-        if machines.clock(leader) - time.time() < CLOCK_STEP_SECONDS / 2:
+        if machines.clock(leader) - time.time() < guest_faults.CLOCK_STEP_SECONDS / 2:
             raise NoEffectError(f"the clock of {leader} did not stay ahead")
 
 
 def disk_slow(injector: FaultInjector, seconds: float) -> FaultContext:
     """Throttle the leader's disk."""
-    throttle = _machines(injector).slow_disk
+    throttle = partial(_machines(injector).on_machine, guest_faults.slow_disk)
     return effects.slowing_syncs(injector, [leader_of(injector)], throttle, seconds)
 
 
 def disk_fails(injector: FaultInjector, seconds: float) -> FaultContext:
     """Fail the writes to the leader's disk. It must give way to another member."""
-    fail = _machines(injector).fail_disk
+    fail = partial(_machines(injector).on_machine, guest_faults.fail_disk)
     return _keeping_writes(injector, seconds, lambda: on_leader(injector, fail, seconds))
 
 

@@ -29,22 +29,13 @@ class FaultInjector(Protocol):
     """Injects faults into members, given by name. Each context manager reverts on exit."""
 
     seed: Seed | None  # the user's snapshot, if the members were restored from one
-
-    @property
-    def target(self) -> Target:
-        """The cluster's endpoints and credentials."""
-
-    @property
-    def names(self) -> tuple[str, ...]:
-        """The names of all members."""
+    target: Target  # the cluster's endpoints and credentials
+    names: tuple[str, ...]  # the names of all members
+    timing: Timing  # the heartbeat interval and election timeout that the members use
 
     @property
     def connectors(self) -> Mapping[str, Sequence[Connector]]:
         """The connection factories for workload clients, by kind of client (`etcd` or `API`)."""
-
-    @property
-    def timing(self) -> Timing:
-        """The heartbeat interval and election timeout that the members use."""
 
     @property
     def flags(self) -> Sequence[Mapping[str, str]]:
@@ -67,13 +58,6 @@ class FaultInjector(Protocol):
 
     def degrade_network(self) -> FaultContext:
         """Slow down the traffic between members, with delay or packet loss."""
-
-    def throttle_disk(self, name: str) -> FaultContext:
-        """Limit a member's disk to a few writes per second.
-
-        Raises:
-            UsageError: the member does not have its own node.
-        """
 
     def limit_quota(self, quota: int) -> FaultContext:
         """Restart all members with a quota of `quota` bytes, and again without it on exit."""

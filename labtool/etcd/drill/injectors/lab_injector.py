@@ -23,7 +23,7 @@ from labtool.etcd.drill.injectors.injector import wait_until_ready
 from labtool.etcd.drill.settings.seed import Seed
 from labtool.etcd.drill.settings.sites import Link
 from labtool.etcd.drill.timing import Timing
-from labtool.etcd.drill.workloads.registers import Connector, api_connectors, etcd_connectors
+from labtool.etcd.drill.workloads.registers import Connector, connect_to_api, etcd_connectors
 from labtool.etcd.health import node_facts
 from labtool.model.plan.node import ETCD_DATA, PEER_PORT, Node
 from labtool.model.plan.topology import Topology
@@ -212,20 +212,16 @@ class LabInjector:
         self.seed: Seed | None = None
         self.flags: list[Mapping[str, str]] = []
         self.target = target.of_lab(topology, provider)
+        self.names = tuple(n.name for n in topology.etcd_members)
         self._kill_fault = _UNIT_KILLED if topology.etcd_external else _POD_KILLED
         self._readiness_wait: Callable[[Topology, Callable[[str], None]], None] | None = None
-
-    @property
-    def names(self) -> tuple[str, ...]:
-        """The names of the nodes that run a member."""
-        return tuple(n.name for n in self._topology.etcd_members)
 
     @property
     def connectors(self) -> dict[str, list[Connector]]:
         """Connection factories for each member's keys, and for ConfigMaps via the load balancer."""
         return {
-            "etcd": etcd_connectors(self.target.client, self.target.urls),
-            "API": api_connectors(self._topology, "default"),
+            "etcd": etcd_connectors(self.target),
+            "API": [partial(connect_to_api, self._topology)],
         }
 
     def plan(self, flags: Mapping[str, str], seconds: float | None) -> dict[str, list[str]]:
@@ -344,9 +340,12 @@ class LabInjector:
 
         return on_machines(self._topology, nodes, cut)
 
-    def step_clock(self, name: str) -> AbstractContextManager[None]:
-        """Step the clock of a member's VM forward, and back on exit."""
-        return self._on_machine(name, guest_faults.step_clock)
+    def on_machine(
+        self, inject: Callable[[Topology, Node], None], name: str
+    ) -> AbstractContextManager[None]:
+        """Inject a fault of `guest_faults` into a member's VM, and restore the VM on exit."""
+        node = self._topology.node(name)
+        return on_machines(self._topology, [node], partial(inject, self._topology, node))
 
     def clock(self, name: str) -> float:
         """Return the Unix time on a member's node.
@@ -358,14 +357,6 @@ class LabInjector:
         if not output.isdecimal():
             raise ProviderError(f"cannot read the clock of {name}: the node did not respond")
         return float(output)
-
-    def slow_disk(self, name: str) -> AbstractContextManager[None]:
-        """Limit the write IOPS of a member's virtual disk."""
-        return self._on_machine(name, guest_faults.slow_disk)
-
-    def fail_disk(self, name: str) -> AbstractContextManager[None]:
-        """Make all writes to a member's virtual disk fail, and reboot its VM on exit."""
-        return self._on_machine(name, guest_faults.fail_disk)
 
     def log(self, name: str) -> str:
         """Return the end of a member's log."""
@@ -431,12 +422,6 @@ class LabInjector:
             f"{name} did not restart with the new quota within {seconds:.0f} s",
             next_step=f"labtool logs {self._topology.name} {name} etcd",
         )
-
-    def _on_machine(
-        self, name: str, inject: Callable[[Topology, Node], None]
-    ) -> AbstractContextManager[None]:
-        node = self._topology.node(name)
-        return on_machines(self._topology, [node], partial(inject, self._topology, node))
 
     @contextmanager
     def _inject_each(self, faults: Mapping[str, NodeFault], margin: float) -> Iterator[None]:

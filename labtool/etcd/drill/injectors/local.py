@@ -5,7 +5,6 @@ It needs no lab, containers or root.
 
 from __future__ import annotations
 
-import os
 import shutil
 import signal
 import socket
@@ -120,8 +119,8 @@ class LocalMember:
 
     def signal(self, number: signal.Signals) -> None:
         """Send a signal to the process if it is running."""
-        if self.process and self.running:
-            os.kill(self.process.pid, number)
+        if self.process:
+            self.process.send_signal(number)
 
     def kill(self) -> None:
         """Kill the process at once. What it wrote stays in the host's page cache."""

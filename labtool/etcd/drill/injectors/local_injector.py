@@ -14,15 +14,12 @@ from itertools import permutations
 from pathlib import Path
 from typing import TypeVar
 
-from labtool.clients.etcd.target import Target
 from labtool.console import Console
-from labtool.errors import UsageError
 from labtool.etcd.drill.injectors.local import LocalCluster, LocalMember, issue_certificates
 from labtool.etcd.drill.settings.sites import Link
 from labtool.etcd.drill.timing import Timing
 from labtool.etcd.drill.workloads.registers import Connector, etcd_connectors
 from labtool.etcd.drill.workloads.store_workload import StoreWorkload
-from labtool.etcd.drill.workloads.workload import key_prefix
 from labtool.model.flags import parse_flags
 from labtool.node_scripts.shaper import Shape
 from labtool.operations.etcd.backup.restore_state import BUMP
@@ -61,24 +58,16 @@ class LocalInjector:
         upgrade: Upgrade | None = None,
     ) -> None:
         self.cluster, self.upgrade, self.seed = cluster, upgrade, cluster.seed
+        self.target = cluster.target
+        self.names = tuple(m.name for m in cluster.members)
         self.timing = Timing.of(self.flags[0])
         self._shapes = shapes or {}
         cluster.links.shape(self._shapes)
 
-    @property
-    def target(self) -> Target:
-        """The cluster's endpoints and credentials."""
-        return self.cluster.target
-
-    @property
-    def names(self) -> tuple[str, ...]:
-        """The members' names."""
-        return tuple(m.name for m in self.cluster.members)
-
     @cached_property
     def store(self) -> StoreWorkload:
         """The extended load. It runs only if the drill has a fault that needs it."""
-        return StoreWorkload(self.cluster, key_prefix("store"))
+        return StoreWorkload(self.cluster)
 
     @property
     def flags(self) -> list[dict[str, str]]:
@@ -88,7 +77,7 @@ class LocalInjector:
     @property
     def connectors(self) -> dict[str, list[Connector]]:
         """Connection factories for each member. A local cluster has no Kubernetes API."""
-        return {"etcd": etcd_connectors(self.target.client, self.target.urls)}
+        return {"etcd": etcd_connectors(self.target)}
 
     def kill(self, names: Sequence[str]) -> AbstractContextManager[None]:
         """Kill the members, and restart them on exit."""
@@ -119,13 +108,6 @@ class LocalInjector:
             delay, jitter, loss = self._shapes.get(link, Shape())
             slower[link] = Shape(delay + _DELAY_SECONDS, jitter + _JITTER_SECONDS, loss)
         return _applied(self.cluster.links.shape, slower, self._shapes)
-
-    def throttle_disk(self, name: str) -> AbstractContextManager[None]:
-        """Fail, because local members share this host's disk."""
-        raise UsageError(
-            f"cannot throttle the disk of the local member {name}",
-            next_step="labtool etcd drill LAB throttle-disks",
-        )
 
     def limit_quota(self, quota: int) -> AbstractContextManager[None]:
         """Restart all members with another quota. If a flag is repeated, etcd uses the last."""

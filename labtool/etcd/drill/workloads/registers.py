@@ -8,7 +8,6 @@ Every response carries the key's etcd revision, so both kinds of history are che
 
 from __future__ import annotations
 
-import base64
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -23,9 +22,10 @@ from lightkube.core.exceptions import ApiError
 from lightkube.models.meta_v1 import ObjectMeta
 from lightkube.resources.core_v1 import ConfigMap
 
-from labtool.clients.etcd.client import Client, encode
+from labtool.clients.etcd.client import Client, decode, encode
 from labtool.clients.etcd.etcd_errors import EtcdError, UnreachableError
 from labtool.clients.etcd.responses import revision_of
+from labtool.clients.etcd.target import Target
 from labtool.clients.kube import api_client
 from labtool.etcd.drill.checkers.history import Value, serialize
 from labtool.etcd.drill.workloads.store_client import put_request
@@ -97,9 +97,7 @@ class EtcdRegisters:
         row = next(iter(response.get("kvs", ())), None)
         if row is None:
             return ReadResult(None, 0, header)
-        return ReadResult(
-            json.loads(base64.b64decode(row["value"])), int(row["mod_revision"]), header
-        )
+        return ReadResult(json.loads(decode(row["value"])), int(row["mod_revision"]), header)
 
     def write(self, key: str, value: Value) -> WriteResult:
         """Write a key with a put request."""
@@ -122,15 +120,15 @@ class EtcdRegisters:
         self._client.delete(key)
 
 
-def etcd_connectors(open_client: Callable[[str], Any], urls: tuple[str, ...]) -> list[Connector]:
+def etcd_connectors(target: Target) -> list[Connector]:
     """Return a connection factory for each member."""
 
     @contextmanager
     def connect(url: str) -> Iterator[EtcdRegisters]:
-        with open_client(url) as client:
+        with target.client(url) as client:
             yield EtcdRegisters(client)
 
-    return [partial(connect, url) for url in urls]
+    return [partial(connect, url) for url in target.urls]
 
 
 class ApiRegisters:
@@ -201,17 +199,11 @@ class ApiRegisters:
             raise EtcdError(f"the API did not respond: {error}") from error
 
 
-def api_connectors(topology: Topology, namespace: str) -> list[Connector]:
-    """Return a single connection factory, which reaches the API as other commands do."""
-
-    @contextmanager
-    def connect() -> Iterator[ApiRegisters]:
-        with api_client.client(
-            topology, TIMEOUT_SECONDS * topology.patience, retry_seconds=0
-        ) as api:
-            yield ApiRegisters(api, namespace)
-
-    return [connect]
+@contextmanager
+def connect_to_api(topology: Topology) -> Iterator[ApiRegisters]:
+    """Open a connection that reaches the API as other commands do."""
+    with api_client.client(topology, TIMEOUT_SECONDS * topology.patience, retry_seconds=0) as api:
+        yield ApiRegisters(api, "default")
 
 
 def _revision(config_map: ConfigMap) -> int:

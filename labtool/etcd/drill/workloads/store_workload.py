@@ -23,9 +23,12 @@ from labtool.etcd.drill.injectors.local import LocalCluster, LocalMember
 from labtool.etcd.drill.workloads.background import Background
 from labtool.etcd.drill.workloads.store_client import StoreClient, unique_value
 from labtool.etcd.drill.workloads.watching import record_watch
+from labtool.etcd.drill.workloads.workload import key_prefix
 
 # A watch from this revision must stay silent, even if the drill starts from restored data.
 FAR_FUTURE = 10**15
+# The prefix of the keys, which every watch covers.
+_PREFIX = key_prefix("store")
 _CLIENTS, _KEYS, _REQUESTS_PER_MEMBER = 2, 4, 20
 _PAUSE_SECONDS, _ERROR_PAUSE_SECONDS = 0.05, 0.2
 _COMPACT_SECONDS = 3.0
@@ -39,15 +42,11 @@ _SNAPSHOTS = "etcd_network_snapshot_receive_success"
 
 
 class StoreWorkload(Background):
-    """Runs the clients and watches for the duration of a `with` block.
+    """Runs the clients and watches for the duration of a `with` block."""
 
-    Args:
-        prefix: the prefix of the keys, which every watch covers.
-    """
-
-    def __init__(self, cluster: LocalCluster, prefix: str) -> None:
+    def __init__(self, cluster: LocalCluster) -> None:
         self.cluster, self.observed = cluster, Observations()
-        self._target, self._prefix = cluster.target, prefix
+        self._target = cluster.target
         self._channels = {}
         for member in cluster.members:
             with self._target.client(member.client_url) as client:
@@ -69,7 +68,7 @@ class StoreWorkload(Background):
 
     def key(self, name: str) -> str:
         """Return a watched key."""
-        return f"{self._prefix}{name}"
+        return f"{_PREFIX}{name}"
 
     @contextmanager
     def connect(self, member: LocalMember, name: str) -> Iterator[StoreClient]:
@@ -80,7 +79,7 @@ class StoreWorkload(Background):
     def watch(self, member: LocalMember, watch: Watch, done: Callable[[], bool]) -> None:
         """Run and record a watch until `done` returns True, or its stream ends."""
         self.observed.watches.append(watch)
-        record_watch(self._channels[member.name], self._prefix, watch, done)
+        record_watch(self._channels[member.name], _PREFIX, watch, done)
 
     def record_snapshots(self) -> None:
         """Record which members have received a snapshot since the previous call."""

@@ -42,18 +42,16 @@ class Workload(Background):
 
     Args:
         connectors: connection factories, which each client cycles through.
-        prefix: the prefix of the keys.
-        name: the prefix of the client IDs in the history.
+        name: the kind of client, which prefixes the keys and the client IDs in the history.
         clients, keys: the number of clients and of numeric keys.
         slowdown: multiplies the pauses between requests.
     """
 
-    def __init__(  # noqa: PLR0913 - each is a setting
+    def __init__(
         self,
         connectors: Sequence[Connector],
-        prefix: str,
+        name: str,
         *,
-        name: str = "client",
         clients: int = 8,
         keys: int = 5,
         slowdown: int = 1,
@@ -61,8 +59,8 @@ class Workload(Background):
         self._slowdown = slowdown
         self._connectors = connectors
         self._name = name
-        self._list_key = f"{prefix}list"
-        self.keys = [*(f"{prefix}{i}" for i in range(keys)), self._list_key]
+        self._list_key = f"{key_prefix(name)}list"
+        self.keys = [*(f"{key_prefix(name)}{i}" for i in range(keys)), self._list_key]
         self._values = itertools.count(1)
         super().__init__(
             # not used for security
