@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from labtool.diagnosis.root_cause.clues.etcd import voter_count
@@ -21,14 +21,12 @@ from labtool.diagnosis.root_cause.model import (
 from labtool.diagnosis.root_cause.observation import Observation
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.quorum import quorum_size
-from labtool.verify.model import Check
 from labtool.verify.results import Result
 from labtool.verify.symptoms import SymptomReader
 
 
 def find_causes(
     topology: Topology,
-    checks: Mapping[str, Check],
     results: Sequence[Result],
     facts: Facts,
     observation: Observation,
@@ -37,15 +35,12 @@ def find_causes(
 
     Args:
         topology: the lab.
-        checks: all registered checks, by name.
         results: the results of the run.
         facts: node states and other context.
         observation: the lab at the end of the run.
     """
     built_in = [result for result in results if not result.is_opaque]
-    reader = SymptomReader(
-        topology, checks, facts, [result for result in built_in if result.passed]
-    )
+    reader = SymptomReader(topology, facts, [result for result in built_in if result.passed])
     symptoms = [reader.symptom(result) for result in built_in if result.failure]
     if rejected_by := next((s.suspects for s in symptoms if s.rejected_object == "Pod"), ()):
         # The pods of Deployments and other workloads were rejected too, so their checks timed out.
@@ -122,20 +117,19 @@ def analyse_user_tests(
 
 
 def still_working(
-    topology: Topology, results: Iterable[Result], observation: Observation
+    topology: Topology, results: Sequence[Result], observation: Observation
 ) -> tuple[str, ...]:
     """Return sentences that describe what still works, according to the passed checks."""
-    rows = list(results)
     sentences = []
-    if any(r.name == "LB-HTTPS" and r.passed for r in rows):
+    if any(r.name == "LB-HTTPS" and r.passed for r in results):
         # The kubeconfig may bypass the load balancer.
-        units = [r.passed for r in rows if r.name == "LB-UNIT"]
+        units = [r.passed for r in results if r.name == "LB-UNIT"]
         sentences.append(
             "the API is reachable through the load balancer"
             if topology.balancers and (any(units) or not units)
             else "the API is reachable"
         )
-    member_health = [r.passed for r in rows if r.name == "ETCD-HEALTH"]
+    member_health = [r.passed for r in results if r.name == "ETCD-HEALTH"]
     voters = voter_count(topology, observation)
     healthy = min(sum(member_health), voters)
     tolerated_failures = healthy - quorum_size(voters)

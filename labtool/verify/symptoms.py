@@ -10,7 +10,7 @@ be caused by CoreDNS, by the node's kube-proxy or by the pod network.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 
 from labtool.diagnosis.root_cause.model import (
     ADMISSION,
@@ -29,11 +29,11 @@ from labtool.diagnosis.root_cause.model import (
 from labtool.model.plan import runtimes
 from labtool.model.plan.components import RunsAs
 from labtool.model.plan.topology import Topology
+from labtool.verify.check_registry import checks
 from labtool.verify.model import (
     POD_NETWORK,
     POLICY_ENFORCER,
     RUNTIME,
-    Check,
     Row,
     resolve_component,
 )
@@ -60,7 +60,6 @@ class SymptomReader:
 
     Args:
         topology: the lab.
-        checks: all registered checks, by name.
         facts: node states and other context.
         passed: the passed checks, which show which nodes are responsive.
     """
@@ -68,12 +67,11 @@ class SymptomReader:
     def __init__(
         self,
         topology: Topology,
-        checks: Mapping[str, Check],
         facts: Facts,
-        passed: Iterable[Result] = (),
+        passed: Iterable[Result],
     ) -> None:
         self._topology = topology
-        self._checks = checks
+        self._checks = {check.name: check for check in checks()}
         self._facts = facts
         components = [(n.name, c) for n in topology.nodes for c in topology.components(n)]
         self._instances = {Part(c.name, node) for node, c in components}

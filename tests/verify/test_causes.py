@@ -27,7 +27,6 @@ from labtool.verify.running import logs
 from labtool.verify.running.failures import Failures
 
 SITUATIONS = yaml.safe_load(Path(__file__).with_name("situations.yaml").read_text(encoding="utf-8"))
-CHECKS = {check.name: check for check in check_registry.checks()}
 NO_API = CheckFailed(
     "the API did not respond at https://127.0.0.1:6443", kind=Kind.REFUSED, subject=Part(API)
 )
@@ -43,7 +42,7 @@ def empty_logs(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def causes_of(lab, results, facts):
     """Return the causes if nothing is known about the nodes but the results of the checks."""
-    return find_causes(lab, CHECKS, results, facts, Observation({})).causes
+    return find_causes(lab, results, facts, Observation({})).causes
 
 
 def absent(what: str, subject: Part | None = None) -> CheckFailed:

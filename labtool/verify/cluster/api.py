@@ -257,12 +257,7 @@ class CheckApi:
             CheckFailed: the stream broke or the command failed.
         """
         query = {"command": argv, "stdout": "true"}
-        return self._stream(
-            f"{pod_path}/exec",
-            query,
-            EXEC_PROTOCOL,
-            lambda stream: pod_streams.read_exec(stream, self._stream_seconds),
-        )
+        return self._stream(f"{pod_path}/exec", query, EXEC_PROTOCOL, pod_streams.read_exec)
 
     def forward(self, pod_path: str, port: int, request: str) -> str:
         """Send a request to a pod's port, like `kubectl port-forward`, and return the response.
@@ -274,11 +269,11 @@ class CheckApi:
             f"{pod_path}/portforward",
             {"ports": str(port)},
             FORWARD_PROTOCOL,
-            lambda stream: pod_streams.request_port(stream, request, self._stream_seconds),
+            lambda stream, seconds: pod_streams.request_port(stream, request, seconds),
         )
 
     def _stream(
-        self, path: str, query: dict[str, Any], protocol: str, exchange: Callable[[Any], str]
+        self, path: str, query: dict[str, Any], protocol: str, exchange: Callable[[Any, float], str]
     ) -> str:
         """Run `exchange` on a WebSocket, and start over if the connection breaks."""
         if self._connection_error:
@@ -288,7 +283,7 @@ class CheckApi:
             try:
                 with self._http.websocket(path, params=query, subprotocols=[protocol]) as stream:
                     try:
-                        return exchange(stream)
+                        return exchange(stream, self._stream_seconds)
                     finally:
                         pod_streams.stop_reader(stream)
             except CheckFailed:

@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Protocol
+from functools import partial
+from typing import Any
 
 import yaml
 from testinfra.host import Host
 from testinfra.modules.file import File
 
-from labtool.diagnosis.root_cause.model import Kind
+from labtool.diagnosis.root_cause.model import Kind, Part
 from labtool.model.flags import parse_flags
 from labtool.model.plan.components import RunsAs
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
-from labtool.verify.model import CheckFailed, expect
+from labtool.verify.model import CheckFailed, ProbeTarget, expect
+from labtool.verify.node.connect import PYTEST_HOSTS
+from labtool.verify.node.shell import CachingBackend, Shell, node_pipe
 
+RESPONSE_SECONDS = 40.0
 KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
 # The kubelet flags that override a setting which checks read.
 _KUBELET_FLAGS = {
@@ -29,25 +33,52 @@ _KUBELET_FLAGS = {
 _PS_ARGUMENT = re.compile(r"(?<= )--?[\w.-]+(?= |$)|\S.*?(?= --| -v\b|$)")
 
 
-class Inspected(Protocol):
+class Inspected(ProbeTarget):
     """The part of `NodeView` that reads files and processes."""
 
-    topology: Topology
-    node: Node
-    name: str
+    def __init__(self, topology: Topology, node: Node) -> None:
+        super().__init__(topology, node)
+        self._shell = Shell(node.machine, partial(node_pipe, topology, node))
+        pytest_host = PYTEST_HOSTS.get(node.machine)
+        seconds = RESPONSE_SECONDS * topology.patience
+        self._host = Host(
+            CachingBackend(node, pytest_host.backend if pytest_host else self._shell, seconds)
+        )
 
     @property
     def host(self) -> Host:
-        """The node as a testinfra host."""
+        """The node as a testinfra host. Each command runs once per view."""
+        return self._host
 
-    def file(self, path: str) -> File:
-        """Return a file or directory that must exist."""
+    def close(self) -> None:
+        """Disconnect from the node."""
+        self._shell.close()
+
+    def file(self, path: str, component: str = "") -> File:
+        """Return a file or directory that must exist. `component` is the one that needs it.
+
+        Raises:
+            CheckFailed: it is missing.
+        """
+        file = self.host.file(path)
+        if not file.exists:
+            message = f"{path} is missing on {self.name}"
+            raise CheckFailed(
+                message,
+                tried=f"stat {path}",
+                node=self.name,
+                kind=Kind.ABSENT,
+                subject=Part(component, self.name),
+            )
+        return file
 
     def text(self, path: str) -> str:
         """Return the content of a file that must exist."""
+        return str(self.file(path).content.decode(errors="replace"))
 
     def find(self, directory: str) -> list[str]:
         """Return the paths of all files under a directory."""
+        return sorted(self.host.run("find -L %s -type f", directory).stdout.splitlines())
 
 
 def expect_service(node: Inspected, name: str) -> None:

@@ -16,27 +16,26 @@ import threading
 import time
 from collections.abc import Iterable, Mapping
 from contextlib import nullcontext, suppress
-from functools import cached_property, partial
+from functools import cached_property
 from typing import Any, cast
 
 from testinfra.host import Host
-from testinfra.modules.file import File
 
 from labtool import parallel
 from labtool.clients.nodes.probe_job import Jobs
-from labtool.diagnosis.root_cause.model import Kind, Part
+from labtool.diagnosis.root_cause.model import Part
 from labtool.diagnosis.root_cause.upstream_errors import command_kind
 from labtool.model.plan import urls
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.node_scripts import loader, probe
 from labtool.verify.check_registry import declared_jobs
-from labtool.verify.model import CheckFailed, ProbeTarget
+from labtool.verify.model import CheckFailed
 from labtool.verify.node.connect import PYTEST_HOSTS, host_of, run
 from labtool.verify.node.effective import running_topology
-from labtool.verify.node.shell import CachingBackend, Shell, node_pipe, unreachable
+from labtool.verify.node.inspection import RESPONSE_SECONDS, Inspected
+from labtool.verify.node.shell import unreachable
 
-RESPONSE_SECONDS = 40.0
 # Twenty concurrent probes would starve the control plane that they inspect.
 _PROBE_SLOTS = threading.BoundedSemaphore(8)
 
@@ -91,7 +90,7 @@ class ProbeRun:
             raise unreachable(self._node, f"timed out after {self._seconds:.0f} s") from error
 
 
-class NodeView(ProbeTarget):
+class NodeView(Inspected):
     """A node and its cached probe results: the `node` fixture.
 
     Args:
@@ -116,17 +115,6 @@ class NodeView(ProbeTarget):
         self._adjusted_jobs: Jobs = {}
         self._adjusted_run: ProbeRun | None = None
         self._running_lock = threading.Lock()
-        self._shell = Shell(node.machine, partial(node_pipe, topology, node))
-        pytest_host = PYTEST_HOSTS.get(node.machine)
-        seconds = RESPONSE_SECONDS * topology.patience
-        self._host = Host(
-            CachingBackend(node, pytest_host.backend if pytest_host else self._shell, seconds)
-        )
-
-    @property
-    def host(self) -> Host:
-        """The node as a testinfra host. Each command runs once per view."""
-        return self._host
 
     @cached_property
     def _jobs(self) -> Jobs:
@@ -151,10 +139,6 @@ class NodeView(ProbeTarget):
         """Return `running` of any node. This waits for that node, so use it only on a mismatch."""
         view = self if node.name == self.name else self._peers.get(node.name)
         return view.running if view else self.topology
-
-    def close(self) -> None:
-        """Disconnect from the node."""
-        self._shell.close()
 
     def url(self, default: int) -> str:
         """Return the actual base URL of the port with this default number."""
@@ -198,32 +182,6 @@ class NodeView(ProbeTarget):
             if self._adjusted_run is None:
                 self._adjusted_run = ProbeRun(running, self.node, self._adjusted_jobs)
             return self._adjusted_run
-
-    def file(self, path: str, component: str = "") -> File:
-        """Return a file or directory that must exist. `component` is the one that needs it.
-
-        Raises:
-            CheckFailed: it is missing.
-        """
-        file = self.host.file(path)
-        if not file.exists:
-            message = f"{path} is missing on {self.name}"
-            raise CheckFailed(
-                message,
-                tried=f"stat {path}",
-                node=self.name,
-                kind=Kind.ABSENT,
-                subject=Part(component, self.name),
-            )
-        return file
-
-    def text(self, path: str) -> str:
-        """Return the content of a file that must exist."""
-        return str(self.file(path).content.decode(errors="replace"))
-
-    def find(self, directory: str) -> list[str]:
-        """Return the paths of all files under a directory."""
-        return sorted(self.host.run("find -L %s -type f", directory).stdout.splitlines())
 
     def output(self, key: str) -> str:
         """Return the standard output of a command job.

@@ -121,4 +121,3 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
     verify_session = session.config.stash.get(SESSION_KEY, None)
     if verify_session is not None:
         verify_session.clean_up()
-        verify_session.emit("end")

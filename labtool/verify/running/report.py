@@ -145,9 +145,8 @@ def affected_checks(cause: Cause) -> str:
         suffix = f" and {others} more failed" if others else " failed"
         clauses.append(f"{cause.shown_by[0]}{suffix}")
     if cause.follow:
-        singular, plural = ("other check", "other checks") if clauses else ("check", "checks")
-        number = len(cause.follow)
-        clauses.append(f"{number} {singular if number == 1 else plural} failed as a result")
+        noun = "other check" if clauses else "check"
+        clauses.append(f"{counted(len(cause.follow), noun)} failed as a result")
     return "; ".join(clauses) + "." if clauses else ""
 
 
@@ -165,22 +164,18 @@ def _show_example(report: Report, cause: Cause, console: Console) -> None:
 
 
 def _show_all(report: Report, console: Console) -> None:
-    for result, others in by_message(report.failed):
-        if result.failure is None:
-            continue
-        named = summarize([result.id, *(r.id for r in others)])
+    """Print failures, grouped by message. For example, an API outage fails many checks."""
+    groups: dict[str, list[tuple[Result, Failure]]] = {}
+    for result in report.results:
+        if result.failure:
+            groups.setdefault(result.failure.what, []).append((result, result.failure))
+    for group in groups.values():
+        first, failure = group[0]
+        named = summarize([result.id for result, _ in group])
         console.progress_line(Text(f"\n ✗ {named}", style="bold red"))
-        console.progress_line(Text(f"{_INDENT}{result.failure.what}", style="bold"))
-        for line in details(result.failure, result.claim):
+        console.progress_line(Text(f"{_INDENT}{failure.what}", style="bold"))
+        for line in details(failure, first.claim):
             console.progress_line(Text(f"{_INDENT}{line}"))
-
-
-def by_message(failed: Iterable[Result]) -> list[tuple[Result, list[Result]]]:
-    """Group failures with the same message. For example, an API outage fails many checks."""
-    groups: dict[str, list[Result]] = {}
-    for result in failed:
-        groups.setdefault(result.failure.what if result.failure else "", []).append(result)
-    return [(group[0], group[1:]) for group in groups.values()]
 
 
 def totals_line(report: Report, *, show_all: bool = True) -> Text:

@@ -87,13 +87,13 @@ def run(  # noqa: PLR0913 - one parameter per CLI option
     batches = _batches(rows, topology.patience)
     topology = _scale_timeouts(topology, os.cpu_count() or 1)
     start_time, started = time.monotonic(), datetime.now(UTC)
-    collector = _ResultCollector(console, len(rows), show_all=show_all)
+    collector = _ResultCollector(console, rows, show_all=show_all)
     with verify_lock(topology.name), console.step(f"Verify {topology.name}", summary=False) as step:
         stopped = _stopped_nodes(topology)
         observed: Future[Observation] | None = None
         for batch in batches:
             for event in _events(topology, batch, stopped, console):
-                collector.handle(event, batch, step)
+                collector.handle(event, step)
                 if observed is None and sum(r.passed for r in collector.results) == len(rows):
                     # Look for notes while the child deletes its test objects. After a failure,
                     # that would disturb the observation.
@@ -128,10 +128,10 @@ def failed_checks(topology: Topology, check_ids: Sequence[str]) -> list[Result]:
     """Run checks that create no objects, and return the failures without looking for causes."""
     selected, console = resolve_selection(topology, check_ids, ()), Console(quiet=True)
     topology = _scale_timeouts(selected.topology, os.cpu_count() or 1)
-    collector = _ResultCollector(console, len(selected.rows), show_all=False)
+    collector = _ResultCollector(console, selected.rows, show_all=False)
     with verify_lock(topology.name), console.step("Verify", summary=False) as step:
         for event in _events(topology, selected.rows, {}, console):
-            collector.handle(event, selected.rows, step)
+            collector.handle(event, step)
     if not collector.results:
         raise VerifyError("no check ran", next_step=f"labtool verify {topology.name}")
     return [result for result in collector.results if result.failure]
@@ -183,9 +183,8 @@ def _analysis_fields(
     # `machines` holds the nodes that were already stopped when the run began.
     stopped = {**diagnose.stopped_nodes(observation), **lab_facts.machines}
     lab_facts = replace(lab_facts, machines=stopped, load=observation.load)
-    checks = {check.name: check for check in check_registry.checks()}
     diagnosis = examine.redacted(
-        topology, causes.find_causes(topology, checks, results, lab_facts, observation)
+        topology, causes.find_causes(topology, results, lab_facts, observation)
     )
     if not any(result.failure for result in results):
         return {"notes": diagnosis.notes}
@@ -267,16 +266,16 @@ class _ResultCollector:
 
     Args:
         console: the console to print to.
-        total: the number of rows.
+        rows: the rows of the run.
         show_all: print each row as it finishes.
     """
 
-    def __init__(self, console: Console, total: int, *, show_all: bool) -> None:
+    def __init__(self, console: Console, rows: Sequence[Row], *, show_all: bool) -> None:
         self.results: list[Result] = []
         self.facts = Facts()
         self._first_errors: dict[str, str] = {}
         self._console = console
-        self._total = total
+        self._rows = {row.id: row for row in rows}
         self._show_all = show_all
 
     @property
@@ -285,7 +284,7 @@ class _ResultCollector:
         passed = {result.id for result in self.results if result.passed}
         return {row: error for row, error in self._first_errors.items() if row in passed}
 
-    def handle(self, event: dict[str, Any], rows: Sequence[Row], step: Step) -> None:
+    def handle(self, event: dict[str, Any], step: Step) -> None:
         """Handle one event from the child."""
         if event["event"] == "left":  # test objects could not be deleted
             self._console.info(f"   {event['what']}")
@@ -297,10 +296,9 @@ class _ResultCollector:
         if event["event"] == "retrying":
             step.update(f"retrying failed checks: {summarize(event['rows'])}")
         if event["event"] == "result":
-            row = next(r for r in rows if r.id == event["id"])
             failure = Failure.from_dict(event["failure"]) if event["failure"] else None
-            self.add(Result.from_row(row, event["seconds"], failure))
-            step.update(f"{len(self.results)} of {self._total} checks")
+            self.add(Result.from_row(self._rows[event["id"]], event["seconds"], failure))
+            step.update(f"{len(self.results)} of {len(self._rows)} checks")
 
     def add(self, result: Result) -> None:
         """Record the result of a row or a user test."""
