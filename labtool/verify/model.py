@@ -227,13 +227,14 @@ class ProbeTarget:
         self.topology = topology
         self.node = node
         self.name = node.name
+        self.is_master = node.role is Role.MASTER
         self.address = node.address
         self.url_host = node.url_host
         self.loopback = in_url(topology.loopback)
 
-    def address_for(self, label: str) -> str:
+    def address_for(self, family: str) -> str:
         """Return the node's address in the family of a row that `per_family` selected."""
-        return self.node.addresses[self.topology.families.index(family_of(self.topology, label))]
+        return self.node.addresses[self.topology.families.index(family)]
 
     def url(self, default: int) -> str:
         """Return the base URL of the port with this default number."""
@@ -318,8 +319,3 @@ class Row:
 
 class VerifyError(LabtoolError):
     """The checks could not be run."""
-
-
-def is_master(node: Node) -> bool:
-    """Return whether a node is a control-plane node."""
-    return node.role is Role.MASTER

@@ -8,6 +8,7 @@ import pytest
 from plans import plan
 
 from labtool.verify import check_registry
+from labtool.verify.model import family_of
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.suite import test_calico, test_ports
 
@@ -37,7 +38,7 @@ def failures(lab, down=""):
     (check,) = (c for c in check_registry.checks() if c.name == "CNI-CALICO-BGP")
     for where in (label for label in check.where(lab) if label.startswith("m1")):
         try:
-            test_calico.test_bgp(NodeView(lab, lab.node("m1")), where, api)
+            test_calico.test_bgp(NodeView(lab, lab.node("m1")), family_of(lab, where), api)
         except AssertionError as error:
             yield check.subject(lab, where), str(error).splitlines()[0]
 

@@ -615,12 +615,12 @@ def test_flannel_mtu_check_uses_larger_header_in_dual_stack_lab(dual_stack_lab: 
         }
         return view_of(dual_stack_lab, dual_stack_lab.node("w1"), {"device": device, **results})
 
-    for label, name in (("w1", "flannel.1"), ("w1:ipv6", "flannel-v6.1")):
-        test_flannel.test_vxlan(view(1430), label)
+    for family, name in (("ipv4", "flannel.1"), ("ipv6", "flannel-v6.1")):
+        test_flannel.test_vxlan(view(1430), family)
         with pytest.raises(
             CheckFailed, match=f"{name} on w1 has MTU 1450; .* VXLAN overhead is 70"
         ):
-            test_flannel.test_vxlan(view(1450), label)
+            test_flannel.test_vxlan(view(1450), family)
 
 
 def test_verify_checks_repeat_per_ip_family_only_in_dual_stack_lab(

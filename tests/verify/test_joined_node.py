@@ -56,7 +56,7 @@ def test_bgp_check_ignores_session_with_joined_node(
             for address, state in sessions.items()
         ]
         api: Any = SimpleNamespace(execute=lambda *_: "\n".join(lines))
-        test_calico.test_bgp(node, "m1", api)
+        test_calico.test_bgp(node, "ipv4", api)
 
     run_check({m2: "Established", m3: "Established", "172.30.0.99": "Established"})
     with pytest.raises(AssertionError, match="bird on m1 has no session with m2"):

@@ -14,6 +14,7 @@ from unittest.mock import MagicMock
 import httpx2
 import pytest
 from node_views import view_of
+from plans import plan
 from testinfra.host import Host
 
 from labtool import parallel
@@ -119,6 +120,13 @@ def test_small_verify_selection_runs_only_needed_probe_jobs(
     assert session.nodes["m2"]["kcm_healthz"]["status"] == 200
     session.nodes["m3"].settle()
     assert sorted(name for name, requested in probes if requested == {"kcm_healthz"}) == masters
+
+
+def test_verify_passes_the_address_family_of_each_row() -> None:
+    lab = plan("1-node", network={"family": "dual"})
+    rows = check_registry.select(check_registry.rows(lab), ["PROXY-POD"])
+    session = session_with(lab, rows)
+    assert [session.fixture("family", row) for row in rows] == ["ipv4", "ipv6"]
 
 
 def test_small_verify_selection_calls_each_check_once(three_masters: Topology) -> None:

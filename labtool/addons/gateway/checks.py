@@ -63,8 +63,8 @@ def _expect_route(address: str, kind: str, route: routes.Route, certificate: str
     "an Ingress routes HTTP requests by host and path on port 80 of the node",
     on=with_direct_access(per_family(_traefik_nodes)),
 )
-def test_ingress(node: NodeView, where: str, cluster: Cluster) -> None:
-    _expect_routes(cluster, node.address_for(where), routes.INGRESS)
+def test_ingress(node: NodeView, family: str, cluster: Cluster) -> None:
+    _expect_routes(cluster, node.address_for(family), routes.INGRESS)
 
 
 @traefik_check(

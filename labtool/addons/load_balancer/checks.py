@@ -20,7 +20,6 @@ from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.model import (
     RowSelector,
     expect,
-    family_of,
     once,
     per_family,
     with_pods,
@@ -83,8 +82,7 @@ def test_address(cluster: Cluster) -> None:
     on=_with_address_pool(per_family(once)),
     uses=["outside", "probes"],
 )
-def test_outside(where: str, cluster: Cluster) -> None:
-    family = family_of(cluster.topology, where)
+def test_outside(family: str, cluster: Cluster) -> None:
     addresses = networks.filter_by_family(_external_ips(cluster, ANY_ADDRESS), (family,))
     expect(addresses, f"Service {ANY_ADDRESS} has no {family} address", kind=Kind.ABSENT)
     hostname, _ = get_with_retry(addresses[0], 80, "/hostname")

@@ -8,7 +8,6 @@ from __future__ import annotations
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.verify.resources.objects import (
-    APPS,
     NAMESPACE,
     Manifests,
     agnhost,
@@ -30,8 +29,8 @@ def objects(topology: Topology) -> Manifests:
     busy = pod_spec(agnhost(topology), container_command=busy_loop, container_resources=resources)
     idle = pod_spec(pause(topology), container_resources=resources)
     return [
-        (f"{APPS}/deployments", workload("Deployment", BUSY, 1, busy)),
-        (f"{APPS}/deployments", workload("Deployment", IDLE, 2, idle)),
+        workload("Deployment", BUSY, 1, busy),
+        workload("Deployment", IDLE, 2, idle),
         (AUTOSCALERS, _autoscaler(BUSY)),
         (AUTOSCALERS, _autoscaler(IDLE)),
     ]

@@ -78,7 +78,6 @@ def test_waits(cluster: Cluster) -> None:
 )
 def test_node(node: NodeView, cluster: Cluster) -> None:
     name = pod_on("volume", node.name)
-    cluster.ready_pod(name)
     _write(cluster, name)
     _, volume_node, directory = _volume(cluster, name)
     expect(volume_node == node.name, f"the volume of pod {name} is on {volume_node}", got=directory)
@@ -109,7 +108,6 @@ def test_kept(cluster: Cluster) -> None:
 
 def _write_and_release(cluster: Cluster, name: str) -> tuple[str, str, str]:
     """Write to a volume, then delete its pod and claim. Return the volume, node and directory."""
-    cluster.ready_pod(name)
     _write(cluster, name)
     volume, node, directory = _volume(cluster, name)
     cluster.api.delete(f"{CORE}/pods/{name}")

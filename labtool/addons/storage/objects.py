@@ -7,7 +7,6 @@ from typing import Any, Final
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.verify.resources.objects import (
-    APPS,
     CORE,
     NETEXEC,
     Manifests,
@@ -43,10 +42,10 @@ def objects(topology: Topology) -> Manifests:
     on_lab_nodes: Json = {"affinity": only_on(*(node.name for node in topology.cluster_nodes))}
     stateful = pod_spec(agnhost(topology), *NETEXEC, container_volumeMounts=mounts, **on_lab_nodes)
     template = {"metadata": {"name": _VOLUME}, "spec": _claim_spec(DEFAULT)}
-    body = workload(
+    stateful_set = workload(
         "StatefulSet", KEPT, 1, stateful, serviceName=KEPT, volumeClaimTemplates=[template]
     )
-    manifests = [service(KEPT, {"app": KEPT}, clusterIP="None"), (f"{APPS}/statefulsets", body)]
+    manifests = [service(KEPT, {"app": KEPT}, clusterIP="None"), stateful_set]
     manifests += [
         _claim(CLASSLESS, ""),
         *(_claim(name, storage_class) for storage_class, name in UNUSED.items()),

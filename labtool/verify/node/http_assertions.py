@@ -29,12 +29,6 @@ def is_ok(response: Response) -> bool:
     return bool(response.get("status") == OK)
 
 
-def is_rejected(response: Response) -> bool:
-    """Return whether the connection or TLS handshake failed, or the status is an error."""
-    status = response.get("status")
-    return status is None or status >= FIRST_ERROR_STATUS
-
-
 def expect_response(
     condition: object, what: str, *, tried: str, got: Response, peer: Part | None = None
 ) -> None:
@@ -56,19 +50,19 @@ def expect_reached(response: Response, url: str, server: str) -> None:
 
 
 def expect_rejected(response: Response, url: str, client: str, server: str) -> None:
-    """Fail unless the server rejected the client."""
+    """Fail unless the server rejected the client, with an error status or before responding."""
+    status = response.get("status")
     expect(
-        is_rejected(response),
+        status is None or status >= FIRST_ERROR_STATUS,
         f"{server} accepted {client} at {url}",
         tried=f"GET {url} as {client}",
         got=summarise_response(response),
     )
 
 
-def expect_status(
-    response: Response, statuses: set[int], url: str, client: str, server: str
-) -> None:
-    """Fail unless the server responded with one of these statuses."""
+def expect_status(response: Response, statuses: set[int], url: str, server: str) -> None:
+    """Fail unless the server responded to an anonymous client with one of these statuses."""
+    client = "an anonymous client"
     expect(
         response.get("status") in statuses,
         f"{server} did not reject {client} with {' or '.join(map(str, sorted(statuses)))} at {url}",

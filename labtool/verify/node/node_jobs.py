@@ -10,7 +10,7 @@ from labtool.clients.nodes.probe_job import ADMIN, KUBELET_CA, RETRY_UNTIL_OK, J
 from labtool.diagnosis.root_cause.model import Part
 from labtool.diagnosis.root_cause.upstream_errors import command_kind
 from labtool.model import Json
-from labtool.verify.model import ProbeTarget, expect, is_master
+from labtool.verify.model import ProbeTarget, expect
 from labtool.verify.node.node_view import NodeView
 
 KUBELET_CERT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
@@ -44,13 +44,13 @@ def api_url(node: ProbeTarget) -> str:
 
     A broken load balancer then has no effect on the checks of a control-plane node.
     """
-    return f"https://{f'{node.url_host}:6443' if is_master(node.node) else node.topology.endpoint}"
+    return f"https://{f'{node.url_host}:6443' if node.is_master else node.topology.endpoint}"
 
 
 def api_version_job(node: ProbeTarget) -> Jobs:
     """Request the version of the node's API server, if it has one."""
     version = web(f"{api_url(node)}/version", **AS_ADMIN)
-    return {"api_version": version} if is_master(node.node) else {}
+    return {"api_version": version} if node.is_master else {}
 
 
 def own_node_job(node: ProbeTarget) -> Jobs:

@@ -23,7 +23,6 @@ from labtool.model.spec import networks
 from labtool.verify.resources import policies, webhook
 from labtool.verify.resources.objects import (
     ACCOUNT,
-    APPS,
     BATCH,
     CORE,
     FAMILIES,
@@ -166,29 +165,28 @@ def deployment(topology: Topology) -> Manifests:
     """Return a Deployment whose replica stays available until its replacement is ready."""
     rolling = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0, "maxSurge": 1}}
     spec = pod_spec(pause(topology))
-    return [(f"{APPS}/deployments", workload("Deployment", "web", 1, spec, strategy=rolling))]
+    return [workload("Deployment", "web", 1, spec, strategy=rolling)]
 
 
 def replaced(topology: Topology) -> Manifests:
     """Return a Deployment whose only pod a check deletes. The pod never needs to run."""
     spec = pod_spec(pause(topology), schedulingGates=[{"name": "labtool/verify"}])
-    return [(f"{APPS}/deployments", workload("Deployment", "replaced", 1, spec))]
+    return [workload("Deployment", "replaced", 1, spec)]
 
 
 def stateful(topology: Topology) -> Manifests:
     """Return a StatefulSet with two replicas, and its headless Service."""
     spec = pod_spec(pause(topology))
-    body = workload("StatefulSet", "ordered", 2, spec, serviceName="ordered")
     return [
         service("ordered", {"app": "ordered"}, clusterIP="None"),
-        (f"{APPS}/statefulsets", body),
+        workload("StatefulSet", "ordered", 2, spec, serviceName="ordered"),
     ]
 
 
 def daemon(topology: Topology) -> Manifests:
     """Return a DaemonSet that runs on every node."""
     spec = pod_spec(pause(topology), tolerations=[{"operator": "Exists"}])
-    return [(f"{APPS}/daemonsets", workload("DaemonSet", "daemon", None, spec))]
+    return [workload("DaemonSet", "daemon", None, spec)]
 
 
 def _job_spec(topology: Topology) -> Json:

@@ -166,8 +166,10 @@ def app_service(topology: Topology, name: str, pods: str | Json, **spec: Any) ->
     return service(name, {"app": pods} if isinstance(pods, str) else pods, **spec)
 
 
-def workload(kind: str, name: str, replicas: int | None, spec: Json, **fields: Any) -> Json:
-    """Return a Deployment, StatefulSet or DaemonSet."""
+def workload(
+    kind: str, name: str, replicas: int | None, spec: Json, **fields: Any
+) -> tuple[str, Json]:
+    """Return the collection path and the manifest of a Deployment, StatefulSet or DaemonSet."""
     labels = {"app": name}
     workload_spec = {
         **({"replicas": replicas} if replicas is not None else {}),
@@ -175,4 +177,4 @@ def workload(kind: str, name: str, replicas: int | None, spec: Json, **fields: A
         "template": {"metadata": {"labels": labels}, "spec": spec},
         **fields,
     }
-    return manifest(kind, name, "apps/v1", spec=workload_spec)
+    return f"{APPS}/{kind.lower()}s", manifest(kind, name, "apps/v1", spec=workload_spec)

@@ -30,7 +30,7 @@ from labtool.verify.check_registry import declared_jobs
 from labtool.verify.cluster import admission
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.fixtures import Cluster
-from labtool.verify.model import MAX_FULL_MESH_NODES, CheckFailed, Row
+from labtool.verify.model import MAX_FULL_MESH_NODES, CheckFailed, Row, family_of
 from labtool.verify.node.node_view import Lab, NodeView, StoppedView
 from labtool.verify.running.child import Instructions
 from labtool.verify.running.failures import Failures
@@ -98,8 +98,13 @@ class Session:
 
     def fixture(self, name: str, row: Row) -> Any:
         """Return the value of a check's parameter."""
-        if name in {"where", "script"}:
-            return row.label if name == "where" else row.check.script
+        row_values = {
+            "where": row.label,
+            "family": family_of(self.topology, row.label),
+            "script": row.check.script,
+        }
+        if name in row_values:
+            return row_values[name]
         if name == "node":
             return self.nodes[row.nodes[0]]
         if name == "host":

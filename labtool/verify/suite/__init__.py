@@ -13,5 +13,5 @@ the check's name, a sentence that is true of a healthy lab, and what the check n
 If many checks of a module share arguments, it binds them once with `partial(check, ...)`.
 
 The function's parameters are supplied by name (docs/contributing/write-a-check.md): `host`, `node`,
-`lab`, `api`, `cluster` and `where`, which is the target.
+`lab`, `api`, `cluster`, `where`, which is the target, and `family`, which is its address family.
 """

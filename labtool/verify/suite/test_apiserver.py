@@ -157,7 +157,7 @@ def test_metrics(node: NodeView) -> None:
         f"{server} does not export the metric apiserver_request_total",
         tried=f"GET {url}",
     )
-    expect_status(node["metrics_anonymous"], {401, 403}, url, "an anonymous client", server)
+    expect_status(node["metrics_anonymous"], {401, 403}, url, server)
 
 
 @api_server_check(
@@ -176,7 +176,7 @@ def test_anonymous(node: NodeView) -> None:
     server = f"kube-apiserver on {node.name}"
     # 401 means that anonymous authentication is off for this path, and 403 that RBAC denies it.
     url = f"{api_url(node)}/api/v1/namespaces/kube-system/secrets"
-    expect_status(node["api_anonymous"], {401, 403}, url, "an anonymous client", server)
+    expect_status(node["api_anonymous"], {401, 403}, url, server)
     is_public = configuration.allows_anonymous(node.running, "/readyz")
     expect_health = expect_ok if is_public else expect_reached
     expect_health(node["api_anonymous_readyz"], f"{api_url(node)}/readyz", server)

@@ -61,11 +61,10 @@ def test_ready(node: NodeView) -> None:
 
 
 @calico_check("CNI-CALICO-NODE-ADDRESS", "Calico uses the node's InternalIP")
-def test_node_address(node: NodeView, where: str, api: CheckApi) -> None:
-    family = family_of(node.topology, where)
+def test_node_address(node: NodeView, family: str, api: CheckApi) -> None:
     annotations = api.get(f"/api/v1/nodes/{node.name}")["metadata"].get("annotations", {})
     actual = annotations.get(f"projectcalico.org/IPv{family[-1]}Address", "")
-    expected = node.address_for(where)
+    expected = node.address_for(family)
     expect(
         actual.partition("/")[0] == expected,
         f"Calico's address for {node.name} is {actual or 'unset'}, not {expected}",
@@ -79,9 +78,8 @@ def test_node_address(node: NodeView, where: str, api: CheckApi) -> None:
     "Calico's IPPool matches the pod CIDR and the configured encapsulation",
     on=with_calico(per_family(once)),
 )
-def test_pool(where: str, lab: Lab, api: CheckApi) -> None:
+def test_pool(family: str, lab: Lab, api: CheckApi) -> None:
     topology = lab.topology
-    family = family_of(topology, where)
     cidr = networks.by_family(topology.pod_cidr)[family]
     pools = {pool["spec"]["cidr"]: pool["spec"] for pool in api.items(f"{_OBJECTS}/ippools")}
     expect(
@@ -103,8 +101,7 @@ def test_pool(where: str, lab: Lab, api: CheckApi) -> None:
     on=_with_routing("vxlan", "cross-subnet"),
     probe_jobs=lambda node: vxlan_jobs(node) | device_job(node),
 )
-def test_vxlan(node: NodeView, where: str) -> None:
-    family = family_of(node.topology, where)
+def test_vxlan(node: NodeView, family: str) -> None:
     link, name = vxlan_link(node, family, (VNI, PORT)), CALICO.devices[family]
     device, device_mtu = node.device()
     expected = node.topology.spec["calico"]["mtu"] or device_mtu - CALICO.headers[family]
@@ -143,8 +140,7 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     "pod IPs are in the pod CIDR and in an IPAM block of their node",
     uses=["probes"],
 )
-def test_pod_address(node: NodeView, where: str, cluster: Cluster) -> None:
-    family = family_of(node.topology, where)
+def test_pod_address(node: NodeView, family: str, cluster: Cluster) -> None:
     pods = networks.by_family(node.topology.pod_cidr)[family]
     blocks = [block["spec"] for block in cluster.api.items(f"{_OBJECTS}/ipamblocks")]
     for kind in ("probe", "peer"):
@@ -190,8 +186,8 @@ def test_controllers(api: CheckApi) -> None:
     on=_with_routing("bgp"),
     subject=lambda topology, where: BGP_DAEMONS[family_of(topology, where)],
 )
-def test_bgp(node: NodeView, where: str, api: CheckApi) -> None:
-    daemon = BGP_DAEMONS[family_of(node.topology, where)]
+def test_bgp(node: NodeView, family: str, api: CheckApi) -> None:
+    daemon = BGP_DAEMONS[family]
     pods = [p for p in _pods_of(api, "calico-node") if p["spec"]["nodeName"] == node.name]
     expect(
         pods,

@@ -14,7 +14,6 @@ from labtool.verify.cluster.pod_cidrs import pod_cidr_of
 from labtool.verify.model import (
     cluster,
     expect,
-    family_of,
     once,
     per_family,
     with_network,
@@ -51,10 +50,10 @@ def test_ready(node: NodeView) -> None:
     "Cilium uses the node's InternalIP",
     on=with_cilium(per_family(cluster)),
 )
-def test_node_address(node: NodeView, where: str, api: CheckApi) -> None:
+def test_node_address(node: NodeView, family: str, api: CheckApi) -> None:
     entries = api.get(f"{_OBJECTS}/ciliumnodes/{node.name}")["spec"].get("addresses", [])
     actual = [entry["ip"] for entry in entries if entry["type"] == "InternalIP"]
-    expected = node.address_for(where)
+    expected = node.address_for(family)
     expect(
         expected in actual,
         f"Cilium's address for {node.name} is {', '.join(actual) or 'unset'}, not {expected}",
@@ -108,8 +107,7 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     on=with_cilium(per_family(cluster)),
     uses=["probes"],
 )
-def test_pod_address(node: NodeView, where: str, cluster: Cluster) -> None:
-    family = family_of(node.topology, where)
+def test_pod_address(node: NodeView, family: str, cluster: Cluster) -> None:
     pod_cidr = pod_cidr_of(cluster.api, node, family)
     for kind in ("probe", "peer"):
         name = pod_on(kind, node.name)

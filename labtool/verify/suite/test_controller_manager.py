@@ -48,7 +48,7 @@ def test_healthz(node: NodeView) -> None:
 )
 def test_metrics(node: NodeView) -> None:
     server, url = f"kube-controller-manager on {node.name}", f"{node.url(10257)}/metrics"
-    expect_status(node["kcm_metrics"], {401, 403}, url, "an anonymous client", server)
+    expect_status(node["kcm_metrics"], {401, 403}, url, server)
 
 
 @kcm_check("KCM-LEADER", "one controller manager holds and renews the leader Lease")

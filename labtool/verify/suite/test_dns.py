@@ -20,7 +20,7 @@ from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.cluster.pod_state import is_ready, should_run
-from labtool.verify.model import cluster, expect, family_of, once, per_family, with_pods
+from labtool.verify.model import cluster, expect, once, per_family, with_pods
 from labtool.verify.node.node_view import Lab, NodeView
 from labtool.verify.resources.objects import NAMESPACE, pod_on
 from labtool.verify.waits import wait_for
@@ -82,9 +82,9 @@ def _expect_resolves(
     "a pod on the node resolves a Service by short name and by FQDN",
     on=with_pods(per_family(cluster)),
 )
-def test_service(node: NodeView, where: str, cluster: Cluster) -> None:
+def test_service(node: NodeView, family: str, cluster: Cluster) -> None:
     pod, domain = pod_on("probe", node.name), cluster.topology.domain
-    address = cluster.service_address("probe", family_of(node.topology, where))
+    address = cluster.service_address("probe", family)
     _expect_resolves(cluster, pod, f"probe.{NAMESPACE}.svc.{domain}.", address)
     # The short name needs the search list that the kubelet writes.
     _expect_resolves(cluster, pod, "probe", address)
@@ -95,10 +95,10 @@ def test_service(node: NodeView, where: str, cluster: Cluster) -> None:
     "a pod's DNS name under a headless Service resolves to the pod IP",
     on=with_pods(per_family(cluster)),
 )
-def test_pod(node: NodeView, where: str, cluster: Cluster) -> None:
+def test_pod(node: NodeView, family: str, cluster: Cluster) -> None:
     target = cluster.topology.cluster_nodes[-1].name
     name = f"{pod_on('probe', target)}.pods.{NAMESPACE}.svc.{cluster.topology.domain}."
-    expected = cluster.address(pod_on("probe", target), family_of(node.topology, where))
+    expected = cluster.address(pod_on("probe", target), family)
     _expect_resolves(cluster, pod_on("probe", node.name), name, expected)
 
 
@@ -150,12 +150,11 @@ def test_unknown(node: NodeView, cluster: Cluster) -> None:
     )
 
 
-@check(
+@dns_check(
     "DNS-RESOLV",
     "pods are configured with the cluster DNS server and search domains",
     component="kubelet",
     on=with_pods(cluster),
-    uses=["probes"],
 )
 def test_resolv(node: NodeView, cluster: Cluster) -> None:
     out, error = cluster.shell(pod_on("probe", node.name), "cat /etc/resolv.conf")

@@ -13,7 +13,7 @@ from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.fixtures import Cluster
 from labtool.verify.cluster.pod_cidrs import pod_cidr_of
-from labtool.verify.model import cluster, expect, family_of, per_family, with_network
+from labtool.verify.model import cluster, expect, per_family, with_network
 from labtool.verify.node.node_jobs import device_job, vxlan_jobs, vxlan_link
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import pod_on
@@ -39,8 +39,7 @@ def subnet_env(text: str) -> dict[str, str]:
     "CNI-FLANNEL-CIDR",
     "Flannel's configuration and subnet match the pod CIDR and the node's podCIDR",
 )
-def test_cidr(node: NodeView, where: str, api: CheckApi) -> None:
-    family = family_of(node.topology, where)
+def test_cidr(node: NodeView, family: str, api: CheckApi) -> None:
     config_key, network_key, subnet_key = FAMILY_KEYS[family]
     cluster_cidr = networks.by_family(node.topology.pod_cidr)[family]
     network = json.loads(api.get(CONFIG)["data"]["net-conf.json"]).get(config_key)
@@ -69,8 +68,7 @@ def test_cidr(node: NodeView, where: str, api: CheckApi) -> None:
     "the VXLAN device is up with VNI 1 on port 8472, and its MTU leaves room for the header",
     probe_jobs=lambda node: vxlan_jobs(node) | device_job(node),
 )
-def test_vxlan(node: NodeView, where: str) -> None:
-    family = family_of(node.topology, where)
+def test_vxlan(node: NodeView, family: str) -> None:
     link, name = vxlan_link(node, family, (VNI, PORT)), FLANNEL.devices[family]
     device, device_mtu = node.device()
     # Pods have one MTU for both families, so the larger header applies.
@@ -108,8 +106,7 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     "pod IPs are in the node's podCIDR",
     uses=["probes"],
 )
-def test_pod_address(node: NodeView, where: str, cluster: Cluster) -> None:
-    family = family_of(node.topology, where)
+def test_pod_address(node: NodeView, family: str, cluster: Cluster) -> None:
     pod_cidr = pod_cidr_of(cluster.api, node, family)
     for kind in ("probe", "peer"):
         address = cluster.address(pod_on(kind, node.name), family)

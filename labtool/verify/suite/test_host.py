@@ -81,12 +81,11 @@ def test_machine_id(lab: Lab) -> None:
         )
 
 
-@check(
+@host_check(
     "HOST-TIME",
     "the node's clock is within one second of this host's clock",
     component="etcd",
     on=all_nodes,
-    subject=NODE,
     probe_jobs={"clock": {"kind": "clock"}},
 )
 def test_time(node: NodeView) -> None:
@@ -175,12 +174,11 @@ def test_swap(node: NodeView) -> None:
     )
 
 
-@check(
+@host_check(
     "HOST-RESOLV",
     "pods inherit a resolv.conf without a loopback address",
     component="coredns",
     on=cluster,
-    subject=NODE,
 )
 def test_resolv(node: NodeView) -> None:
     config = kubelet_config(node)

@@ -247,7 +247,6 @@ def signature(token_id: str, secret: str, content: str) -> str:
     subject=KUBEADM,
 )
 def test_token(cluster: Cluster) -> None:
-    cluster.wait_until_created()
     api = cluster.api
     token_id, secret = secrets.token_hex(3), secrets.token_hex(8)
     name = f"bootstrap-token-{token_id}"

@@ -19,7 +19,7 @@ from labtool.verify import configuration
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.pod_state import is_ready
-from labtool.verify.model import POD_NETWORK, cluster, expect, is_master, masters
+from labtool.verify.model import POD_NETWORK, cluster, expect, masters
 from labtool.verify.node import cert_checks
 from labtool.verify.node.http_assertions import (
     expect_ok,
@@ -91,10 +91,8 @@ def test_healthz(node: NodeView) -> None:
     probe_jobs=lambda node: {"kubelet_anonymous": web(f"{node.url(KUBELET_PORT)}/pods")},
 )
 def test_anonymous(node: NodeView) -> None:
-    expect_status(
-        node["kubelet_anonymous"], {401}, f"{node.url(KUBELET_PORT)}/pods",
-        "an anonymous client", f"the kubelet on {node.name}",
-    )  # fmt: skip
+    url = f"{node.url(KUBELET_PORT)}/pods"
+    expect_status(node["kubelet_anonymous"], {401}, url, f"the kubelet on {node.name}")
 
 
 @kubelet_check(
@@ -162,7 +160,7 @@ def test_config(node: NodeView, api: CheckApi) -> None:
     first = (config.get("clusterDNS") or [""])[0]
     if first not in servers and not _is_dns_server(api, first):
         expected["clusterDNS"] = servers
-    if is_master(node.node):
+    if node.is_master:
         expected["staticPodPath"] = "/etc/kubernetes/manifests"
     for name, value in expected.items():
         expect(

@@ -34,9 +34,7 @@ SEQ_LENGTH = 5000
 pair_check = partial(
     check, component=POD_NETWORK, on=with_pods(per_family(ordered_pairs)), uses=["probes"]
 )
-node_check = partial(
-    check, component=POD_NETWORK, on=with_pods(per_family(cluster)), uses=["probes"]
-)
+node_check = partial(pair_check, on=with_pods(per_family(cluster)))
 
 
 def _source_and_target(where: str, cluster: Cluster) -> tuple[str, str]:
@@ -110,8 +108,7 @@ def test_same_node(where: str, cluster: Cluster) -> None:
 
 
 @node_check("CNI-NODE", "the node reaches pods on every node")
-def test_from_node(node: NodeView, where: str, cluster: Cluster) -> None:
-    family = family_of(node.topology, where)
+def test_from_node(node: NodeView, family: str, cluster: Cluster) -> None:
     for other in cluster.topology.cluster_nodes:
         address = cluster.address(pod_on("probe", other.name), family)
         url = f"http://{host_port(address, HTTP)}/hostname"

@@ -30,11 +30,10 @@ def test_pod(cluster: Cluster) -> None:
     wait("the deleted pod terminates", lambda: "affine" not in cluster.pods(), seconds=10)
 
 
-@check(
+@pod_check(
     "OBJECTS-SERVICE",
     "a Service's EndpointSlices list its ready pods",
     component="kube-controller-manager",
-    on=with_pods(once),
     uses=["probes"],
 )
 def test_service(cluster: Cluster) -> None:

@@ -47,9 +47,9 @@ def get_with_retry(address: str, port: int, path: str) -> tuple[str, str]:
     on=with_direct_access(per_family(cluster)),
     uses=["probes", "node-ports"],
 )
-def test_node_port(node: NodeView, where: str, cluster: Cluster) -> None:
+def test_node_port(node: NodeView, family: str, cluster: Cluster) -> None:
     port = cluster.service("probe-nodes")["ports"][0]["nodePort"]
-    hostname, _ = get_with_retry(node.address_for(where), port, "/hostname")
+    hostname, _ = get_with_retry(node.address_for(family), port, "/hostname")
     expect(
         hostname.startswith("probe-"),
         f"NodePort {port} on {node.name} reached the wrong backend",
@@ -65,9 +65,9 @@ def test_node_port(node: NodeView, where: str, cluster: Cluster) -> None:
     on=with_direct_access(per_family(cluster)),
     uses=["probes", "node-ports"],
 )
-def test_source(node: NodeView, where: str, cluster: Cluster) -> None:
+def test_source(node: NodeView, family: str, cluster: Cluster) -> None:
     port = cluster.service("peer-nodes")["ports"][0]["nodePort"]
-    body, expected = get_with_retry(node.address_for(where), port, "/clientip")
+    body, expected = get_with_retry(node.address_for(family), port, "/clientip")
     actual = body.rpartition(":")[0].strip("[]")
     expect(
         actual == expected,

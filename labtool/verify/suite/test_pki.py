@@ -22,7 +22,6 @@ from labtool.verify.model import (
     cluster,
     etcd_nodes,
     expect,
-    is_master,
     key_holders,
     masters,
     workers,
@@ -58,7 +57,7 @@ pki_check = partial(check, subject=CERTIFICATES)
 
 def leaves(node: NodeView) -> dict[str, str]:
     """Return the leaf certificates that a node should have in /etc/kubernetes/pki."""
-    control_plane = LEAVES if is_master(node.node) else {}
+    control_plane = LEAVES if node.is_master else {}
     return control_plane | (MEMBER_LEAVES if node.node in node.topology.etcd_members else {})
 
 

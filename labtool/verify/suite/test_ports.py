@@ -63,9 +63,10 @@ def parse(text: str) -> list[Listener]:
     return listeners
 
 
-def list_listeners(host: Host) -> list[Listener]:
-    """Return listeners with their processes, and raw sockets. `host.socket` reports neither."""
-    return parse(host.check_output("ss -Hlntuwp"))
+def listeners_on(host: Host, port: Port) -> list[Listener]:
+    """Return a port's listeners. `host.socket` reports neither processes nor raw sockets."""
+    listeners = parse(host.check_output("ss -Hlntuwp"))
+    return [x for x in listeners if (x.protocol, x.port) == (port.protocol, port.number)]
 
 
 def expected_ports(topology: Topology, node: Node) -> list[tuple[Component, Port]]:
@@ -81,12 +82,8 @@ def is_unprotected(component: Component, port: Port) -> bool:
 
 
 def matches(listener: Listener, component: Component, port: Port) -> bool:
-    """Return whether a listener has this port's number, protocol and process."""
-    return (
-        listener.port == port.number
-        and listener.protocol == port.protocol
-        and listener.process == ("" if port.in_kernel else component.process)
-    )
+    """Return whether a listener on a component's port belongs to that component."""
+    return listener.process == ("" if port.in_kernel else component.process)
 
 
 def each_port(topology: Topology) -> tuple[str, ...]:
@@ -112,11 +109,10 @@ def _port_owner(topology: Topology, label: str) -> str:
     subject=NODE,
 )
 def test_known(node: NodeView) -> None:
-    listeners = list_listeners(node.host)
     planned = {_identity(port) for _, port in expected_ports(node.topology, node.node)}
     unknown: list[Listener] = []
     for component, port in expected_ports(node.running, node.node):
-        on_port = [x for x in listeners if (x.protocol, x.port) == (port.protocol, port.number)]
+        on_port = listeners_on(node.host, port)
         if not any(matches(listener, component, port) for listener in on_port):
             # A raw socket has a protocol number, which any number of processes can share.
             unknown += on_port if port.protocol != "raw" else ()
@@ -179,11 +175,7 @@ def test_open(where: str, lab: Lab) -> None:
 def _expect_listening(view: NodeView, component: Component, port: Port, *, is_remote: bool) -> None:
     name, number = view.name, port.number
     connection = view[f"port:{number}"] if port.protocol == "tcp" else None
-    listeners = [
-        listener
-        for listener in list_listeners(view.host)
-        if (listener.protocol, listener.port) == (port.protocol, number)
-    ]
+    listeners = listeners_on(view.host, port)
     own = [listener for listener in listeners if matches(listener, component, port)]
     sockets = view.host.socket.get_listening_sockets()
     bound = port.protocol == "raw" or fnmatch.filter(sockets, f"{port.protocol}://*:{number}")

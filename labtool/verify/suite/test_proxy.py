@@ -10,7 +10,7 @@ from labtool.diagnosis.root_cause.model import Part
 from labtool.model.spec.networks import host_port
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.fixtures import Cluster, NoResponse
-from labtool.verify.model import cluster, expect, family_of, once, per_family, with_pods
+from labtool.verify.model import cluster, expect, once, per_family, with_pods
 from labtool.verify.node.http_assertions import expect_ok
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import CORE, READY_FILE, pod_on
@@ -57,8 +57,7 @@ def test_healthz(node: NodeView) -> None:
 
 
 @service_check("PROXY-NODE", "a ClusterIP is reachable from the node")
-def test_from_node(node: NodeView, where: str, cluster: Cluster) -> None:
-    family = family_of(node.topology, where)
+def test_from_node(node: NodeView, family: str, cluster: Cluster) -> None:
     address = cluster.service_address("probe", family)
     response = cluster.reachability(node.name)[f"cluster_ip:{family}"]
     url = f"http://{host_port(address, 80)}/hostname"
@@ -66,8 +65,8 @@ def test_from_node(node: NodeView, where: str, cluster: Cluster) -> None:
 
 
 @service_check("PROXY-POD", "a ClusterIP is reachable from a pod on the node over TCP and UDP")
-def test_from_pod(node: NodeView, where: str, cluster: Cluster) -> None:
-    address = cluster.service_address("probe", family_of(node.topology, where))
+def test_from_pod(node: NodeView, family: str, cluster: Cluster) -> None:
+    address = cluster.service_address("probe", family)
     pod = pod_on("probe", node.name)
     _retry(lambda: cluster.dial(pod, address, 80))
     _retry(lambda: cluster.dial(pod, address, 81, protocol="udp"))
@@ -76,8 +75,8 @@ def test_from_pod(node: NodeView, where: str, cluster: Cluster) -> None:
 @service_check(
     "PROXY-SAME-NODE", "internalTrafficPolicy: Local routes to an endpoint on the same node"
 )
-def test_same_node(node: NodeView, where: str, cluster: Cluster) -> None:
-    address = cluster.service_address("peer-local", family_of(node.topology, where))
+def test_same_node(node: NodeView, family: str, cluster: Cluster) -> None:
+    address = cluster.service_address("peer-local", family)
     cluster.ready_pod(pod_on("peer", node.name))
     responses = _retry(lambda: cluster.dial(pod_on("probe", node.name), address, 80))
     expect(
@@ -89,8 +88,8 @@ def test_same_node(node: NodeView, where: str, cluster: Cluster) -> None:
 
 
 @service_check("PROXY-HAIRPIN", "a pod reaches itself through its own Service")
-def test_hairpin(node: NodeView, where: str, cluster: Cluster) -> None:
-    address = cluster.service_address("peer-local", family_of(node.topology, where))
+def test_hairpin(node: NodeView, family: str, cluster: Cluster) -> None:
+    address = cluster.service_address("peer-local", family)
     responses = _retry(lambda: cluster.dial(pod_on("peer", node.name), address, 80))
     expect(
         responses == [pod_on("peer", node.name)],
@@ -100,8 +99,7 @@ def test_hairpin(node: NodeView, where: str, cluster: Cluster) -> None:
 
 
 @service_check("PROXY-SOURCE", "pod traffic through a ClusterIP keeps its source IP")
-def test_source(node: NodeView, where: str, cluster: Cluster) -> None:
-    family = family_of(node.topology, where)
+def test_source(node: NodeView, family: str, cluster: Cluster) -> None:
     address, pod = cluster.service_address("peer-local", family), pod_on("probe", node.name)
     responses = _retry(lambda: cluster.dial(pod, address, 80, request="clientip"))
     actual, expected = responses[0].rpartition(":")[0].strip("[]"), cluster.address(pod, family)
@@ -118,18 +116,16 @@ def test_source(node: NodeView, where: str, cluster: Cluster) -> None:
     "a NodePort on the node is reachable from every node",
     uses=["probes", "node-ports"],
 )
-def test_node_port(node: NodeView, where: str, cluster: Cluster) -> None:
+def test_node_port(node: NodeView, family: str, cluster: Cluster) -> None:
     port = cluster.service("probe-nodes")["ports"][0]["nodePort"]
-    family = family_of(node.topology, where)
     for other in cluster.topology.cluster_nodes:
         response = cluster.reachability(other.name)[f"node_port:{node.name}:{family}"]
-        url = f"http://{host_port(node.address_for(where), port)}/hostname"
+        url = f"http://{host_port(node.address_for(family), port)}/hostname"
         expect_ok(response, url, f"NodePort {port}, from {other.name},", peer=Part("", other.name))
 
 
 @service_check("PROXY-AFFINITY", "session affinity sends a client to the same pod every time")
-def test_affinity(node: NodeView, where: str, cluster: Cluster) -> None:
-    family = family_of(node.topology, where)
+def test_affinity(node: NodeView, family: str, cluster: Cluster) -> None:
     address, pod = cluster.service_address("probe-sticky", family), pod_on("probe", node.name)
     for other in cluster.topology.cluster_nodes:
         cluster.ready_pod(pod_on("probe", other.name))
@@ -171,8 +167,8 @@ def _wait_for_several_endpoints(cluster: Cluster, node: str, family: str) -> Non
 @service_check(
     "PROXY-BALANCE", "a Service without session affinity balances connections across all pods"
 )
-def test_balance(node: NodeView, where: str, cluster: Cluster) -> None:
-    address = cluster.service_address("probe", family_of(node.topology, where))
+def test_balance(node: NodeView, family: str, cluster: Cluster) -> None:
+    address = cluster.service_address("probe", family)
     expected = {pod_on("probe", n.name) for n in cluster.topology.cluster_nodes}
     for name in expected:
         cluster.ready_pod(name)
@@ -213,7 +209,6 @@ def test_endpoints(cluster: Cluster) -> None:
             return False
 
     cluster.running_pod("gate")
-    cluster.ready_pod(client)
     expect(
         not responds(),
         "a Service routed to a pod that was not ready",

@@ -92,7 +92,7 @@ def test_healthz(node: NodeView) -> None:
 )
 def test_metrics(node: NodeView) -> None:
     server, url = f"kube-scheduler on {node.name}", f"{node.url(10259)}/metrics"
-    expect_status(node["scheduler_metrics"], {401, 403}, url, "an anonymous client", server)
+    expect_status(node["scheduler_metrics"], {401, 403}, url, server)
 
 
 @scheduler_check("SCHEDULER-LEADER", "one scheduler holds and renews the leader Lease")

@@ -16,7 +16,7 @@ from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.model.plan import skew
 from labtool.model.spec.versions import minor
 from labtool.verify.check_registry import check
-from labtool.verify.model import cluster, expect, is_master, masters
+from labtool.verify.model import cluster, expect, masters
 from labtool.verify.node.node_jobs import api_version_job
 from labtool.verify.node.node_view import Lab, NodeView
 
@@ -104,7 +104,7 @@ def test_api_servers(lab: Lab) -> None:
 )
 def test_kubelet(node: NodeView, lab: Lab) -> None:
     version = _kubelet_version(node)
-    local = is_master(node.node)
+    local = node.is_master
     servers = {node.name: _api_server_version(node)} if local else _api_server_versions(lab)
     _expect_supported(node, skew.kubelet(version, servers), version, servers, _KUBELET_TRIED)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from functools import partial
+from itertools import permutations
 
 from testinfra.host import Host
 
@@ -86,9 +87,7 @@ def test_vrrp(where: str, lab: Lab) -> None:
         kind=Kind.ABSENT,
     )
     pair = [n.address for n in lab.topology.balancers]
-    directions = {
-        (source, destination) for source in pair for destination in pair if source != destination
-    }
+    directions = set(permutations(pair, 2))
     expect(
         len(seen) == 1 and seen <= directions,
         f"{where} sees unexpected VRRP advertisements",
