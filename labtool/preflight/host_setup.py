@@ -119,8 +119,7 @@ def ensure_packages(
     Raises:
         PreflightError: a package is missing and may not be installed.
     """
-    missing = resources.missing_packages()
-    if not missing or (not for_binaries and node_image_present(spec)):
+    if not resources.missing_packages() or (not for_binaries and node_image_present(spec)):
         return
     from labtool.provision import artifacts  # noqa: PLC0415 - slow import
     from labtool.provision.artifacts.cni import cni_images  # noqa: PLC0415 - slow import
@@ -141,7 +140,7 @@ def ensure_packages(
     # A part is a group of binaries that are built from one source.
     compile_reasons = artifacts.parts_to_build(release)
     if missing := resources.needed_packages(
-        missing, compiles=bool(compile_reasons), needs_mmdebstrap=needs_mmdebstrap
+        compiles=bool(compile_reasons), needs_mmdebstrap=needs_mmdebstrap
     ):
         pull_problem = base_image.pull_problem() if needs_mmdebstrap else ""
         why = f"building the node image requires {', '.join(missing)}"

@@ -65,7 +65,7 @@ def _with_build_facts(facts: ResourceFacts, topology: Topology) -> ResourceFacts
         facts,
         go_version=resources.go_version() if reasons else None,
         missing_packages=resources.needed_packages(
-            resources.missing_packages(), compiles=bool(reasons), needs_mmdebstrap=needs_mmdebstrap
+            compiles=bool(reasons), needs_mmdebstrap=needs_mmdebstrap
         ),
         compiles=bool(reasons),
         why=tuple(filter(None, reasons)),

@@ -85,18 +85,15 @@ def missing_packages() -> tuple[str, ...]:
     )
 
 
-def needed_packages(
-    packages: tuple[str, ...], *, compiles: bool, needs_mmdebstrap: bool
-) -> tuple[str, ...]:
-    """Return those of `packages` that this build of the node image needs.
+def needed_packages(*, compiles: bool, needs_mmdebstrap: bool) -> tuple[str, ...]:
+    """Return the missing packages that this build of the node image needs.
 
     Args:
-        packages: names from `BUILD_PACKAGES`.
         compiles: whether the build compiles binaries from source.
         needs_mmdebstrap: whether the build must create a root file system on this host.
     """
     unneeded = (() if compiles else COMPILERS) + (() if needs_mmdebstrap else INSTALLERS)
-    return tuple(package for package in packages if package not in unneeded)
+    return tuple(package for package in missing_packages() if package not in unneeded)
 
 
 def go_version() -> str | None:
