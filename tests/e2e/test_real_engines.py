@@ -177,7 +177,7 @@ def test_node_root_file_system_builds_in_a_container_without_host_mmdebstrap(
     (tmp_path / "mmdebstrap").symlink_to(shutil.which("false"))
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     entry = store.Entry("rootfs", debian.SUITE, "0")
-    with prefetch.building_rootfs(entry, ["busybox"]) as build, Console().step("Build") as step:
+    with prefetch.RootfsBuild(entry, ["busybox"]) as build, Console().step("Build") as step:
         build.finish(step)
     with closing(debian.Rootfs(entry.path / debian.ROOTFS)) as rootfs:
         assert "busybox" in rootfs.packages()

@@ -56,8 +56,8 @@ def download(
     assert not entry.present
     option = sources.download_options(part, architecture())[source_index]
     wanted = {part: tuple(replace(s, sha256=sources.digests()[s.address]) for s in option)}
-    with obtain.fetching(wanted) as downloads, Console().step("fetch") as step:
-        assert downloads.finish({part: entry}, step) == {}
+    with Console().step("fetch") as step:
+        assert obtain.download_parts(wanted, {part: entry}, step) == {}
     return entry.path
 
 

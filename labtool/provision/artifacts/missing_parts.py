@@ -5,11 +5,13 @@ A part is a group of binaries that are built from one pinned source, such as etc
 
 from __future__ import annotations
 
+import tempfile
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 
+from labtool import paths
 from labtool.console import Console
 from labtool.errors import ArtifactError
 from labtool.model.plan.runtimes import CONTAINERD, CRI_O, Runtime
@@ -25,6 +27,7 @@ from labtool.provision.artifacts.binaries.parts import (
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.cache.store import Entry, format_minutes
 from labtool.provision.artifacts.container_images import engine_images as engines
+from labtool.provision.artifacts.container_images.oci import OciLayout
 from labtool.provision.artifacts.digests import current_rootfs, node_image_tag, rootfs_entry
 from labtool.provision.artifacts.node import debian
 from labtool.provision.artifacts.releases import failures
@@ -105,15 +108,12 @@ def obtain_parts(wanted: Collection[ArtifactPart], console: Console, *, nodes: b
         plan = obtain.plan(missing)
         _require_compilers(plan.built)
         to_build = dict(plan.built)
-        with (
-            obtain.fetching(plan.fetched) as downloads,
-            _building_rootfs(rootfs, console) as check_rootfs,
-        ):
+        with _building_rootfs(rootfs, console) as check_rootfs:
             if plan.fetched:
                 announce("upstream releases")
                 with console.step(f"Download {len(plan.fetched)} upstream releases") as step:
                     entries = {part: builder.entry(part) for part in plan.fetched}
-                    to_build |= downloads.finish(entries, step)
+                    to_build |= obtain.download_parts(plan.fetched, entries, step)
 
             def on_start(description: str) -> None:
                 check_rootfs()
@@ -133,11 +133,10 @@ def _building_rootfs(entry: Entry | None, console: Console) -> Iterator[Callable
     if entry is None or entry.present:
         yield lambda: None
         return
-    with prefetch.building_rootfs(entry) as build:
+    with prefetch.RootfsBuild(entry) as build:
         yield build.check
         with console.step(f"Build the node root file system (Debian {entry.version})") as step:
             build.finish(step)
-            step.update(f"{entry.size() / 1e6:.0f} MB")
 
 
 def update_rootfs(console: Console) -> None:
@@ -193,6 +192,22 @@ def _build(
             for part in smaller:
                 build(part)
         build(largest)
+
+
+@contextmanager
+def image_archive(
+    target: Path, rootfs: Entry, image_parts: Iterable[ArtifactPart]
+) -> Iterator[OciLayout]:
+    """Yield a layout for images made from cached parts, then write it to an OCI archive."""
+    part_dirs = {part.name: builder.entry(part).path for part in image_parts}
+    with (
+        closing(debian.Rootfs(rootfs.path / debian.ROOTFS)) as files,
+        tempfile.TemporaryDirectory(prefix=".images-", dir=paths.cache_dir()) as scratch,
+        target.open("wb") as file,
+    ):
+        layout = OciLayout(Path(scratch), files, lambda part, binary: part_dirs[part] / binary)
+        yield layout
+        layout.write(file)
 
 
 def ensure_node_image(versions: Versions, console: Console, cni: str = DEFAULT_CNI) -> str:

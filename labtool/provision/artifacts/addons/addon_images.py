@@ -6,13 +6,10 @@ The images contain the add-on's parts, which are groups of binaries built from o
 
 from __future__ import annotations
 
-import tempfile
 from collections.abc import Iterator
-from contextlib import closing
 from dataclasses import asdict
 from pathlib import Path
 
-from labtool import paths
 from labtool.console import Console
 from labtool.model.plan.addons import ADD_ONS, AddOn
 from labtool.provision.artifacts import missing_parts
@@ -22,10 +19,7 @@ from labtool.provision.artifacts.binaries import builder
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.cache.store import Entry
 from labtool.provision.artifacts.container_images import imported_images
-from labtool.provision.artifacts.container_images.oci import OciLayout
 from labtool.provision.artifacts.digests import digest, part_digest, rootfs_entry
-from labtool.provision.artifacts.node import debian
-from labtool.provision.artifacts.node.debian import Rootfs
 
 ARCHIVE = "images.tar"
 # Increment when this module produces different output from the same inputs.
@@ -113,22 +107,16 @@ def ensure_binaries(add_on: AddOn, console: Console) -> list[Path]:
 def _write_archive(add_on: AddOn, directory: Path) -> dict[str, object]:
     if add_on.packaged:
         addon_packages.download(add_on, directory)
-    part_dirs = {part.name: builder.entry(part).path for part in PARTS[add_on.name]}
-    for path in (p for part_dir in part_dirs.values() for p in part_dir.glob("*.yaml")):
+    parts = PARTS[add_on.name]
+    for path in (p for part in parts for p in builder.entry(part).path.glob("*.yaml")):
         # Keep only the CRDs. The API server modifies upstream's admission policies, so they would
         # be reapplied on every run.
         documents = path.read_text("utf-8").split("\n---\n")
         crds = [text.strip() for text in documents if _CRD_KIND in f"\n{text}"]
         (directory / path.name).write_text("\n---\n".join(crds) + "\n", encoding="utf-8")
-    with (
-        closing(Rootfs(rootfs_entry().path / debian.ROOTFS)) as rootfs,
-        tempfile.TemporaryDirectory(prefix=".images-", dir=paths.cache_dir()) as scratch,
-        (directory / ARCHIVE).open("wb") as file,
-    ):
-        layout = OciLayout(Path(scratch), rootfs, lambda part, binary: part_dirs[part] / binary)
+    with missing_parts.image_archive(directory / ARCHIVE, rootfs_entry(), parts) as layout:
         for image in IMAGES[add_on.name]:
             layout.add(image)
         for imported in imported_images.for_add_on(add_on):
             layout.add_imported(imported.names, imported.runtime, imported.layer)
-        layout.write(file)
     return {"images": sorted(layout.names)}

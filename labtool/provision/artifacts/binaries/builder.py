@@ -113,9 +113,7 @@ def _build_go(part: ArtifactPart, directory: Path, step: Step, seconds: float) -
     argv += compile_arguments(part)
     _run_go(part, argv, step, seconds)
     for binary in part.binaries:
-        built = directory / binary.built_as
-        if built.name != binary.name:
-            built.rename(directory / binary.name)
+        (directory / binary.built_as).rename(directory / binary.name)
         (directory / binary.name).chmod(0o755)
     return {"built": store.now(), "compiler": _run(part, ["go", "version"])}
 

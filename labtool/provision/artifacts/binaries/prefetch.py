@@ -12,11 +12,12 @@ import os
 import re
 import shutil
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor, wait
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import AbstractContextManager, closing, contextmanager
 from pathlib import Path
+from typing import Self
 
-from labtool import process
+from labtool import parallel, process
 from labtool.console import Step
 from labtool.errors import ArtifactError
 from labtool.provision.artifacts.binaries.builder import compile_arguments, go_environment
@@ -73,16 +74,33 @@ def compiling(part: ArtifactPart) -> AbstractContextManager[None]:
 
 
 class RootfsBuild:
-    """A root file system build that runs mmdebstrap in a background thread."""
+    """Builds a root file system with mmdebstrap in the background while a `with` block runs.
 
-    def __init__(
-        self, entry: Entry, pool: ThreadPoolExecutor, package_names: Sequence[str]
-    ) -> None:
+    Args:
+        entry: the cache entry to create. Its version is the Debian release.
+        package_names: the Debian packages to install; by default, those of the node image.
+
+    Raises:
+        ArtifactError: neither a base image nor mmdebstrap is available.
+    """
+
+    def __init__(self, entry: Entry, package_names: Sequence[str] = debian.PACKAGES) -> None:
+        self._entry = entry
         self._package_names = package_names
         self._suite = entry.version
         self._progress = "starting"
         self._runner = process.Runner()
-        self._done: Future[None] = pool.submit(entry.create, self._build)
+
+    def __enter__(self) -> Self:
+        if not base_image.available():
+            _require_mmdebstrap()
+        self._done = parallel.start(self._entry.create, self._build, daemon=False)
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        """Stop the build if it is still running."""
+        self._runner.stop()
+        wait([self._done])
 
     def check(self) -> None:
         """Raise the build's error if it has already failed."""
@@ -98,10 +116,7 @@ class RootfsBuild:
         while not wait([self._done], timeout=0.5).done:
             step.update(self._progress)
         self._done.result()
-
-    def stop(self) -> None:
-        """Stop the build if it is still running."""
-        self._runner.stop()
+        step.update(f"{self._entry.size() / 1e6:.0f} MB")
 
     def _build(self, directory: Path) -> dict[str, object]:
         archive, env = directory / debian.ROOTFS, debian.environment(self._suite)
@@ -165,26 +180,3 @@ def _missing_packages_error() -> ArtifactError:
         cause=f"{base_image.pull_problem()}\nTo install nothing, {_USE_CONTAINER}.",
         next_step=packages.install_command(missing),
     )
-
-
-@contextmanager
-def building_rootfs(
-    entry: Entry, package_names: Sequence[str] = debian.PACKAGES
-) -> Iterator[RootfsBuild]:
-    """Build a root file system in the background while the `with` block runs.
-
-    Args:
-        entry: the cache entry to create. Its version is the Debian release.
-        package_names: the Debian packages to install; by default, those of the node image.
-
-    Raises:
-        ArtifactError: neither a base image nor mmdebstrap is available.
-    """
-    if not base_image.available():
-        _require_mmdebstrap()
-    with ThreadPoolExecutor(1) as pool:
-        build = RootfsBuild(entry, pool, package_names)
-        try:
-            yield build
-        finally:
-            build.stop()

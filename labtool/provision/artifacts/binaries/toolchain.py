@@ -11,11 +11,10 @@ import hashlib
 import netrc
 import os
 import re
-import shutil
 import urllib.parse
 import zipfile
 import zlib
-from contextlib import closing, suppress
+from contextlib import suppress
 from functools import cache
 from pathlib import Path, PurePosixPath
 
@@ -136,7 +135,7 @@ def _download(urls: list[str], step: Step) -> Path:
 
     expected = base64.b64decode(_SUMS[_module_version()].removeprefix("h1:")).hex()
     directory = paths.private_dir(obtain.downloads_dir())
-    with closing(http_client.client(downloads.effective().ca)) as client:
+    with http_client.client(downloads.effective().ca) as client:
         fetcher = fetch.Fetcher(client, directory, fetch.Meter(step.update), _module_hash)
         try:
             return fetcher.get(urls, expected)
@@ -173,8 +172,7 @@ def _extract(archive: Path, directory: Path) -> dict[str, object]:
             path = PurePosixPath(name).relative_to(f"{_MODULE}@{_module_version()}")
             target = directory / (path.with_name("go.mod") if path.name == "_go.mod" else path)
             target.parent.mkdir(parents=True, exist_ok=True)
-            with module.open(name) as source, target.open("wb") as file:
-                shutil.copyfileobj(source, file)
+            target.write_bytes(module.read(name))
             if path.is_relative_to("bin") or path.is_relative_to("pkg/tool"):
                 target.chmod(0o755)
     return {"fetched": store.now(), "sum": _SUMS[_module_version()]}

@@ -10,13 +10,10 @@ A part is a group of binaries that are built from one pinned source.
 from __future__ import annotations
 
 import tarfile
-import tempfile
 from collections.abc import Sequence
-from contextlib import closing
 from dataclasses import asdict, replace
 from pathlib import Path
 
-from labtool import paths
 from labtool.console import Console
 from labtool.errors import ArtifactError
 from labtool.model.plan.cni import NETWORKS
@@ -28,10 +25,8 @@ from labtool.provision.artifacts.cache.store import Entry
 from labtool.provision.artifacts.cni.cni_parts import Recipe, recipe_for
 from labtool.provision.artifacts.container_images import archives, imported_images
 from labtool.provision.artifacts.container_images.images import Layer
-from labtool.provision.artifacts.container_images.oci import OciLayout
 from labtool.provision.artifacts.digests import digest, part_digest, rootfs_entry
 from labtool.provision.artifacts.node import debian
-from labtool.provision.artifacts.node.debian import Rootfs
 
 # Increment when this module produces different output from the same inputs.
 _RECIPE = 1
@@ -89,7 +84,7 @@ def ensure(versions: Versions, cni: str, console: Console) -> None:
             return
         _install(packages, entry, cni, console)
         with console.step(f"Build the {cni} images") as step:
-            _write_archive(recipe, entry.path / debian.ROOTFS, archive)
+            _write_archive(recipe, entry, archive)
             step.update(f"{archive.stat().st_size / 1e6:.0f} MB")
         imported_images.store_images(
             archive, archive, archives.list_images(archive), console, inputs
@@ -118,7 +113,7 @@ def _install(packages: list[str], entry: Entry, cni: str, console: Console) -> N
     if entry.present:
         return
     with (
-        prefetch.building_rootfs(entry, packages) as build,
+        prefetch.RootfsBuild(entry, packages) as build,
         console.step(f"Install Debian packages for the {cni} images") as step,
     ):
         try:
@@ -128,31 +123,24 @@ def _install(packages: list[str], entry: Entry, cni: str, console: Console) -> N
                 f"failed to install the Debian packages that {cni} requires: {', '.join(packages)}"
             )
             raise
-        step.update(f"{entry.size() / 1e6:.0f} MB")
 
 
-def _write_archive(recipe: Recipe, rootfs_archive: Path, archive: Path) -> None:
+def _write_archive(recipe: Recipe, rootfs: Entry, archive: Path) -> None:
     """Write the images to one OCI archive."""
-    part_dirs = {part.name: builder.entry(part).path for part in recipe.parts}
+    part_dirs = [builder.entry(part).path for part in recipe.parts]
     sources = {
         f"{directory}/{name}": text
         for packed, directory in recipe.sources.items()
-        for part_dir in part_dirs.values()
+        for part_dir in part_dirs
         if (part_dir / packed).exists()
         for name, text in _read_sources(part_dir / packed).items()
     }
-    with (
-        closing(Rootfs(rootfs_archive)) as rootfs,
-        tempfile.TemporaryDirectory(prefix=".images-", dir=paths.cache_dir()) as scratch,
-        archive.open("wb") as file,
-    ):
-        layout = OciLayout(Path(scratch), rootfs, lambda part, binary: part_dirs[part] / binary)
+    with missing_parts.image_archive(archive, rootfs, recipe.parts) as layout:
         first, *others = recipe.images
         # The first image compiles the sources at run time.
         layout.add(replace(first, layers=(*first.layers, Layer("sources", texts=sources))))
         for image in others:
             layout.add(image)
-        layout.write(file)
 
 
 def _read_sources(archive: Path) -> dict[str, str]:

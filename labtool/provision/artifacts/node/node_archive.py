@@ -8,34 +8,35 @@ A part is a group of binaries that are built from one pinned source.
 
 from __future__ import annotations
 
-import io
 import tarfile
-import tempfile
 from collections.abc import Collection, Iterable
-from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, cast
 
 from isal import igzip
 
-from labtool import paths
 from labtool.console import Console, Step
 from labtool.model.plan.components import CLUSTER, Role
 from labtool.model.plan.node import Node
 from labtool.model.plan.runtimes import CONTAINERD, CRI_O, Runtime
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.versions import Versions
-from labtool.provision.artifacts.binaries.parts import NodeFile, cri_o_files, cri_o_part, node_files
+from labtool.provision.artifacts.binaries.parts import (
+    NodeFile,
+    cri_o_files,
+    cri_o_part,
+    node_files,
+    parts,
+)
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.cache.store import Entry
 from labtool.provision.artifacts.container_images import imported_images, tar_streams
 from labtool.provision.artifacts.container_images.images import Image, images
-from labtool.provision.artifacts.container_images.oci import OciLayout
 from labtool.provision.artifacts.digests import TEMPLATE, digest, node_digest, rootfs_entry
-from labtool.provision.artifacts.missing_parts import binary_path, build_parts
-from labtool.provision.artifacts.node import debian, empty_snapshot
-from labtool.provision.artifacts.node.debian import Rootfs
+from labtool.provision.artifacts.missing_parts import binary_path, build_parts, image_archive
+from labtool.provision.artifacts.node import empty_snapshot
+from labtool.provision.artifacts.node.containerd_root import add_bytes
 from labtool.provision.artifacts.node.node_layer import templates
 
 ARCHIVE = "bundle.tar.gz"
@@ -85,6 +86,32 @@ def ensure(  # noqa: PLR0913 - the inputs of an archive
         values["cri-o"] = cri_o_part(versions).version
     partial = {"omitted": " ".join(sorted(omitted))} if omitted else {}
     entry = Entry(f"bundle-{role.value}", versions.kubernetes, digest(values | partial))
+
+    def write(directory: Path, step: Step) -> dict[str, object]:
+        # Level 1 is fast. Without a name or timestamp in the header, the output is reproducible
+        # except for the etcd seed snapshot.
+        with (
+            (directory / ARCHIVE).open("wb") as file,
+            igzip.IGzipFile("", "wb", compresslevel=1, fileobj=file, mtime=0) as compressed,  # type: ignore[no-untyped-call]
+            tar_streams.writer(cast("IO[bytes]", compressed)) as tar,
+        ):
+            for node_file in binaries_for(versions, role, runtime):
+                step.update(node_file.path)
+                source = binary_path(versions, node_file.part, node_file.binary)
+                _add_file(tar, node_file.path, source, 0o755)
+            if role in _WITH_ETCD:
+                seed = empty_snapshot.make(binary_path(versions, "etcd", "etcd"))
+                add_bytes(tar, empty_snapshot.PATH, seed)
+            if role in CLUSTER:
+                rendered = templates(versions)
+                files = {path: rendered[path] for path in config_files(role, runtime)}
+                files |= imported_images.cni_tools(cni)
+                for path, (data, mode) in files.items():
+                    add_bytes(tar, path, data, mode)
+                needed = [i for i in images_for(images(versions), role) if {*i.names} - {*omitted}]
+                _add_images(tar, versions, needed, step, cni)
+        return {"role": role.value, "template": TEMPLATE}
+
     if not entry.present:
         build_parts(versions, console, runtime)
         with (
@@ -92,48 +119,9 @@ def ensure(  # noqa: PLR0913 - the inputs of an archive
             console.step(f"Build the archive for {role.value} nodes") as step,
         ):
             if not entry.present:  # another process may have built it while we waited
-                entry.create(
-                    lambda directory: _write(
-                        directory / ARCHIVE, versions, role, step, cni, runtime, omitted
-                    )
-                )
+                entry.create(lambda directory: write(directory, step))
             step.update(f"{entry.size() / 1e6:.0f} MB")
     return Bundle(entry.path / ARCHIVE, digest(values))
-
-
-def _write(  # noqa: PLR0913, PLR0917 - the inputs of an archive
-    target: Path,
-    versions: Versions,
-    role: Role,
-    step: Step,
-    cni: str,
-    runtime: Runtime,
-    omitted: Collection[str],
-) -> dict[str, object]:
-    # Level 1 is fast. Without a name or timestamp in the header, the output is reproducible except
-    # for the etcd seed snapshot.
-    with (
-        target.open("wb") as file,
-        igzip.IGzipFile("", "wb", compresslevel=1, fileobj=file, mtime=0) as compressed,  # type: ignore[no-untyped-call]
-        tar_streams.writer(cast("IO[bytes]", compressed)) as tar,
-    ):
-        for node_file in binaries_for(versions, role, runtime):
-            step.update(node_file.path)
-            source = binary_path(versions, node_file.part, node_file.binary)
-            with source.open("rb") as content:
-                _add(tar, node_file.path, 0o755, source.stat().st_size, content)
-        if role in _WITH_ETCD:
-            seed = empty_snapshot.make(binary_path(versions, "etcd", "etcd"))
-            _add(tar, empty_snapshot.PATH, 0o644, len(seed), io.BytesIO(seed))
-        if role in CLUSTER:
-            rendered = templates(versions)
-            files = {path: rendered[path] for path in config_files(role, runtime)}
-            files |= imported_images.cni_tools(cni)
-            for path, (data, mode) in files.items():
-                _add(tar, path, mode, len(data), io.BytesIO(data))
-            needed = [i for i in images_for(images(versions), role) if {*i.names} - {*omitted}]
-            _add_images(tar, versions, needed, step, cni)
-    return {"role": role.value, "template": TEMPLATE}
 
 
 def binaries_for(versions: Versions, role: Role, runtime: Runtime = CONTAINERD) -> list[NodeFile]:
@@ -169,29 +157,21 @@ def images_for(all_images: Iterable[Image], role: Role) -> list[Image]:
 def _add_images(
     tar: tarfile.TarFile, versions: Versions, role_images: list[Image], step: Step, cni: str
 ) -> None:
-    cache = paths.private_dir(paths.cache_dir())
-    with (
-        closing(Rootfs(rootfs_entry().path / debian.ROOTFS)) as rootfs,
-        tempfile.TemporaryDirectory(prefix=".images-", dir=cache) as scratch,
-        tempfile.TemporaryFile(dir=cache) as archive,
-    ):
-        layout = OciLayout(
-            Path(scratch), rootfs, lambda part, binary: binary_path(versions, part, binary)
-        )
-        for image in role_images:
-            step.update(image.names[0])
-            layout.add(image)
-        for imported in imported_images.for_lab(cni):
-            step.update(imported.names[0])
-            layout.add_imported(imported.names, imported.runtime, imported.layer)
-        layout.write(archive)
-        size = archive.tell()
-        archive.seek(0)
-        step.update(f"{size >> 20} MiB of images")
-        _add(tar, IMAGES, 0o600, size, archive)
+    with store.scratch("archive") as directory:
+        archive = directory / "images.tar"
+        with image_archive(archive, rootfs_entry(), parts(versions)) as layout:
+            for image in role_images:
+                step.update(image.names[0])
+                layout.add(image)
+            for imported in imported_images.for_lab(cni):
+                step.update(imported.names[0])
+                layout.add_imported(imported.names, imported.runtime, imported.layer)
+        step.update(f"{archive.stat().st_size >> 20} MiB of images")
+        _add_file(tar, IMAGES, archive, 0o600)
 
 
-def _add(tar: tarfile.TarFile, path: str, mode: int, size: int, content: IO[bytes]) -> None:
+def _add_file(tar: tarfile.TarFile, path: str, source: Path, mode: int) -> None:
     info = tarfile.TarInfo(path)
-    info.mode, info.size = mode, size
-    tar.addfile(info, content)
+    info.mode, info.size = mode, source.stat().st_size
+    with source.open("rb") as content:
+        tar.addfile(info, content)

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Iterable
-from contextlib import closing
 from dataclasses import dataclass
 
 import httpx2
@@ -99,7 +98,7 @@ def compare(
             return Comparison(source.address, recorded, "", why)
         return Comparison(source.address, recorded, upstream_digest)
 
-    with closing(http_client.client(settings.ca)) as client:
+    with http_client.client(settings.ca) as client:
         comparisons = parallel.each(compare_source, to_check)
     if comparisons and not any(comparison.upstream for comparison in comparisons):
         raise ArtifactError("cannot query the upstream release servers", cause=comparisons[0].why)

@@ -10,7 +10,6 @@ from __future__ import annotations
 import hashlib
 import re
 import time
-from contextlib import closing
 from dataclasses import replace
 from functools import cache
 
@@ -59,7 +58,7 @@ def _with_published_digests(files: tuple[Source, ...], settings: Downloads) -> t
             candidates.insert(0, candidates.pop())
         return replace(source, sha256=read(client, source, candidates))
 
-    with closing(http_client.client(settings.ca)) as client:
+    with http_client.client(settings.ca) as client:
         return tuple(parallel.each(with_digest, files))
 
 

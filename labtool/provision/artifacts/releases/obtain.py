@@ -7,9 +7,8 @@ from __future__ import annotations
 
 import shutil
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from concurrent import futures
-from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -123,24 +122,60 @@ def _no_digest_reason(part: ArtifactPart) -> str:
     )
 
 
-@contextmanager
-def fetching(wanted: Mapping[ArtifactPart, tuple[Source, ...]]) -> Iterator[DownloadBatch]:
-    """Download parts in parallel while the `with` block runs.
+def download_parts(
+    wanted: Mapping[ArtifactPart, tuple[Source, ...]],
+    entries: Mapping[ArtifactPart, Entry],
+    step: Step,
+) -> dict[ArtifactPart, str]:
+    """Download parts in parallel, and cache each part as soon as it is complete.
 
     Args:
         wanted: the sources of each part.
+        entries: the cache entry of each part.
+        step: shows progress.
+
+    Returns:
+        The parts that must be built instead, with the reason that each download failed.
+
+    Raises:
+        ArtifactError: a download failed, and the part must not or cannot be built.
     """
     settings = downloads.effective()
     directory = paths.private_dir(downloads_dir())
+    failed: dict[ArtifactPart, str] = {}
     with (
-        closing(http_client.client(settings.ca)) as client,
+        http_client.client(settings.ca) as client,
         tempfile.TemporaryDirectory(prefix=".programs-", dir=directory) as scratch,
     ):
-        batch = DownloadBatch(wanted, Fetcher(client, directory, Meter()), Path(scratch))
+        fetcher = Fetcher(client, directory, Meter())
+        for part in wanted:
+            Path(scratch, part.name).mkdir()
+        # These are daemon threads, so that Ctrl-C does not wait for a stalled server.
+        pending = {
+            parallel.start(_download_and_extract, fetcher, source, Path(scratch, part.name)): part
+            for part, part_sources in wanted.items()
+            for source in part_sources
+        }
         try:
-            yield batch
+            while pending:
+                step.update(fetcher.meter.text())
+                for download in futures.wait(pending, 0.5, futures.FIRST_COMPLETED).done:
+                    part, error = pending.pop(download), download.exception()
+                    if isinstance(error, ArtifactError) and settings.source == "auto":
+                        failed[part] = (
+                            f"{part.name} {part.version}: {error.what}\n{error.cause}\n{RETRY}"
+                        )
+                        _require_buildable(failed)
+                    elif error:
+                        raise error
+                    elif part not in pending.values() and part not in failed:
+                        _store_part(part, wanted[part], entries[part], Path(scratch, part.name))
         finally:
-            batch.stop()
+            # Cancel the remaining downloads before their client and directory are closed.
+            fetcher.stop()
+            futures.wait(pending, STOP_SECONDS)
+    step.update(fetcher.meter.total())
+    return failed
 
 
 def download(address: str, sha256: str, target: Path) -> None:
@@ -152,7 +187,7 @@ def download(address: str, sha256: str, target: Path) -> None:
     settings, source = downloads.effective(), Source(address, sums=address)
     if reason := reachability.unreachable([source]).get(source.host):
         raise ArtifactError(f"cannot reach {source.host}", cause=reason)
-    with closing(http_client.client(settings.ca)) as client:
+    with http_client.client(settings.ca) as client:
         fetcher = Fetcher(client, target.parent, Meter())
         fetcher.get(reachability.addresses(source, settings), sha256).rename(target)
 
@@ -173,73 +208,16 @@ def _store_part(
     entry.create(move)
 
 
-class DownloadBatch:
-    """A batch of running downloads, each in its own thread."""
-
-    def __init__(
-        self, wanted: Mapping[ArtifactPart, tuple[Source, ...]], fetcher: Fetcher, scratch: Path
-    ) -> None:
-        self._wanted = wanted
-        self._settings = downloads.effective()
-        self._scratch = scratch
-        self._fetcher = fetcher
-        for part in wanted:
-            (scratch / part.name).mkdir()
-        # These are daemon threads, so that Ctrl-C does not wait for a stalled server.
-        self._downloads = {
-            parallel.start(self._download_and_extract, source, scratch / part.name): part
-            for part, part_sources in wanted.items()
-            for source in part_sources
-        }
-
-    def finish(self, entries: Mapping[ArtifactPart, Entry], step: Step) -> dict[ArtifactPart, str]:
-        """Wait for the downloads, and cache each part as soon as it is complete.
-
-        Args:
-            entries: the cache entry of each part.
-            step: shows progress.
-
-        Returns:
-            The parts that must be built instead, with the reason that each download failed.
-
-        Raises:
-            ArtifactError: a download failed, and the part must not or cannot be built.
-        """
-        failed: dict[ArtifactPart, str] = {}
-        pending = dict(self._downloads)
-        while pending:
-            step.update(self._fetcher.meter.text())
-            for download in futures.wait(pending, 0.5, futures.FIRST_COMPLETED).done:
-                part, error = pending.pop(download), download.exception()
-                if isinstance(error, ArtifactError) and self._settings.source == "auto":
-                    failed[part] = (
-                        f"{part.name} {part.version}: {error.what}\n{error.cause}\n{RETRY}"
-                    )
-                    _require_buildable(failed)
-                elif error:
-                    raise error
-                elif part not in pending.values() and part not in failed:
-                    _store_part(part, self._wanted[part], entries[part], self._scratch / part.name)
-        step.update(self._fetcher.meter.total())
-        return failed
-
-    def stop(self) -> None:
-        """Cancel the remaining downloads before their client and directory are closed."""
-        self._fetcher.stop()
-        futures.wait(self._downloads, STOP_SECONDS)
-
-    def _download_and_extract(self, source: Source, directory: Path) -> None:
-        """Download a source and extract its binaries into a directory."""
-        digest, remaining = source.sha256, dict(source.programs)
-        if source.is_image:
-            files = registry.layers(self._fetcher, self._settings, source.address, digest)
-        else:
-            files = iter(
-                [self._fetcher.get(reachability.addresses(source, self._settings), digest)]
-            )
-        for file in files:
-            for name in unpack.extract(file, remaining, directory):
-                del remaining[name]
-            if not remaining:
-                return
-        raise ArtifactError(f"{source.address} has no {', '.join(remaining.values())}")
+def _download_and_extract(fetcher: Fetcher, source: Source, directory: Path) -> None:
+    """Download a source and extract its binaries into a directory."""
+    digest, remaining = source.sha256, dict(source.programs)
+    if source.is_image:
+        files = registry.layers(fetcher, downloads.effective(), source.address, digest)
+    else:
+        files = iter([fetcher.get(reachability.addresses(source, downloads.effective()), digest)])
+    for file in files:
+        for name in unpack.extract(file, remaining, directory):
+            del remaining[name]
+        if not remaining:
+            return
+    raise ArtifactError(f"{source.address} has no {', '.join(remaining.values())}")

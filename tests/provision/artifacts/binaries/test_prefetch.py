@@ -58,7 +58,7 @@ def poll_for_errors(build: prefetch.RootfsBuild) -> None:
 
 def test_missing_mmdebstrap_error_suggests_install_command(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
-    with pytest.raises(ArtifactError) as caught, prefetch.building_rootfs(ENTRY):
+    with pytest.raises(ArtifactError) as caught, prefetch.RootfsBuild(ENTRY):
         pytest.fail("the build started without mmdebstrap")
     assert "apt-get install -y mmdebstrap" in caught.value.next_step
 
@@ -104,7 +104,7 @@ def test_failed_pull_of_the_base_image_falls_back_to_mmdebstrap(mmdebstrap, tmp_
     status.write_text("Package: vim\nVersion: 2:9.0-2\n\nPackage: jq\nVersion: 1.6-2.1\n\n")
     mmdebstrap(f'for a; do case $a in *.tar) tar -C {tmp_path}/root -cf "$a" .;; esac; done')
     assert base_image.available()
-    with prefetch.building_rootfs(ENTRY) as build, QUIET.step("Build") as step:
+    with prefetch.RootfsBuild(ENTRY) as build, QUIET.step("Build") as step:
         build.finish(step)
     assert ENTRY.manifest()["packages"] == {"vim": "2:9.0-2", "jq": "1.6-2.1"}
 
@@ -114,7 +114,7 @@ def test_failed_pull_without_mmdebstrap_names_the_blocked_host_and_the_command(m
     monkeypatch.setenv("PATH", "/nowhere")
     with (
         pytest.raises(ArtifactError, match=r"(?s)blobs.test: Forbidden.*install -y mmdebstrap"),
-        prefetch.building_rootfs(ENTRY) as build,
+        prefetch.RootfsBuild(ENTRY) as build,
     ):
         poll_for_errors(build)
 
@@ -132,7 +132,7 @@ def test_unreachable_debian_mirror_fails_build_early_without_leftovers(
     mmdebstrap("echo E: Unable to fetch from the mirror >&2; exit 25")
     with (
         pytest.raises(ArtifactError, match="root file system") as caught,
-        prefetch.building_rootfs(ENTRY) as build,
+        prefetch.RootfsBuild(ENTRY) as build,
     ):
         poll_for_errors(build)
     assert "Unable to fetch" in caught.value.cause
@@ -145,7 +145,7 @@ def test_missing_subuid_range_is_not_blamed_on_the_debian_mirror(mmdebstrap, mon
     mmdebstrap("echo E: unable to pick chroot mode automatically; exit 25")
     with (
         pytest.raises(ArtifactError, match="/etc/subuid"),
-        prefetch.building_rootfs(ENTRY) as build,
+        prefetch.RootfsBuild(ENTRY) as build,
     ):
         poll_for_errors(build)
 
@@ -155,7 +155,7 @@ def test_compiler_failure_stops_mmdebstrap_and_its_children(
 ) -> None:
     mmdebstrap(f"sleep 60 & echo $! >{tmp_path}/pid; wait")
     started = time.monotonic()
-    with pytest.raises(ArtifactError, match="compiler"), prefetch.building_rootfs(ENTRY):
+    with pytest.raises(ArtifactError, match="compiler"), prefetch.RootfsBuild(ENTRY):
         fail_once_written(tmp_path / "pid")
     assert time.monotonic() - started < 10
     child = Path("/proc", (tmp_path / "pid").read_text().strip(), "stat")
