@@ -1,7 +1,7 @@
 """Runs a Python function on a node and returns its result, without copying a file there.
 
-The source of the function's module is passed to the node's python3. `json_of` and `output_of` read
-the result of any script, and report its failure.
+The source of the function's module is passed to the node's python3. `json_of` reads the result of
+any script, and reports its failure.
 """
 
 from __future__ import annotations
