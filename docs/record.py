@@ -1,73 +1,195 @@
-"""Records the README picture, docs/images/terminal.svg, from a real lab.
+"""Records the pictures in docs/images from real labs. It requires Chromium.
 
-python docs/record.py
+python docs/record.py [terminal|ui|cluster|by-hand|class ...]
 """
 
 from __future__ import annotations
 
+import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
+from playwright.sync_api import Browser, Page, expect, sync_playwright
 from rich.console import Console
 from rich.text import Text
 
 from labtool import paths
 
-_PICTURE = Path(__file__).parent / "images" / "terminal.svg"
+_IMAGES = Path(__file__).parent / "images"
 _COLUMNS = 110
-# Each command with its expected exit code.
-_COMMANDS = (
-    ("labtool create 3-master", 0),
-    ("docker stop 3-master-m2", 0),
-    ("labtool status", 1),
-    ("labtool start", 0),
-    ("labtool verify", 0),
-)
+_TIMEOUT_MS = 300_000
 # A terminal shows these lines as a spinner, and erases them.
 _PROGRESS = re.compile(r"^   \S.* \(\d+ s\)\n", re.MULTILINE)
 
 
-def _run(command: str, code: int, home: str) -> str:
-    env = os.environ | {
-        "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
-        "LABTOOL_HOME": home,
-        "LABTOOL_CACHE": str(paths.cache_dir()),
-        "KUBECONFIG": f"{home}/config",
-        "COLUMNS": str(_COLUMNS),
-    }
+def _run(command: str, code: int = 0, stderr: int | None = None) -> str:
+    sys.stderr.write(f"$ {command}\n")
     result = subprocess.run(
-        command.split(),
-        env=env,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        check=False,
+        command.split(), stdout=subprocess.PIPE, stderr=stderr, text=True, check=False
     )
     if result.returncode != code:
         sys.exit(f"{command} exited with {result.returncode}:\n{result.stdout}")
-    return _PROGRESS.sub("", result.stdout)
+    return result.stdout
+
+
+@contextmanager
+def _server(command: str) -> Iterator[str]:
+    """Run a web server, and yield its first line of output."""
+    with subprocess.Popen(command.split(), stdout=subprocess.PIPE, text=True) as server:
+        try:
+            yield next(iter(server.stdout or ())).strip()
+        finally:
+            server.terminate()
+
+
+def _open(browser: Browser, url: str, height: int = 900) -> Page:
+    page = browser.new_page(viewport={"width": 1440, "height": height})
+    page.set_default_timeout(_TIMEOUT_MS)
+    page.on("dialog", lambda dialog: dialog.accept())
+    page.goto(url)
+    return page
+
+
+def _click(page: Page, name: str) -> None:
+    page.get_by_role("button", name=name, exact=True).click()
+
+
+def _type(page: Page, command: str, output: str) -> None:
+    expect(page.locator(".xterm-rows")).to_contain_text("#")
+    page.locator(".xterm").click()
+    page.keyboard.type(f"{command}\n")
+    expect(page.locator(".xterm-rows")).to_contain_text(output)
+
+
+def _start_lesson(page: Page, course: str, lesson: int) -> None:
+    page.get_by_role("link", name=course).click()
+    page.locator(".tour summary").click()
+    page.get_by_role("button", name=f"Start lesson {lesson}:").click()
+    expect(page.locator(".course h2")).to_contain_text(f"Lesson {lesson}")
+
+
+def _terminal(_: Browser) -> None:
+    console = Console(record=True, width=_COLUMNS)
+
+    def show(command: str, code: int = 0) -> None:
+        text = _PROGRESS.sub("", _run(command, code, subprocess.STDOUT)).rstrip()
+        output = Text(text.replace(os.environ["KUBECONFIG"], "~/.kube/config"))
+        output.highlight_words(["✓"], "green")
+        output.highlight_words(["✗"], "red")
+        console.print(Text(f"$ {command}", style="bold cyan"), output, sep="\n")
+
+    show("labtool create 3-master")
+    show("docker stop 3-master-m2")
+    _run("labtool kubectl wait node/m2 --for=condition=Ready=Unknown --timeout=3m")
+    show("labtool status", code=1)
+    show("labtool start")
+    show("labtool verify")
+    # Remove the web fonts, so that the picture makes no network requests.
+    picture = re.sub(r"(?s)@font-face \{.*?\}", "", console.export_svg(title="labtool"))
+    (_IMAGES / "terminal.svg").write_text(picture, encoding="utf-8")
+
+
+def _ui(browser: Browser) -> None:
+    _run("labtool create 3-master")
+    with _server("labtool ui --no-browser --lang=en") as url, _open(browser, url) as page:
+        expect(page.locator(".chip.leader")).to_have_count(3)
+        _click(page, "Freeze m1")
+        expect(page.locator(".diagnosis")).to_contain_text("m1 is paused")
+        expect(page.locator(".chip.leader")).to_have_count(3)
+        page.screenshot(path=_IMAGES / "ui.png")
+        _click(page, "Restore m1")
+        expect(page.locator(".diagnosis")).to_contain_text("No problems found")
+
+        _start_lesson(page, "Take the guided tour", 3)
+        page.locator(".snippet .run").first.click()
+        expect(page.locator(".xterm-rows")).to_contain_text("pod/web created")
+        _click(page, "Check")
+        _click(page, "Next")
+        page.locator(".snippet", has_text="ssh $node mv").locator(".run").click()
+        expect(page.locator(".chip.discussed.failed")).to_have_count(3)
+        page.screenshot(path=_IMAGES / "tour.png")
+
+
+def _cluster(_: Browser) -> None:
+    _run("labtool create 3-master-1-worker")
+    (_IMAGES / "cluster.svg").write_text(_run("labtool diagram --format svg"), encoding="utf-8")
+
+
+def _by_hand(browser: Browser) -> None:
+    _run("labtool create 3-master --blank")
+    with _server("labtool ui --no-browser --lang=en") as url, _open(browser, url) as page:
+        _start_lesson(page, "Build a cluster by hand", 6)
+        expect(page.locator('.chip[data-state="running"]')).to_have_count(12)
+        _type(page, "kubeconfig m1 kubelet /O=nodes/CN=system:node:m1 https://$M1:6443", "wrote")
+        _click(page, "Check")
+        expect(page.locator(".course-footer")).to_contain_text("Wrong group")
+        page.locator(".course h2").scroll_into_view_if_needed()
+        page.screenshot(path=_IMAGES / "by-hand.png")
+
+
+def _class(browser: Browser) -> None:
+    _run("labtool class create k8s 1-node --students 2 --yes")
+    with _server("labtool class serve --lang=en"):
+        _run("labtool class assign tour/1")
+        links = json.loads(_run("labtool class links --json"))
+        trainer = _open(browser, links["trainer"], height=700)
+        first, second = (_open(browser, student["link"]) for student in links["students"])
+        for page in (first, second):
+            for step in ("Meet the cluster", "Meet the components"):
+                expect(page.locator(".course h3").first).to_contain_text(step)
+                _click(page, "Next")
+        _type(first, "kubectl apply -f /tour/web.yaml", "pod/web created")
+        _click(first, "Check")
+        for times in (1, 2, 3):
+            _click(second, "Check")
+            expect(trainer.locator("body")).to_contain_text(f"failed checks: {times}")
+        trainer.screenshot(path=_IMAGES / "class.png")
+
+
+_RECORDERS = {
+    "terminal": _terminal,
+    "ui": _ui,
+    "cluster": _cluster,
+    "by-hand": _by_hand,
+    "class": _class,
+}
+
+
+@contextmanager
+def _temporary_state() -> Iterator[None]:
+    """Use an empty state directory, and delete only the labs that are recorded in it."""
+    with tempfile.TemporaryDirectory() as home:
+        os.environ.update(LABTOOL_HOME=home, KUBECONFIG=f"{home}/config")
+        try:
+            yield
+        finally:
+            for file in [*paths.labs_dir().glob("*/topology.json")]:
+                _run(f"labtool delete {file.parent.name} --yes")
 
 
 def main() -> None:
-    """Run the commands in a temporary state directory and save their output."""
-    console = Console(record=True, width=_COLUMNS)
-    with tempfile.TemporaryDirectory() as home:
-        try:
-            for command, code in _COMMANDS:
-                console.print(Text(f"$ {command}", style="bold cyan"))
-                output = Text(_run(command, code, home).rstrip())
-                output.highlight_words(["✓"], "green")
-                output.highlight_words(["✗"], "red")
-                console.print(output)
-        finally:
-            _run("labtool delete 3-master --yes", 0, home)
-    # Remove the web fonts, so that the picture makes no network requests.
-    picture = re.sub(r"(?s)@font-face \{.*?\}", "", console.export_svg(title="labtool"))
-    _PICTURE.write_text(picture, encoding="utf-8")
+    """Record the pictures that the arguments name, or else all."""
+    names = sys.argv[1:] or _RECORDERS
+    if not (set(names) <= set(_RECORDERS) and (chromium := shutil.which("chromium"))):
+        sys.exit(__doc__)
+    os.environ.update(
+        PATH=f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
+        LABTOOL_CACHE=str(paths.cache_dir()),
+        COLUMNS=str(_COLUMNS),
+    )
+    expect.set_options(timeout=_TIMEOUT_MS)
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=chromium, args=["--disable-gpu"])
+        for name in names:
+            with _temporary_state():
+                _RECORDERS[name](browser)
 
 
 if __name__ == "__main__":

@@ -2,13 +2,12 @@
 
 import os
 import re
-import shutil
 from pathlib import Path
 
 import pytest
 import yaml
 from browsers import click, open_ui, screenshot, type_command
-from harness import ROOT, execute
+from harness import execute
 from playwright.sync_api import expect
 from pseudo_terminal import Terminal
 
@@ -137,9 +136,7 @@ def test_diagram_fills_in_and_fits_a_small_window_in_a_browser(lab, tmp_path):
         click(page, "Check")
         expect(page.locator(".course-footer")).to_contain_text("Wrong group")
         page.locator(".course h2").scroll_into_view_if_needed()
-        picture = screenshot(page, "by-hand-en")
-        if os.environ.get("LABTOOL_UPDATE_SCREENSHOT"):
-            shutil.copyfile(picture, ROOT / "docs" / "images" / "by-hand.png")
+        screenshot(page, "by-hand-en")
         click(page, "RU")
         click(page, "Проверить")
         expect(page.locator(".course-footer")).to_contain_text("та группа")

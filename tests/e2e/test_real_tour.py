@@ -1,14 +1,12 @@
 """Takes the guided tour on real labs: every lesson, in a terminal and in Chromium."""
 
-import os
 import re
-import shutil
 from pathlib import Path
 
 import pytest
 import yaml
 from browsers import click, open_ui, screenshot
-from harness import ROOT, docker_cli, execute, until
+from harness import docker_cli, execute, until
 from playwright.sync_api import expect
 from pseudo_terminal import Terminal
 
@@ -165,9 +163,7 @@ def use_browser(page):
     expect(page.locator(".chip.discussed")).to_have_count(3)
     page.locator(".snippet", has_text="ssh $node mv").locator(".run").click()
     expect(page.locator(".chip.discussed.failed")).to_have_count(3)
-    picture = screenshot(page, "tour-en")
-    if os.environ.get("LABTOOL_UPDATE_SCREENSHOT"):
-        shutil.copyfile(picture, ROOT / "docs" / "images" / "tour.png")
+    screenshot(page, "tour-en")
 
     click(page, "RU")
     expect(page.locator(".course h2")).to_have_text("Урок 3: Планировщик")

@@ -1,13 +1,12 @@
 """`labtool ui` in Chromium, on a real lab.
 
-Screenshots go to reports/ui/. With LABTOOL_UPDATE_SCREENSHOT=1, docs/images/ui.png is replaced.
+Screenshots go to reports/ui/.
 """
 
 from __future__ import annotations
 
 import base64
 import json
-import os
 import re
 import shutil
 
@@ -409,8 +408,6 @@ def test_ui_shows_the_new_etcd_leader_after_the_old_one_fails(ha_lab, page, acti
         assert ha_lab.is_etcd_leader(leader.inner_text())
         expect(page.locator(".chip.leader")).to_have_count(3)
         expect(page.get_by_text(re.compile(r"^Problems: \d"))).to_be_visible()
-        picture = screenshot(page, f"cluster-{state}")
-        if action == "Freeze" and os.environ.get("LABTOOL_UPDATE_SCREENSHOT"):
-            shutil.copyfile(picture, ROOT / "docs" / "images" / "ui.png")
+        screenshot(page, f"cluster-{state}")
         click(page, f"Restore {old}")
         expect_healthy(page)
