@@ -103,6 +103,7 @@ def _ui(browser: Browser) -> None:
         _click(page, "Freeze m1")
         expect(page.locator(".diagnosis")).to_contain_text("m1 is paused")
         expect(page.locator(".chip.leader")).to_have_count(3)
+        expect(page.locator(".diagnosis")).to_contain_text("Problems: 1")
         page.screenshot(path=_IMAGES / "ui.png")
         _click(page, "Restore m1")
         expect(page.locator(".diagnosis")).to_contain_text("No problems found")
