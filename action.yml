@@ -50,8 +50,9 @@ runs:
         ln -sf "$GITHUB_ACTION_PATH/lab" "$RUNNER_TEMP/labtool/bin/labtool"
         echo "$RUNNER_TEMP/labtool/bin" >>"$GITHUB_PATH"
         "$GITHUB_ACTION_PATH/lab" --version
-        cache=$("$GITHUB_ACTION_PATH/.venv/bin/python" -P -c 'from labtool import paths; print(paths.cache_dir())')
-        pins=("$GITHUB_ACTION_PATH"/labtool/{model/spec/versions.py,provision/artifacts/releases/digests.tsv,addons/*/addon.yaml})
+        venv=${LABTOOL_VENV:-$GITHUB_ACTION_PATH/.venv}
+        cache=$("$venv/bin/python" -P -c 'from labtool import paths; print(paths.cache_dir())')
+        pins=("$GITHUB_ACTION_PATH"/labtool/{model/spec/versions.toml,provision/artifacts/releases/digests.tsv,addons/*/addon.yaml})
         key=$(cat -- "${pins[@]}" "${CONFIG:-/dev/null}" - <<<"$SETTINGS" | sha256sum)
         printf 'cache=%s\nkey=%s\n' "$cache" "${key:0:16}" >>"$GITHUB_OUTPUT"
 

@@ -1,6 +1,7 @@
 """The composite action, with a labtool that prints its arguments."""
 
 import os
+import shutil
 import sys
 
 import composite_action
@@ -18,7 +19,7 @@ def run(tmp_path):
     for name, script in scripts.items():
         (action / name).write_text(f"#!/bin/sh\n{script}\n")
         (action / name).chmod(0o755)
-    env = {**os.environ, "LABTOOL_CACHE": "/the cache"}
+    env = {**os.environ, "LABTOOL_CACHE": "/the cache", "LABTOOL_VENV": ""}
     return lambda **inputs: composite_action.run(inputs, tmp_path, env, action)
 
 
@@ -46,6 +47,16 @@ def test_action_cache_key_depends_on_the_version_and_not_on_the_name(run, tmp_pa
     lines = (tmp_path / "GITHUB_OUTPUT").read_text().splitlines()
     assert set(lines[::2]) == {"cache=/the cache"}
     assert lines[1] == lines[3] != lines[5]
+
+
+def test_action_cache_key_depends_on_the_pins(run, tmp_path):
+    run()
+    (package := tmp_path / "the action/labtool").unlink()
+    shutil.copytree(ROOT / "labtool", package, ignore=shutil.ignore_patterns("__pycache__"))
+    (package / "model/spec/versions.toml").write_text("# other pins")
+    run()
+    first, second = (tmp_path / "GITHUB_OUTPUT").read_text().splitlines()[1::2]
+    assert first != second
 
 
 def test_online_workflow_uses_the_action():
