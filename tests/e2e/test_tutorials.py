@@ -1,7 +1,8 @@
 """Runs the commands of each tutorial, and compares their output with the page.
 
 Every command in an `sh` block must exit with 0, or with N after the comment `# exits with N`.
-Each line of a `text` block must appear in the preceding output, where `...` matches anything.
+Each line of a `text` block must appear in the preceding output, where `...` or a duration
+matches anything.
 A `console` block needs the reader's own hosts, and is not run.
 """
 
@@ -18,6 +19,7 @@ from labtool.etcd.drill.injectors import local
 
 BLOCK = re.compile(r"(?ms)^```(sh|text)\n(.*?)^```$")
 COMMAND = re.compile(r"(?m)^.*<<'END'\n(?s:.*?)^END$|^.+$")
+VARIABLE = re.compile(r"\.\.\.|\d+\.\d m?s\b")
 GROUPS = {"ha": pytest.mark.ha, "cka": pytest.mark.learn}
 AWAIT_SERVER = "until grep -q -e Serving -e error: serve.log; do sleep 1; done"
 READERS_ETCD = "https://10.0.0.1:2379"
@@ -70,7 +72,8 @@ def run_commands(text, cli, directory):
     for kind, block in BLOCK.findall(text):
         if kind == "text":
             for line in block.splitlines():
-                pattern = ".*".join(re.escape(" ".join(part.split())) for part in line.split("..."))
+                parts = (" ".join(part.split()) for part in VARIABLE.split(line))
+                pattern = ".*".join(map(re.escape, parts))
                 assert re.search(pattern, re.sub(" +", " ", output)), f"{line!r} not in:\n{output}"
             continue
         output = ""
