@@ -103,6 +103,11 @@ def latest(record: Record, test: str) -> Result:
     return record[test][-1] if test in record else Result(test)
 
 
+def evidence(history: Sequence[Result]) -> Result:
+    """Return the latest pass or failure, if there is one. A skip says nothing about the product."""
+    return next((r for r in reversed(history) if r.outcome in {PASSED, FAILED}), history[-1])
+
+
 def is_flaky(history: Sequence[Result]) -> bool:
     """Return whether a test both failed and passed with the same inputs on the same stack."""
     passes = {result.conditions for result in history if result.outcome == PASSED}
@@ -110,7 +115,7 @@ def is_flaky(history: Sequence[Result]) -> bool:
 
 
 def _retained(history: Sequence[Result]) -> list[Result]:
-    """Return the latest result, the recent failures, and a pass that contradicts each of them."""
+    """Return the latest result and evidence, recent failures, and passes that contradict them."""
     last = history[-1]
     failures = [
         result
@@ -120,7 +125,7 @@ def _retained(history: Sequence[Result]) -> list[Result]:
         <= _KEPT_FOR
     ][-_KEPT_FAILURES:]
     passes = {result.conditions: result for result in history if result.outcome == PASSED}
-    kept = {last, *failures, *(passes.get(failure.conditions) for failure in failures)}
+    kept = {last, evidence(history), *failures, *(passes.get(f.conditions) for f in failures)}
     return [result for result in history if result in kept]
 
 

@@ -59,7 +59,7 @@ class Row:
         return [history for test, history in record.items() if self.selects(test)]
 
     def status(self, record: Record) -> str:
-        outcomes = [history[-1].outcome for history in self.histories(record)]
+        outcomes = [results.evidence(history).outcome for history in self.histories(record)]
         passed, failed = outcomes.count(results.PASSED), outcomes.count(results.FAILED)
         if failed:
             return f"Failing ({failed} of {len(outcomes)})"
@@ -73,7 +73,7 @@ class Row:
         """Return the row's cells after its area."""
         histories = self.histories(record)
         flaky = sum(map(results.is_flaky, histories))
-        dates = [history[-1].finished[:10] for history in histories if history[-1].finished]
+        dates = [run.finished[:10] for run in map(results.evidence, histories) if run.finished]
         status = self.status(record) + (f", {flaky} flaky" if flaky else "")
         return self.configuration, status, min(dates, default=""), self.substitute, self.limits
 

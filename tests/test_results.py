@@ -203,6 +203,8 @@ def test_failed_tests_come_first_then_changed_ones_then_the_oldest(seconds, expe
         ("passed:a failed:a", [1, 2], True),
         ("passed:a failed:b", [2], False),
         ("failed:a skipped:a", [1, 2], False),
+        ("passed:a skipped:b skipped:c", [1, 3], False),
+        ("passed:a skipped:b passed:c", [3], False),
         ("failed:a " * 7, [3, 4, 5, 6, 7], False),
     ],
 )

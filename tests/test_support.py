@@ -28,6 +28,14 @@ def test_status_follows_the_outcomes_of_the_rows_own_tests(outcomes, substitute,
     assert Row("", "", ("mine",), substitute=substitute).status(record) == status
 
 
+@pytest.mark.parametrize(
+    ("outcome", "status"), [("passed", "Real"), ("failed", "Failing (1 of 1)")]
+)
+def test_skip_does_not_change_a_status(outcome, status):
+    record = {"mine": [Result("", outcome), Result("", "skipped")]}
+    assert Row("", "", ("mine",)).status(record) == status
+
+
 def test_matrix_shows_each_rows_flaky_tests_and_oldest_result(monkeypatch, tmp_path):
     monkeypatch.setattr(results, "FILE", tmp_path / "results.tsv")
     monkeypatch.setattr(support, "rows", lambda: [Row("CNI", name, (name,)) for name in "abc"])
