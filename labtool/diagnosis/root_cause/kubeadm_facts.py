@@ -77,7 +77,9 @@ def plugin_objects(api: JsonClient, topology: Topology) -> list[Json]:
     """Return the CNI plugin's custom resources that a user created or edited."""
     if not (store := topology.cni.datastore):
         return []
-    lists = parallel.each(lambda p: api.items(store.api_version, p, limit=200), store.plurals)
+    served = {kind["name"] for kind in api.get(f"/apis/{store.api_version}").json()["resources"]}
+    plurals = [plural for plural in store.plurals if plural in served]
+    lists = parallel.each(lambda plural: api.items(store.api_version, plural), plurals)
     objects = []
     for obj in (obj for items in lists for obj in items):
         kind, name, changes = obj["kind"], obj["metadata"]["name"], _edits(api, topology, obj)
@@ -122,16 +124,16 @@ def _edits(api: JsonClient, topology: Topology, obj: Json) -> Json:
 
 
 def _changed(owned: Json, obj: Json) -> list[tuple[str, Any]]:
-    """Return the fields that a client changed, or a phrase instead of a path if that is unknown.
+    """Return the fields that a client changed, or one empty path if they are unknown.
 
     A client that applies its manifest again owns all fields, whichever of them it changed.
     """
     fields = list(_owned(owned, obj, ""))
     if "template" in obj.get("spec", ()) and "f:selector" in owned.get("f:spec", ()):  # immutable
-        return [("a field", None)]
+        return [("", None)]
     if "." in owned.get("f:data", ()) and len(obj.get("data", ())) > 1:
         comparable = {f"data.{key}" for key in defaults()["default_lines"]}
-        return [field for field in fields if field[0] in comparable] or [("a key", None)]
+        return [field for field in fields if field[0] in comparable] or [("", None)]
     return fields
 
 

@@ -2,9 +2,12 @@
 
 from types import SimpleNamespace
 
+import httpx2
 import pytest
+from test_own_cluster import load
 
 from labtool.diagnosis.root_cause import kubeadm_facts
+from labtool.diagnosis.root_cause.clues import cluster
 from labtool.model.plan.cni.calico import CALICO
 
 API = SimpleNamespace(age=lambda time: 100 - time)
@@ -31,9 +34,9 @@ def updated(owned, **content):
     ("owned", "expected"),
     [
         ({"f:spec": {"f:replicas": {}}}, ["spec.replicas"]),
-        ({"f:spec": {"f:replicas": {}, "f:selector": {}}}, ["a field"]),
+        ({"f:spec": {"f:replicas": {}, "f:selector": {}}}, [""]),
         ({"f:data": {"f:a": {}}}, ["data.a"]),
-        ({"f:data": {".": {}, "f:a": {}, "f:b": {}}}, ["a key"]),
+        ({"f:data": {".": {}, "f:a": {}, "f:b": {}}}, [""]),
     ],
 )
 def test_manifest_that_was_applied_again_is_one_change(owned, expected):
@@ -54,5 +57,14 @@ def test_manifest_that_was_applied_again_is_one_change(owned, expected):
 def test_settings_that_calico_creates_itself_are_not_changes(kind, owned, expected):
     obj = updated(owned, kind=kind, spec={"logSeverityScreen": "Info", "port": 1})
     stored = {f"{kind.lower()}s": [obj]}
-    api = SimpleNamespace(age=API.age, items=lambda _, plural, **__: stored.get(plural, []))
+    # The CRDs of the other kinds are missing, so listing them fails.
+    served = httpx2.Response(200, json={"resources": [{"name": plural} for plural in stored]})
+    api = SimpleNamespace(age=API.age, get=lambda _: served, items=lambda _, plural: stored[plural])
     assert [(o["age"], o["spec"]) for o in kubeadm_facts.plugin_objects(api, TOPOLOGY)] == expected
+
+
+@pytest.mark.parametrize(("kind", "field"), [("configmap", "a key"), ("daemonset", "a field")])
+def test_change_of_an_unknown_field_names_its_object(kind, field):
+    changed = {"name": f"{kind}/ns/app", "deleted": False, "fields": [["", None, None]], "age": 1}
+    (clue,) = cluster._object(load("calico/global-deny").cluster(), changed)
+    assert clue.what == f"{field} in {kind} ns/app was changed"

@@ -146,7 +146,8 @@ def _object(topology: Topology, managed: Json) -> Iterator[Clue]:
         if "age" in managed:  # from managedFields, which lack the former value
             for edit in list(edits(old, new, path)) or [Edit(path, "", "")]:
                 value = f" to {'contain ' * (not edit.name)}{edit.new[:300]}" if edit.new else ""
-                what = f"{edit.name or path} in {where} was changed{value}"
+                field = edit.name or path or ("a key" if kind == "configmap" else "a field")
+                what = f"{field} in {where} was changed{value}"
                 terms = (*edit.terms, *(["is forbidden: User"] if "role" in kind else []))
                 yield Clue(Weight.CHANGE, what, parts, "", command, terms, age=managed["age"])
             continue
