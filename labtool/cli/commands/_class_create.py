@@ -73,8 +73,9 @@ Examples:
 @click.option("--one-per-host", is_flag=True, help="Give each student a host of their own.")
 @click.option("--accept-new", is_flag=True, help="Accept unknown SSH host keys.")
 @click.option("--bundle", type=_path, metavar="FILE", help="Load this bundle on the hosts.")
-# For hosts (with --yes), and for the child processes that create labs in parallel.
+# For hosts, and for the child processes that create labs after their parent has checked the host.
 @click.option("--only", hidden=True)
+@click.option("--checked", is_flag=True, hidden=True)
 @_class.yes_option
 @click.pass_obj
 def create_(  # noqa: PLR0913 - one per option
@@ -87,6 +88,7 @@ def create_(  # noqa: PLR0913 - one per option
     update_course: bool,
     parallel: int | None,
     only: str | None,
+    checked: bool,
     yes: bool,
     **options: Any,
 ) -> None:
@@ -98,7 +100,7 @@ def create_(  # noqa: PLR0913 - one per option
     started = time.monotonic()
     record.validate_name(class_name)
     if only:
-        _create_one(record.read(class_name), only, console, is_checked=not yes)
+        _create_one(record.read(class_name), only, console, is_checked=checked)
         return
     hosting = _hosting(options)
     if update_course:

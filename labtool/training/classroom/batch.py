@@ -16,6 +16,8 @@ from labtool.errors import LabtoolError
 from labtool.training.classroom.record import Student
 from labtool.training.ui.jobs import Job
 
+_MAX_WARNINGS = 50
+
 
 def default_workers() -> int:
     """Return how many operations run at a time if they mostly wait for their lab."""
@@ -105,5 +107,8 @@ def _collect(student: Student, job: Job, console: Console) -> str:
 
 def repeat_warnings(label: str, log: str, console: Console) -> None:
     """Print the warnings in the log of another labtool process."""
-    for warning in dict.fromkeys(re.findall(r"\nwarning: (.+)", log)):
+    warnings = [*dict.fromkeys(re.findall(r"\nwarning: (.+)", log))]
+    for warning in warnings[:_MAX_WARNINGS]:
         console.warn(f"{label}: {warning}")
+    if len(warnings) > _MAX_WARNINGS:
+        console.warn(f"{label}: only {_MAX_WARNINGS} of its {len(warnings)} warnings are shown")

@@ -80,7 +80,7 @@ def create(
         operation = batch.Operation(
             "Create the labs",
             lambda student: create_one(name, student, console),
-            ["class", "create", name, "--only"],
+            ["class", "create", name, "--checked", "--only"],
             retry=f"resume with labtool class create {name}",
             stop_on_error=True,
         )

@@ -21,7 +21,7 @@ from tornado.netutil import bind_sockets
 
 from labtool import paths
 from labtool.errors import LabtoolError, UsageError
-from labtool.model.pki import cert_specs, certificates
+from labtool.model.pki import cert_specs, certificates, x509_info
 from labtool.model.spec import names
 from labtool.tls import server_context
 from labtool.training.ui.connections import Connections
@@ -204,12 +204,8 @@ def _require_valid(path: Path, host: str) -> None:
         raise UsageError(f"cannot read the certificate {path}: {reason}") from error
     if (expiry := certificate.not_valid_after_utc) < dt.datetime.now(dt.UTC):
         raise UsageError(f"the certificate {path} expired on {expiry:%Y-%m-%d}")
-    covered = [
-        _url_host(str(name.value))
-        for extension in certificate.extensions
-        if isinstance(extension.value, x509.SubjectAlternativeName)
-        for name in extension.value
-    ]
+    sans = x509_info.extension(certificate, x509.SubjectAlternativeName)
+    covered = [_url_host(str(name.value)) for name in sans or ()]
     if host not in covered and re.sub(r"^[^.]+", "*", host) not in covered:
         raise UsageError(
             f"the certificate {path} is not valid for {host}",

@@ -405,12 +405,19 @@ def test_one_failed_probe_does_not_fail_a_command(run, create, hosts, monkeypatc
     assert remote.available(record.read("k8s")) == ["a"]
 
 
-def test_truncated_warnings_of_a_host_are_reported(run, create, hosts):
+@pytest.mark.parametrize(
+    ("width", "notice"),
+    [
+        (999, "the last 50000 characters of its log are read"),
+        (1, "50 of its 60 warnings are shown"),
+    ],
+)
+def test_truncated_warnings_of_a_host_are_reported(run, create, hosts, width, notice):
     create(hosts[:1], "1-node", "--students=1")
     script = hosts[0].home / ssh.LABTOOL
-    noisy = "seq -f 'warning: %0999g' 60 >&2\nexec "
+    noisy = f"seq -f 'warning: %0{width}g' 60 >&2\nexec "
     script.write_text(script.read_text().replace("exec ", noisy))
-    assert "a: only the last 50000 characters of its log are read" in run("status").err
+    assert f"a: only {notice}" in run("status").err
 
 
 def test_host_is_checked_before_it_creates_a_single_lab(run, create, hosts, monkeypatch):
@@ -420,7 +427,7 @@ def test_host_is_checked_before_it_creates_a_single_lab(run, create, hosts, monk
     create(hosts[:1], "1-node", "--students=2")
     monkeypatch.setattr(labs, "check", reject)
     with hosts[0].entered():
-        assert "no room for ['k8s-2']" in run("create", "k8s", "--yes", "--only=k8s-2", code=1).err
+        assert "no room for ['k8s-2']" in run("create", "k8s", "--only=k8s-2", code=1).err
 
 
 def test_wrong_clock_of_a_host_is_reported(run, create, hosts, monkeypatch):
