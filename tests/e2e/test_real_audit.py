@@ -201,6 +201,9 @@ def test_etcd_audit_reads_etcd_settings_from_environment_variables(etcd_lab, tmp
         assert {"S1", "S6", "S13", "S15", "A6"} <= {*by_check(findings, "ok")}
         drift = "e2 runs with --max-wals=9, others with (unset)\n"
         assert by_check(findings, "warning")["S16"] == drift
+        standalone = audit(etcd_lab, tmp_path, {"etcd": members})
+        assert {"S1", "S6", "A1"} <= {*by_check(standalone, "ok")}
+        assert by_check(standalone, "warning")["S16"] == drift
         etcd_lab.script("e3", "systemctl stop etcd")
         failed = by_check(audit(etcd_lab, tmp_path, groups, code=1), "failed")
         assert failed["A1"] == "etcd is not running on e3\n"
