@@ -35,7 +35,9 @@ SYMPTOM_SECONDS = 150
 RESET_SECONDS = 120
 NAMESPACE_DELETION_SECONDS = 60
 # Matches scripts that use the namespace: through $NS, or through a helpers.sh function that does.
-_NAMESPACED = re.compile(r"\$NS|\b(in_pod|expect_(json|rollout|access|only_\w+|no_\w+))\b")
+_NAMESPACED = re.compile(
+    r"\$\{?NS|\b(in_pod|deploy_server|expect_(json|rollout|access|only_\w+|no_\w+))\b"
+)
 # The namespace controller starts after 5 s, when the next scenario may be running. Delete at once
 # what would affect it: resource requests, node ports, host names, and Secrets, which tasks audit.
 _DELETE_NAMESPACE = """
@@ -133,6 +135,7 @@ def _prepare(runner: ScriptRunner, scenario: Scenario, attempt: Attempt) -> Atte
         runner.run_checked(runner.topology.masters[0], 'kc create namespace "$NS"')
     if scenario.kind == "build":
         runner.run_checked(runner.nodes(scenario.begin)[0], 'mkdir -p "/srv/$NS"')
+    lasting = _lasting_checks(runner, scenario)
     for step in scenario.prepare:
         runner.run_step(step)
     backups = tuple(
@@ -142,15 +145,29 @@ def _prepare(runner: ScriptRunner, scenario: Scenario, attempt: Attempt) -> Atte
         for fault in scenario.reverted
     )
     # Record which checks pass before the faults are injected; reset waits for them to pass again.
-    # Skip checks that use the scenario's namespace, because reset deletes it. On a blank lab, it
-    # deletes the whole cluster.
-    passing = tuple(
-        n
-        for n, item in enumerate(scenario.checks)
-        if not (scenario.blank or _NAMESPACED.search(item.look))
-        and grading.run_check(runner, item).state is CheckState.PASSED
-    )
+    passing = tuple(n for n in lasting if _passes(runner, scenario.checks[n]))
     return replace(attempt, kept=backups, held=passing, uids=_uids(runner, scenario.keeps))
+
+
+def _lasting_checks(runner: ScriptRunner, scenario: Scenario) -> list[int]:
+    """Return the indexes of the checks that do not need the namespace, which reset deletes.
+
+    A check can use the namespace without naming it, such as through a node port. It then fails
+    while the namespace is empty, so call this before the `prepare` steps.
+    """
+    if scenario.blank:  # reset deletes the whole cluster
+        return []
+    fills_namespace = any(_NAMESPACED.search(step.do) for step in scenario.prepare)
+    return [
+        number
+        for number, item in enumerate(scenario.checks)
+        if not _NAMESPACED.search(item.look)
+        and (item.verify or not fills_namespace or _passes(runner, item))
+    ]
+
+
+def _passes(runner: ScriptRunner, item: TaskCheck) -> bool:
+    return grading.run_check(runner, item).state is CheckState.PASSED
 
 
 def _uids(runner: ScriptRunner, keeps: Sequence[str]) -> dict[str, str]:

@@ -765,3 +765,21 @@ def test_learn_restarts_a_scenario_whose_setup_was_interrupted(lesson: learn._Pr
     assert attempts.require_started(lab) == interrupted
     lesson.open(None)
     assert attempts.require_ready(lab) == replace(interrupted, began=1)
+
+
+@pytest.mark.parametrize(
+    ("name", "needs_pods", "awaited"),
+    [
+        ("nodeport-works-on-one-node", True, ()),
+        ("ingress-returns-404", True, ()),
+        ("nodeport-works-on-one-node", False, (0,)),
+    ],
+)
+def test_reset_does_not_await_a_check_that_needs_the_prepared_pods(
+    monkeypatch, name, needs_pods, awaited
+):
+    prepared = []
+    monkeypatch.setattr(ScriptRunner, "run_step", lambda _, step: prepared.append(step))
+    monkeypatch.setattr(play, "_passes", lambda *_: bool(prepared) or not needs_pods)
+    runner = ScriptRunner(plan("3-master"), NoOpProvider(), "shop")
+    assert play._prepare(runner, library.find(name), Attempt(name, "shop")).held == awaited
