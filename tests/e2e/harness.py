@@ -436,10 +436,11 @@ class Lab:
 
     def heal(self) -> None:
         """Repair the lab with `create`. If that fails, recreate it for later tests, and fail."""
-        if (self.state / "scenario.json").exists():  # it would block later scenarios
+        scenario = self.state / "scenario.json"  # it would block later scenarios
+        if scenario.exists():
             self.cli.run("scenario", "reset", self.name, code=None)
         repair = self.create(code=None)
-        if repair.code != 0:
+        if repair.code != 0 or scenario.exists():
             self.run("delete", "--yes")
             self.create()
         self.needs_repair = False
