@@ -19,6 +19,7 @@ RETRIED = "labtool_retried"
 # The request extension that disables retries if it is true.
 ONCE = "labtool_once"
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.2, 3.0
+_CLOSED = (httpx2.ReadError, httpx2.RemoteProtocolError)
 
 
 class RetryTransport(httpx2.BaseTransport):
@@ -46,7 +47,14 @@ class RetryTransport(httpx2.BaseTransport):
             try:
                 response = self._inner.handle_request(request)
             # Read timeouts are not retried, because the server may still complete the request.
-            except (httpx2.NetworkError, httpx2.RemoteProtocolError, httpx2.ConnectTimeout):
+            except (
+                httpx2.NetworkError,
+                httpx2.RemoteProtocolError,
+                httpx2.ConnectTimeout,
+            ) as error:
+                # A load balancer may close a hung server's connection only after the deadline.
+                if pause == _FIRST_PAUSE and isinstance(error, _CLOSED):
+                    deadline = time.monotonic() + self._seconds
                 if time.monotonic() + pause > deadline:
                     raise
                 wait = pause

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import httpx2
 import pytest
 
@@ -94,3 +96,21 @@ def test_kubernetes_api_retries_stop_with_last_result_before_deadline(slept: lis
     with pytest.raises(httpx2.ConnectError):
         send(Server(httpx2.ConnectError("refused")), seconds=0.1)
     assert slept == []
+
+
+@pytest.mark.parametrize(
+    ("error", "seconds", "requests"),
+    [
+        (httpx2.RemoteProtocolError, 5, 2),
+        (httpx2.ReadError, 5, 2),
+        (httpx2.ReadError, 0, 1),
+        (httpx2.ConnectTimeout, 5, 1),
+    ],
+)
+def test_connection_that_is_closed_late_is_retried_once(monkeypatch, error, seconds, requests):
+    server = Server(*[error("failed")] * 3)
+    clock = SimpleNamespace(monotonic=lambda: 6 * server.request_count, sleep=lambda _: None)
+    monkeypatch.setattr(retries, "time", clock)
+    with pytest.raises(error):
+        send(server, seconds=seconds)
+    assert server.request_count == requests
