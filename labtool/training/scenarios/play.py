@@ -36,7 +36,8 @@ RESET_SECONDS = 120
 NAMESPACE_DELETION_SECONDS = 60
 # Matches scripts that use the namespace: through $NS, or through a helpers.sh function that does.
 _NAMESPACED = re.compile(
-    r"\$\{?NS|\b(in_pod|deploy_server|expect_(json|rollout|access|only_\w+|no_\w+))\b"
+    r"\$\{?NS|\b(in_pod|deploy_server|push_image|from_registry|await_(rollout|policies)"
+    r"|expect_(json|absent|rollout|access|only_\w+|no_\w+|traffic|dns|renewed))\b"
 )
 # The namespace controller starts after 5 s, when the next scenario may be running. Delete at once
 # what would affect it: resource requests, node ports, host names, and Secrets, which tasks audit.

@@ -783,3 +783,18 @@ def test_reset_does_not_await_a_check_that_needs_the_prepared_pods(
     monkeypatch.setattr(play, "_passes", lambda *_: bool(prepared) or not needs_pods)
     runner = ScriptRunner(plan("3-master"), NoOpProvider(), "shop")
     assert play._prepare(runner, library.find(name), Attempt(name, "shop")).held == awaited
+
+
+def test_every_helper_that_needs_the_namespace_is_recognized():
+    text = re.sub(r"(?m)^ *#.*", "", (paths.asset("scenarios") / "helpers.sh").read_text())
+    _, *parts = re.split(r"(?m)^(\w+)\(\)", text)
+    unrecognized = {
+        name
+        for name, body in zip(parts[::2], parts[1::2], strict=True)
+        if play._NAMESPACED.search(body) and not play._NAMESPACED.search(name)
+    }
+    # These are private, clean up, or work while the namespace does not exist.
+    assert unrecognized == {
+        *("_print_uids", "_query", "delete_cluster_objects", "remove_images"),
+        *("back_up_control_plane", "restore_control_plane", "expect_node"),
+    }
