@@ -21,6 +21,8 @@ from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
 
+_PAGE_SIZE = 500  # kubectl's default
+
 
 def resource_path(api_version: str, plural: str = "", namespace: str = "", name: str = "") -> str:
     """Return the URL path of an API group, a collection or an object."""
@@ -81,9 +83,23 @@ class JsonClient:
         return response
 
     def items(self, api_version: str, plural: str, namespace: str = "", **query: Any) -> list[Json]:
-        """List a collection. `query` has parameters such as `fieldSelector` and `limit`."""
+        """List a collection in pages. `query` has parameters such as `fieldSelector`.
+
+        With `limit`, only the first page is returned.
+        """
         path = resource_path(api_version, plural, namespace)
-        return self.get(path, params=query).json()["items"] or []
+        params = {"limit": _PAGE_SIZE, **query}
+        items: list[Json] = []
+        while True:
+            page = self.get(path, params=params).json()
+            items += page["items"] or []
+            params["continue"] = page.get("metadata", {}).get("continue")
+            if "limit" in query or not params["continue"]:
+                return items
+
+    def plurals(self, api_version: str) -> set[str]:
+        """Return the names of the resources that an API version serves."""
+        return {kind["name"] for kind in self.get(resource_path(api_version)).json()["resources"]}
 
     def close(self) -> None:
         """Close the connections."""

@@ -77,7 +77,7 @@ def plugin_objects(api: JsonClient, topology: Topology) -> list[Json]:
     """Return the CNI plugin's custom resources that a user created or edited."""
     if not (store := topology.cni.datastore):
         return []
-    served = {kind["name"] for kind in api.get(f"/apis/{store.api_version}").json()["resources"]}
+    served = api.plurals(store.api_version)
     plurals = [plural for plural in store.plurals if plural in served]
     lists = parallel.each(lambda plural: api.items(store.api_version, plural), plurals)
     objects = []

@@ -2,7 +2,6 @@
 
 from types import SimpleNamespace
 
-import httpx2
 import pytest
 from test_own_cluster import load
 
@@ -58,8 +57,7 @@ def test_settings_that_calico_creates_itself_are_not_changes(kind, owned, expect
     obj = updated(owned, kind=kind, spec={"logSeverityScreen": "Info", "port": 1})
     stored = {f"{kind.lower()}s": [obj]}
     # The CRDs of the other kinds are missing, so listing them fails.
-    served = httpx2.Response(200, json={"resources": [{"name": plural} for plural in stored]})
-    api = SimpleNamespace(age=API.age, get=lambda _: served, items=lambda _, plural: stored[plural])
+    api = SimpleNamespace(age=API.age, plurals=lambda _: stored, items=lambda _, name: stored[name])
     assert [(o["age"], o["spec"]) for o in kubeadm_facts.plugin_objects(api, TOPOLOGY)] == expected
 
 
