@@ -1,8 +1,8 @@
 """Runs the commands of each tutorial, and compares their output with the page.
 
 Every command in an `sh` block must exit with 0, or with N after the comment `# exits with N`.
-Each line of a `text` block must appear in the preceding output, where `...`, a duration, and the
-numbers and node of a trace's step match anything.
+Each line of a `text` block must appear in the preceding output, where `...`, a duration, a
+version, and the numbers and node of a trace's step match anything.
 A `console` block needs the reader's own hosts, and is not run.
 """
 
@@ -19,7 +19,9 @@ from labtool.etcd.drill.injectors import local
 
 BLOCK = re.compile(r"(?ms)^```(sh|text)\n(.*?)^```$")
 COMMAND = re.compile(r"(?m)^.*<<'END'\n(?s:.*?)^END$|^.+$")
-VARIABLE = re.compile(r"\.\.\.|\d+(?:\.\d)? m?s\b|^\d+(?: +\d+\.\d)+|(?<= on )[mw]\d$")
+VARIABLE = re.compile(
+    r"\.\.\.|\d+(?:\.\d)? ?(?:m?s|min)\b|\d\.\d+\.\d+$|^\d+(?: +\d+\.\d)+|(?<= on )[mw]\d$"
+)
 GROUPS = {"ha": pytest.mark.ha, "cka": pytest.mark.learn}
 AWAIT_SERVER = "until grep -q -e Serving -e error: serve.log; do sleep 1; done"
 READERS_ETCD = "https://10.0.0.1:2379"
