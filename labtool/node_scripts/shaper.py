@@ -86,12 +86,15 @@ def _message(kind: int, queue: int, attribute: int, value: bytes) -> bytes:
     return struct.pack("=IHH8x", 16 + len(body), kind, 1) + body
 
 
-def round_trips(address: str, port: int, seconds: float) -> list[float]:
-    """Open TCP connections for `seconds`, and return the kernel's round-trip time for each."""
-    samples, end = [], time.monotonic() + seconds
+def round_trips(address: str, port: int, seconds: float) -> tuple[list[float], str]:
+    """Open TCP connections for `seconds`. Return their round-trip times, and the last error."""
+    samples, last_error, end = [], "", time.monotonic() + seconds
     while time.monotonic() < end:
-        with suppress(OSError), socket.create_connection((address, port), 3) as sock:
-            info = sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 72)
+        try:
+            with socket.create_connection((address, port), 3) as sock:
+                info = sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 72)
             samples.append(struct.unpack_from("=I", info, 68)[0] / 1e6)  # tcpi_rtt
+        except OSError as error:
+            last_error = str(error)
         time.sleep(0.05)
-    return samples
+    return samples, last_error

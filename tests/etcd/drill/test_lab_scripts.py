@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
+import socket
 import subprocess
 import sys
 
@@ -12,7 +13,7 @@ import pytest
 import yaml
 
 from labtool.etcd.drill.injectors import lab_injector, lab_network
-from labtool.node_scripts.shaper import Shape
+from labtool.node_scripts.shaper import Shape, round_trips
 
 FLAGS = ["--election-timeout=5000", "--feature-gates=A=true,B=false"]
 POD = "command:\n  - etcd\n  - --a=1\n  - --b=2\nimage: x\n"
@@ -23,7 +24,7 @@ from labtool.node_scripts.shaper import round_trips
 server = socket.create_server(("127.0.0.2", 2380))
 own = socket.create_connection(("127.0.0.2", 2380), 3)
 peer = server.accept()[0]
-rtt = min(round_trips("127.0.0.2", 2380, 0.4))
+rtt = min(round_trips("127.0.0.2", 2380, 0.4)[0])
 own.send(b"x"), peer.send(b"x")
 print(json.dumps([rtt, *(bool(select.select([end], [], [], 0.5)[0]) for end in (own, peer))]))
 """
@@ -170,3 +171,12 @@ def test_corruption_runs_etcd_begin_before_each_start_of_the_kubelet():
             "restart etcd-begin",
             "start --no-block kubelet",
         ]
+
+
+def test_round_trips_to_a_closed_port_return_the_error():
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        address = closed.getsockname()
+    samples, error = round_trips(*address, 0.2)
+    assert samples == []
+    assert "Connection refused" in error

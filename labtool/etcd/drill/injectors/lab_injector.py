@@ -298,7 +298,13 @@ class LabInjector:
             source, destination = map(self._topology.node, link)
             python = remote_call.on_lab(self._topology, self._provider, source)
             arguments = (destination.address, PEER_PORT, seconds)
-            return list(remote_call.call(python, shaper.round_trips, *arguments))
+            samples, error = remote_call.call(python, shaper.round_trips, *arguments)
+            if error and not samples:
+                Console().warn(
+                    f"{source.name} cannot connect to port {PEER_PORT} of {destination.name}: "
+                    f"{error}; after the drill, run `labtool etcd check {self._topology.name}`"
+                )
+            return list(samples)
 
         return parallel.each(measure, links)
 
