@@ -20,7 +20,8 @@ from labtool.etcd.drill.injectors import local
 BLOCK = re.compile(r"(?ms)^```(sh|text)\n(.*?)^```$")
 COMMAND = re.compile(r"(?m)^.*<<'END'\n(?s:.*?)^END$|^.+$")
 VARIABLE = re.compile(
-    r"\.\.\.|\d+(?:\.\d)? ?(?:m?s|min)\b|\d\.\d+\.\d+$|^\d+(?: +\d+\.\d)+|(?<= on )[mw]\d$"
+    r"\.\.\.|\d+(?:\.\d)? ?(?:m?s|min)\b|(?<![\d.])\d\.\d+\.\d+$"
+    r"|^\d+(?: +\d+\.\d)+|(?<= on )[mw]\d$"
 )
 GROUPS = {"ha": pytest.mark.ha, "cka": pytest.mark.learn}
 AWAIT_SERVER = "until grep -q -e Serving -e error: serve.log; do sleep 1; done"
