@@ -49,7 +49,7 @@ variants:
   - test_a_(hardened_cluster|cluster_with_many_manual)
   - test_udp_request_survives
   - 'test_verify_suite_runs_under_plain_pytest\[ansible'
-  - test_verify_waits_for_pods_that_start_slowly
+  - test_verify_waits_for_(pods_that_start_slowly|kube_proxy)
   - 'test_molecule_scenario_passes.*\[(cluster|ha|ssh)]'
   # etcd
   - test_drill_(passes_on_a_healthy_cluster|upgrades_the_members)

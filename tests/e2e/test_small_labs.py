@@ -10,6 +10,7 @@ import shutil
 import signal
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pace
@@ -153,6 +154,28 @@ def test_verify_waits_for_pods_that_start_slowly_on_a_throttled_node(labs: Labs)
     lab = labs.create("1-node", "throttled")
     docker_cli("update", "--cpus", "0.4", lab.machine("m1"))
     assert lab.run("verify", "--json", timeout=900).data["passed_on_retry"] == {}
+    lab.delete()
+
+
+@pytest.mark.verify
+def test_verify_waits_for_kube_proxy_only_while_pods_are_starting(labs: Labs) -> None:
+    lab = labs.create("1-node", "late-proxy")
+    namespace = "--namespace=labtool-verify"
+    lab.script("m1", "kill -STOP $(pidof kube-proxy)")
+    with ThreadPoolExecutor() as pool:
+        verify = pool.submit(lab.run, "verify", "PROXY-NODE", "--json")
+        lab.kubectl("wait", "--for=create", "namespace/labtool-verify", "--timeout=90s")
+        pod = lab.kubectl("wait", namespace, "--for=create", "pod/probe-m1", "-o", "json").data
+        image = pod["spec"]["containers"][0]["image"]
+        # This takes longer than the node's first requests, which give up after 20 seconds.
+        for number in range(7):
+            lab.kubectl("run", namespace, f"late-{number}", f"--image={image}")
+            time.sleep(5)
+        lab.script("m1", "kill -CONT $(pidof kube-proxy)")
+        assert verify.result().data["passed_on_retry"] == {}
+    lab.script("m1", "kill -STOP $(pidof kube-proxy)")
+    rows = lab.run("verify", "PROXY-NODE", "--json", code=1).data["results"]
+    assert "V-PROXY-NODE[m1]" in {row["id"] for row in rows if row["failure"]}
     lab.delete()
 
 

@@ -15,6 +15,7 @@ import urllib.parse
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
+from labtool.clients.nodes.probe_job import Jobs
 from labtool.diagnosis.root_cause.model import NODE, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import (
     CNI_ERROR,
@@ -49,6 +50,8 @@ READY_SECONDS = 40.0
 QUIET_SECONDS = 15.0
 # The default timeout of a probe job that competes with the starting test pods for the CPU.
 _JOB_SECONDS = 12
+# The duration of each repetition of a node's failed request.
+_REPEAT_SECONDS = 5
 # Boilerplate to strip from event messages: gRPC prefixes, container IDs and the "combined" note.
 _NOISE = re.compile(
     r'rpc error: code = \w+ desc = | "[0-9a-f]{64}"|\(combined from similar events\): '
@@ -78,6 +81,7 @@ class Cluster(ObjectManager):
         self._progress = PodProgress(api)
         # By node, the background run of the probe script, which sends that node's requests.
         self._reach: dict[str, ProbeRun] = {}
+        self._reach_jobs: Jobs = {}
         self._reach_lock = threading.Lock()
 
     # --- lifecycle ----------------------------------------------------------
@@ -325,18 +329,23 @@ class Cluster(ObjectManager):
 
     # --- requests from nodes ----------------------------------------------------
 
-    def reachability(self, name: str) -> dict[str, Any]:
-        """Return the results of a node's requests to pods and Services.
+    def reachability(self, name: str, key: str) -> dict[str, Any]:
+        """Return the result of a node's request to a pod or a Service.
 
-        The first call starts the requests on all nodes.
+        The first call starts the requests on all nodes. A failed request is repeated while pods
+        are starting, because kube-proxy competes with them for the CPU.
         """
         self.wait_until_created()
         with self._reach_lock:
             if not self._reach:
-                jobs = reachability_jobs.jobs(self.topology, _probe_targets(self))
+                self._reach_jobs = reachability_jobs.jobs(self.topology, _probe_targets(self))
                 for node in self.topology.cluster_nodes:
-                    self._reach[node.name] = ProbeRun(self.topology, node, jobs)
-        return self._reach[name].results()
+                    self._reach[node.name] = ProbeRun(self.topology, node, self._reach_jobs)
+        result = dict(self._reach[name].results()[key])
+        while "error" in result and self._pods_are_starting():
+            job = self._reach_jobs[key] | {"seconds": _REPEAT_SECONDS}
+            result = self.probe_from(self.topology.node(name), key, job)
+        return result
 
     def clear_cache(self) -> None:
         """Discard the cached results of `reachability`."""

@@ -114,7 +114,7 @@ def test_api(node: NodeView, cluster: Cluster) -> None:
 @dns_check("DNS-NODE", "the node can query the DNS Service over UDP", on=with_pods(cluster))
 def test_node(node: NodeView, cluster: Cluster) -> None:
     expect_live_endpoints(cluster)
-    result = cluster.reachability(node.name)["dns"]
+    result = cluster.reachability(node.name, "dns")
     first = cluster.topology.cluster_nodes[0].name
     expect(
         result.get("addresses") == [cluster.address(pod_on("probe", first))],

@@ -112,7 +112,7 @@ def test_from_node(node: NodeView, family: str, cluster: Cluster) -> None:
     for other in cluster.topology.cluster_nodes:
         address = cluster.address(pod_on("probe", other.name), family)
         url = f"http://{host_port(address, HTTP)}/hostname"
-        response = cluster.reachability(node.name)[f"pod:{other.name}:{family}"]
+        response = cluster.reachability(node.name, f"pod:{other.name}:{family}")
         expect_ok(
             response, url, f"pod probe-{other.name}, from {node.name},", peer=Part("", other.name)
         )

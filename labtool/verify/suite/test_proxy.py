@@ -59,7 +59,7 @@ def test_healthz(node: NodeView) -> None:
 @service_check("PROXY-NODE", "a ClusterIP is reachable from the node")
 def test_from_node(node: NodeView, family: str, cluster: Cluster) -> None:
     address = cluster.service_address("probe", family)
-    response = cluster.reachability(node.name)[f"cluster_ip:{family}"]
+    response = cluster.reachability(node.name, f"cluster_ip:{family}")
     url = f"http://{host_port(address, 80)}/hostname"
     expect_ok(response, url, f"Service probe, from {node.name},")
 
@@ -119,7 +119,7 @@ def test_source(node: NodeView, family: str, cluster: Cluster) -> None:
 def test_node_port(node: NodeView, family: str, cluster: Cluster) -> None:
     port = cluster.service("probe-nodes")["ports"][0]["nodePort"]
     for other in cluster.topology.cluster_nodes:
-        response = cluster.reachability(other.name)[f"node_port:{node.name}:{family}"]
+        response = cluster.reachability(other.name, f"node_port:{node.name}:{family}")
         url = f"http://{host_port(node.address_for(family), port)}/hostname"
         expect_ok(response, url, f"NodePort {port}, from {other.name},", peer=Part("", other.name))
 
