@@ -263,7 +263,7 @@ def _runnable(exam: str, scenarios: list[Scenario], topology: str, *, with_addon
 def _scenarios_per_lab(exams: Mapping[str, list[Scenario]]) -> list[str]:
     """Return the table of how many scenarios of each exam the usual labs can run."""
     rows = [["Lab", *map(str.upper, exams)], ["--"] * (len(exams) + 1)]
-    for topology in ("1-node", "3-master"):
+    for topology in ("1-node", "3-master", "3-master-1-worker"):
         for option in ("", " --addons EXAM"):
             counts = (_runnable(e, exams[e], topology, with_addons=bool(option)) for e in exams)
             rows.append([_code(topology + option), *map(str, counts)])
