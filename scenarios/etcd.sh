@@ -112,7 +112,9 @@ expect_orders() {
   _fetch_task_state
   test -s "/var/lib/task-$1/orders" || cannot "the record of the original objects is missing"
   for API in $MASTERS; do
-    objects=$(kc get --raw /api/v1/configmaps --request-timeout=$((6 * PACE))s 2>/dev/null) ||
+    # Until its watch cache is ready, an API server answers a list without a limit with status 429.
+    # kubectl would retry for longer than the check may take.
+    objects=$(kc get --raw '/api/v1/configmaps?limit=1000000' --request-timeout=$((6 * PACE))s 2>/dev/null) ||
       found "the API server on $API returns no data"
     lost=$(grep -m 1 -vxFf <(_fingerprints <<<"$objects") "/var/lib/task-$1/orders") || continue
     found "on $API, ConfigMap ${lost%% *} is missing, changed or recreated"
