@@ -140,6 +140,8 @@ def test_extra_host_joins_the_lab_with_the_kubeadm_join_command(edited_lab: Lab)
         # A container sees its host's kernel and swap.
         ignored = "--ignore-preflight-errors=SystemVerification,Swap,FileExisting-conntrack"
         docker_cli("exec", container, *command, ignored)
+        # kubeadm returns after the TLS bootstrap, which can be before the Node is registered.
+        edited_lab.kubectl("wait", "--for=create", "node/j1", "--timeout=90s", timeout=120)
         edited_lab.kubectl("wait", "--for=condition=Ready", "node/j1", "--timeout=90s", timeout=120)
         overrides = json.dumps({"spec": {"nodeName": "j1"}})
         edited_lab.kubectl("run", "there", f"--image={AGNHOST}", "--restart=Never",

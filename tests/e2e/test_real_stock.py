@@ -78,6 +78,7 @@ def test_cluster_equals_one_that_kubeadm_built_by_hand(labs):
         f"kubectl --kubeconfig /etc/kubernetes/admin.conf apply -f {FLANNEL}",
     )
     ssh(blank, WORKER, re.findall(r"kubeadm join .*", printed.replace("\\\n", ""))[-1])
+    blank.kubectl("wait", "--for=create", f"node/{WORKER}", "--timeout=90s")
     blank.kubectl("wait", "--for=condition=Ready", "nodes", "--all", "--timeout=4m")
     blank.kubectl("-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=4m")
     by_hand = facts(blank)
