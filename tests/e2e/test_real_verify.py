@@ -2,6 +2,7 @@
 
 import re
 import sys
+import time
 from contextlib import closing, contextmanager
 
 import pytest
@@ -13,6 +14,9 @@ from labtool import parallel
 from labtool.model.plan.topology import Topology
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.fixtures import Cluster, NoResponse
+from labtool.verify.resources import objects
+from labtool.verify.suite import test_kubelet_pods as kubelet_checks
+from labtool.verify.waits import LISTEN_SECONDS
 
 pytestmark = [pytest.mark.e2e, pytest.mark.verify]
 
@@ -160,6 +164,36 @@ def test_udp_request_survives_a_pod_that_listens_late_and_a_lost_packet(worker_l
             until(lambda: "T" in worker_lab.script("m1", "ps -o stat= -C netpol"), 20, "a pause")
             assert cluster.dial(*request, 8081, protocol="udp") == ["probe-w1"]
             lost.result()
+        finally:
+            cluster.clean_up()
+
+
+def test_requests_wait_for_a_server_to_listen_while_other_pods_start(worker_lab, monkeypatch):
+    monkeypatch.setenv("LABTOOL_HOME", str(worker_lab.cli.home))
+    topology = Topology.from_dict(worker_lab.topology)
+    image = objects.agnhost(topology)
+    script = "until [ -e /tmp/listen ]; do sleep 0.2; done; exec /agnhost netexec"
+    late = objects.pod_spec(image, container_command=["sh", "-c", script])
+    prompt = objects.pod_spec(image, *objects.NETEXEC)
+    with closing(CheckApi.for_lab(topology)) as api:
+        cluster = Cluster(topology, api, ["namespace"])
+        cluster.start()
+        try:
+            cluster.wait_until_created()
+            api.create(*objects.pod("client", prompt))
+            api.create(*objects.pod("probe-w1", late))
+            cluster.request("client", "hostname")
+            requests = [
+                parallel.start(cluster.dial, "client", cluster.address("probe-w1"), objects.HTTP),
+                parallel.start(cluster.request, "probe-w1", "hostname"),
+                parallel.start(kubelet_checks.test_port_forward, topology.node("w1"), cluster),
+            ]
+            for number in range(6):
+                api.create(*objects.pod(f"other-{number}", prompt))
+                time.sleep(LISTEN_SECONDS / 3)
+            api.execute(f"{objects.CORE}/pods/probe-w1", ["touch", "/tmp/listen"])
+            assert [request.exception() for request in requests] == [None, None, None]
+            assert [request.result() for request in requests[:2]] == [["probe-w1"], "probe-w1"]
         finally:
             cluster.clean_up()
 

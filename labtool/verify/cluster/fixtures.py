@@ -12,7 +12,7 @@ import re
 import threading
 import time
 import urllib.parse
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Any
 
 from labtool.clients.nodes.probe_job import Jobs
@@ -256,19 +256,30 @@ class Cluster(ObjectManager):
 
     # --- requests from pods ---------------------------------------------------
 
+    def connection_attempts(self) -> Iterator[None]:
+        """Yield at least once, and again for as long as a pod's server may still be starting.
+
+        A container is running before its server listens. The delay is longer while other pods
+        start, because they compete for the CPU.
+        """
+        deadline = time.monotonic() + self.listen_seconds
+        yield
+        while time.monotonic() <= deadline or self._pods_are_starting():
+            time.sleep(STEP)
+            yield
+
     def request(self, pod: str, path: str, **query: str | int) -> str:
         """Send a request to a netexec pod through the API server's proxy, and return the body."""
         self.ready_pod(pod)
         query_string = f"?{urllib.parse.urlencode(query)}" if query else ""
-        deadline = time.monotonic() + self.listen_seconds
-        while True:
+        for _ in self.connection_attempts():
             try:
                 return self.api.text(f"{CORE}/pods/{pod}:{HTTP}/proxy/{path}{query_string}")
             except ApiRejected as error:
-                # A container is running shortly before its server listens.
-                if "connection refused" not in error.got or time.monotonic() > deadline:
+                if "connection refused" not in error.got:
                     raise
-                time.sleep(STEP)
+                refused = error
+        raise refused
 
     def dial(
         self, pod: str, host: str, port: int, *, once: bool = False, **query: str | int
@@ -294,8 +305,7 @@ class Cluster(ObjectManager):
         }
         tried = f"{params['protocol']} from pod {pod} to {host}:{port}"
         self.ready_pod(pod)
-        deadline = time.monotonic() + (0 if once else self.listen_seconds)
-        while True:
+        for _ in self.connection_attempts():
             try:
                 result = json.loads(self.request(pod, "dial", host=host, port=port, **params))
             except ApiRejected as error:
@@ -307,9 +317,9 @@ class Cluster(ObjectManager):
             # The kernel drops a packet that is queued for kube-network-policies whenever that
             # rewrites its rules, and rate-limits the ICMP errors of a closed port.
             may_be_lost = params["protocol"] == "udp" and "i/o timeout" in reason
-            if not (may_be_lost or "connection refused" in reason) or time.monotonic() > deadline:
-                raise self._no_response(pod, tried, reason)
-            time.sleep(STEP)
+            if once or not (may_be_lost or "connection refused" in reason):
+                break
+        raise self._no_response(pod, tried, reason)
 
     def _no_response(self, pod: str, tried: str, error: str) -> NoResponse:
         return NoResponse(

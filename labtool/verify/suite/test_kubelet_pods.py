@@ -12,8 +12,7 @@ from labtool.verify.cluster.pod_state import is_ready
 from labtool.verify.model import cluster, expect, once, with_pods
 from labtool.verify.node.node_view import NodeView
 from labtool.verify.resources.objects import CORE, HTTP, READY_FILE, pod_on
-from labtool.verify.waits import LISTEN_SECONDS, STEP, wait, wait_for
-from labtool.wait import poll
+from labtool.verify.waits import LISTEN_SECONDS, wait, wait_for
 
 pod_check = partial(check, component="kubelet", on=with_pods(cluster), uses=["probes"])
 
@@ -49,9 +48,8 @@ def test_port_forward(node: NodeView, cluster: Cluster) -> None:
     name = pod_on("probe", node.name)
     cluster.ready_pod(name)
     request = "GET /hostname HTTP/1.1\r\nHost: pod\r\nConnection: close\r\n\r\n"
-    for _ in poll(cluster.listen_seconds, every=STEP):
+    for _ in cluster.connection_attempts():
         response = cluster.api.forward(f"{CORE}/pods/{name}", HTTP, request)
-        # A container is running shortly before its server listens.
         if "connection refused" not in response:
             break
     expect(
