@@ -40,6 +40,7 @@ def build_cluster(lab):
     ssh(lab, "m1", f"kubectl apply -f {FLANNEL}")
     for node in lab.cluster_nodes[1:]:
         ssh(lab, node, f"sudo {control_plane if node.startswith('m') else worker}")
+        ssh(lab, "m1", f"kubectl wait --for=create node/{node} --timeout=90s")
     ssh(
         lab,
         "m1",
