@@ -32,6 +32,11 @@ _SIDE_FILES = ("test_molecule", "test_small_labs", "test_local_etcd")
 # The groups and test IDs that need both cores.
 _HEAVY_GROUPS = frozenset({"drill", "vm", "stock-host", "conformance"})
 _HEAVY_TESTS = re.compile(r"drill|_vm_|\[guest|test_failover|test_local_(validation|rehearsal)")
+# The tests that release a lab's subnet and need it again. Each queue has its own state directory,
+# so a new lab in the side queue could take that subnet.
+_RELEASES_SUBNET = re.compile(
+    r"removed_containers|exported_save|bundle_carries_own|old_bundle|release_0_2|downloaded_patch"
+)
 
 
 def queue_of(item: pytest.Item) -> str:
@@ -46,7 +51,7 @@ def queue_of(item: pytest.Item) -> str:
 def is_heavy(item: pytest.Item) -> bool:
     """Return whether the side queue must pause while a test runs."""
     matches = groups.groups_of(item) & _HEAVY_GROUPS or _HEAVY_TESTS.search(item.nodeid)
-    return groups.is_live(item) and bool(matches)
+    return groups.is_live(item) and bool(matches or _RELEASES_SUBNET.search(item.nodeid))
 
 
 class _Scheduler(LoadScopeScheduling):  # type: ignore[misc]

@@ -53,9 +53,10 @@ def test_small_lab(dual_lab, number):
 """
 
 
-def test_small_lab_runs_beside_a_large_one_but_not_beside_a_drill_or_daemon_restart(tmp_path):
+@pytest.mark.parametrize("heavy", ["test_drill", "test_removed_containers"])
+def test_small_lab_runs_beside_a_large_one_but_not_beside_a_heavy_test_or_restart(tmp_path, heavy):
     project = Project(tmp_path)
-    (tmp_path / "tests/test_sample.py").write_text(SUITE)
+    (tmp_path / "tests/test_sample.py").write_text(SUITE.replace("test_drill", heavy))
     output, events = project.run("etcd", "-n2")
     assert "8 passed" in output
     assert events[:2] == ["small", "large"]
