@@ -143,29 +143,36 @@ def test_verify_suite_runs_under_plain_pytest(worker_lab, backend, tmp_path):
     assert "/var/lib/etcd on m1 has mode 0755" in out
 
 
+@contextmanager
+def running_objects(topology, name):
+    """Create one of verify's sets of test objects, and delete it afterwards."""
+    with closing(CheckApi.for_lab(topology)) as api:
+        cluster = Cluster(topology, api, [name])
+        cluster.start()
+        try:
+            yield cluster
+        finally:
+            cluster.clean_up()
+
+
 def test_udp_request_survives_a_pod_that_listens_late_and_a_lost_packet(worker_lab, monkeypatch):
     """The kernel refuses only the first few requests to a closed port, and drops the others."""
     monkeypatch.setenv("LABTOOL_HOME", str(worker_lab.cli.home))
     topology = Topology.from_dict(worker_lab.topology)
-    with closing(CheckApi.for_lab(topology)) as api:
-        cluster = Cluster(topology, api, ["probes"])
-        cluster.start()
-        try:
-            request = ("probe-m1", cluster.address("probe-w1"))
-            cluster.dial(*request, 8080)
-            server = "/agnhost netexec --http-port=9080 --udp-port=9081"
-            cluster.shell("probe-w1", f"(sleep 4; {server}) >/dev/null 2>&1 &")
-            assert cluster.dial(*request, 9081, protocol="udp") == ["probe-w1"]
-            with pytest.raises(NoResponse):
-                cluster.dial(*request, 9082, protocol="udp")
-            resources = cluster.ready_pod("probe-w1")["spec"]["containers"][0]["resources"]
-            assert resources["requests"]["cpu"] == "250m"
-            lost = parallel.start(worker_lab.script, "m1", LOSE_QUEUED_PACKET)
-            until(lambda: "T" in worker_lab.script("m1", "ps -o stat= -C netpol"), 20, "a pause")
-            assert cluster.dial(*request, 8081, protocol="udp") == ["probe-w1"]
-            lost.result()
-        finally:
-            cluster.clean_up()
+    with running_objects(topology, "probes") as cluster:
+        request = ("probe-m1", cluster.address("probe-w1"))
+        cluster.dial(*request, 8080)
+        server = "/agnhost netexec --http-port=9080 --udp-port=9081"
+        cluster.shell("probe-w1", f"(sleep 4; {server}) >/dev/null 2>&1 &")
+        assert cluster.dial(*request, 9081, protocol="udp") == ["probe-w1"]
+        with pytest.raises(NoResponse):
+            cluster.dial(*request, 9082, protocol="udp")
+        resources = cluster.ready_pod("probe-w1")["spec"]["containers"][0]["resources"]
+        assert resources["requests"]["cpu"] == "250m"
+        lost = parallel.start(worker_lab.script, "m1", LOSE_QUEUED_PACKET)
+        until(lambda: "T" in worker_lab.script("m1", "ps -o stat= -C netpol"), 20, "a pause")
+        assert cluster.dial(*request, 8081, protocol="udp") == ["probe-w1"]
+        lost.result()
 
 
 def test_requests_wait_for_a_server_to_listen_while_other_pods_start(worker_lab, monkeypatch):
@@ -175,27 +182,22 @@ def test_requests_wait_for_a_server_to_listen_while_other_pods_start(worker_lab,
     script = "until [ -e /tmp/listen ]; do sleep 0.2; done; exec /agnhost netexec"
     late = objects.pod_spec(image, container_command=["sh", "-c", script])
     prompt = objects.pod_spec(image, *objects.NETEXEC)
-    with closing(CheckApi.for_lab(topology)) as api:
-        cluster = Cluster(topology, api, ["namespace"])
-        cluster.start()
-        try:
-            cluster.wait_until_created()
-            api.create(*objects.pod("client", prompt))
-            api.create(*objects.pod("probe-w1", late))
-            cluster.request("client", "hostname")
-            requests = [
-                parallel.start(cluster.dial, "client", cluster.address("probe-w1"), objects.HTTP),
-                parallel.start(cluster.request, "probe-w1", "hostname"),
-                parallel.start(kubelet_checks.test_port_forward, topology.node("w1"), cluster),
-            ]
-            for number in range(6):
-                api.create(*objects.pod(f"other-{number}", prompt))
-                time.sleep(LISTEN_SECONDS / 3)
-            api.execute(f"{objects.CORE}/pods/probe-w1", ["touch", "/tmp/listen"])
-            assert [request.exception() for request in requests] == [None, None, None]
-            assert [request.result() for request in requests[:2]] == [["probe-w1"], "probe-w1"]
-        finally:
-            cluster.clean_up()
+    with running_objects(topology, "namespace") as cluster:
+        cluster.wait_until_created()
+        cluster.api.create(*objects.pod("client", prompt))
+        cluster.api.create(*objects.pod("probe-w1", late))
+        cluster.request("client", "hostname")
+        requests = [
+            parallel.start(cluster.dial, "client", cluster.address("probe-w1"), objects.HTTP),
+            parallel.start(cluster.request, "probe-w1", "hostname"),
+            parallel.start(kubelet_checks.test_port_forward, topology.node("w1"), cluster),
+        ]
+        for number in range(6):
+            cluster.api.create(*objects.pod(f"other-{number}", prompt))
+            time.sleep(LISTEN_SECONDS / 3)
+        cluster.api.execute(f"{objects.CORE}/pods/probe-w1", ["touch", "/tmp/listen"])
+        assert [request.exception() for request in requests] == [None, None, None]
+        assert [request.result() for request in requests[:2]] == [["probe-w1"], "probe-w1"]
 
 
 def test_verify_checks_ports_that_extra_args_moved(labs):

@@ -15,6 +15,7 @@ import urllib.parse
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Any
 
+from labtool import wait
 from labtool.clients.nodes.probe_job import Jobs
 from labtool.diagnosis.root_cause.model import NODE, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import (
@@ -262,9 +263,8 @@ class Cluster(ObjectManager):
         A container is running before its server listens. The delay is longer while other pods
         start, because they compete for the CPU.
         """
-        deadline = time.monotonic() + self.listen_seconds
-        yield
-        while time.monotonic() <= deadline or self._pods_are_starting():
+        yield from wait.poll(self.listen_seconds, every=STEP)
+        while self._pods_are_starting():
             time.sleep(STEP)
             yield
 
