@@ -13,7 +13,8 @@ from harness import execute, until
 from labtool import parallel
 from labtool.model.plan.topology import Topology
 from labtool.verify.cluster.api import CheckApi
-from labtool.verify.cluster.fixtures import Cluster, NoResponse
+from labtool.verify.cluster.fixtures import QUIET_SECONDS, Cluster, NoResponse
+from labtool.verify.model import CheckFailed
 from labtool.verify.resources import objects
 from labtool.verify.suite import test_kubelet_pods as kubelet_checks
 from labtool.verify.waits import LISTEN_SECONDS
@@ -198,6 +199,20 @@ def test_requests_wait_for_a_server_to_listen_while_other_pods_start(worker_lab,
         cluster.api.execute(f"{objects.CORE}/pods/probe-w1", ["touch", "/tmp/listen"])
         assert [request.exception() for request in requests] == [None, None, None]
         assert [request.result() for request in requests[:2]] == [["probe-w1"], "probe-w1"]
+
+
+def test_api_requests_wait_longer_only_while_pods_start(worker_lab, monkeypatch):
+    monkeypatch.setenv("LABTOOL_HOME", str(worker_lab.cli.home))
+    topology = Topology.from_dict(worker_lab.topology)
+    spec = objects.pod_spec(objects.agnhost(topology), *objects.NETEXEC)
+    slow_command = "sleep 12; echo done"
+    with running_objects(topology, "namespace") as cluster:
+        cluster.wait_until_created()
+        cluster.api.create(*objects.pod("slow", spec))
+        assert cluster.shell("slow", slow_command) == ("done\n", "")
+        time.sleep(QUIET_SECONDS)
+        with pytest.raises(CheckFailed, match="API request timed out"):
+            cluster.shell("slow", slow_command)
 
 
 def test_verify_checks_ports_that_extra_args_moved(labs):

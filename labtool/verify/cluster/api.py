@@ -32,6 +32,8 @@ from labtool.verify.model import CheckFailed
 _TIMEOUT_SECONDS = 8.0
 # The API server waits 10 s for a webhook by default, and then reports which one timed out.
 _CREATE_SECONDS = 12.0
+# Starting pods compete with the API server, and with the pods that it proxies to, for the CPU.
+_BUSY_SECONDS = 24.0
 _CONNECT_SECONDS = 3.0
 # How long a failed connection or a broken stream is retried.
 RETRY_SECONDS = 5.0
@@ -83,14 +85,15 @@ class CheckApi:
     ) -> None:
         self._tolerations = tolerations
         self.server = str(http.base_url).rstrip("/")
-        connect = _CONNECT_SECONDS * patience
-        self._create_timeout = httpx2.Timeout(_CREATE_SECONDS * patience, connect=connect)
+        # Whether test pods are starting. It is called for each request, so it must not send one.
+        self.is_busy: Callable[[], bool] = bool
+        self._patience = patience
         self._http = http
-        self._http.timeout = httpx2.Timeout(_TIMEOUT_SECONDS * patience, connect=connect)
+        self._http.timeout = self._timeout(_TIMEOUT_SECONDS)
         self._connection_error = ""
         self._connection_kind = Kind.REFUSED
         # On a busy node, the runtime takes longer to start a process than the API to respond.
-        self._stream_seconds = 3 * _TIMEOUT_SECONDS * patience
+        self._stream_seconds = _BUSY_SECONDS * patience
         self._retry_seconds = RETRY_SECONDS * patience
 
     @classmethod
@@ -116,6 +119,10 @@ class CheckApi:
         """Forget an earlier connection failure, because the API may have recovered."""
         self._connection_error = ""
 
+    def _timeout(self, idle_seconds: float) -> httpx2.Timeout:
+        seconds = _BUSY_SECONDS if self.is_busy() else idle_seconds
+        return httpx2.Timeout(seconds * self._patience, connect=_CONNECT_SECONDS * self._patience)
+
     def response(self, method: str, path: str, **kwargs: Any) -> httpx2.Response:
         """Send a request and return the response, whatever its status.
 
@@ -124,6 +131,7 @@ class CheckApi:
         """
         if self._connection_error:
             raise self._unreachable_error()
+        kwargs.setdefault("timeout", self._timeout(_TIMEOUT_SECONDS))
         try:
             return self._http.request(method, path, **kwargs)
         except httpx2.HTTPError as error:
@@ -211,7 +219,7 @@ class CheckApi:
         if self._tolerations:
             body = _tolerating(body, self._tolerations)
         try:
-            return self.call("POST", path, body, timeout=self._create_timeout)
+            return self.call("POST", path, body, timeout=self._timeout(_CREATE_SECONDS))
         except ApiRejected as error:
             if error.status != 409 or not error.retried:  # noqa: PLR2004
                 raise

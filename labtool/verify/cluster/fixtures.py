@@ -90,6 +90,7 @@ class Cluster(ObjectManager):
     def start(self) -> None:
         """Start creating the test objects in the background."""
         BUDGET.is_busy = self._pods_are_starting
+        self.api.is_busy = lambda: self._progress.seen_within(self._quiet_seconds)
         super().start()
 
     def settle(self) -> None:

@@ -51,6 +51,10 @@ class PodProgress:
         with self._lock:
             if time.monotonic() > max(self.last_at + seconds, self._next_list_at):
                 self._read_events()
+        return self.seen_within(seconds)
+
+    def seen_within(self, seconds: float) -> bool:
+        """Like `within`, but use only the progress that is already recorded."""
         return time.monotonic() <= self.last_at + seconds
 
     def _read_events(self) -> None:
