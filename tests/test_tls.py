@@ -154,6 +154,23 @@ def test_one_failed_request_does_not_fail_later_checks(topology):
         assert api.get("/version") == {}
 
 
+def test_verify_waits_longer_for_a_handshake_only_while_pods_start(server, topology, monkeypatch):
+    monkeypatch.setattr("labtool.verify.cluster.api._CONNECT_SECONDS", 0.1)
+    handshake = ssl.SSLSocket.do_handshake
+
+    def late_handshake(connection):
+        time.sleep(0.5 if connection.server_side else 0)
+        handshake(connection)
+
+    monkeypatch.setattr(ssl.SSLSocket, "do_handshake", late_handshake)
+    with closing(CheckApi(api_client.raw(topology, 0))) as api:
+        with pytest.raises(CheckFailed, match="the API did not respond"):
+            api.get("/version")
+        api.reset_reachability()
+        api.is_busy = lambda: True
+        assert api.get("/version") == {}
+
+
 def test_verify_probes_a_dead_api_once_and_then_sends_no_requests(server, topology):
     server.dropped = "/"
     with closing(CheckApi(api_client.raw(topology, 0.5))) as api:

@@ -19,7 +19,6 @@ RETRIED = "labtool_retried"
 # The request extension that disables retries if it is true.
 ONCE = "labtool_once"
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.2, 3.0
-_CLOSED = (httpx2.ReadError, httpx2.RemoteProtocolError)
 
 
 class RetryTransport(httpx2.BaseTransport):
@@ -47,13 +46,9 @@ class RetryTransport(httpx2.BaseTransport):
             try:
                 response = self._inner.handle_request(request)
             # Read timeouts are not retried, because the server may still complete the request.
-            except (
-                httpx2.NetworkError,
-                httpx2.RemoteProtocolError,
-                httpx2.ConnectTimeout,
-            ) as error:
-                # A load balancer may close a hung server's connection only after the deadline.
-                if pause == _FIRST_PAUSE and isinstance(error, _CLOSED):
+            except (httpx2.NetworkError, httpx2.RemoteProtocolError, httpx2.ConnectTimeout):
+                # A connection to a hung server may be closed or time out only after the deadline.
+                if pause == _FIRST_PAUSE:
                     deadline = time.monotonic() + self._seconds
                 if time.monotonic() + pause > deadline:
                     raise

@@ -34,7 +34,8 @@ _TIMEOUT_SECONDS = 8.0
 _CREATE_SECONDS = 12.0
 # Starting pods compete with the API server, and with the pods that it proxies to, for the CPU.
 _BUSY_SECONDS = 24.0
-_CONNECT_SECONDS = 3.0
+# A connection includes the TLS handshake, for which the API server needs the CPU too.
+_CONNECT_SECONDS, _BUSY_CONNECT_SECONDS = 3.0, 9.0
 # How long a failed connection or a broken stream is retried.
 RETRY_SECONDS = 5.0
 
@@ -89,7 +90,7 @@ class CheckApi:
         self.is_busy: Callable[[], bool] = bool
         self._patience = patience
         self._http = http
-        self._http.timeout = self._timeout(_TIMEOUT_SECONDS)
+        self._http.timeout = self._timeout()
         self._connection_error = ""
         self._connection_kind = Kind.REFUSED
         # On a busy node, the runtime takes longer to start a process than the API to respond.
@@ -119,9 +120,11 @@ class CheckApi:
         """Forget an earlier connection failure, because the API may have recovered."""
         self._connection_error = ""
 
-    def _timeout(self, idle_seconds: float) -> httpx2.Timeout:
-        seconds = _BUSY_SECONDS if self.is_busy() else idle_seconds
-        return httpx2.Timeout(seconds * self._patience, connect=_CONNECT_SECONDS * self._patience)
+    def _timeout(self, idle_seconds: float = _TIMEOUT_SECONDS) -> httpx2.Timeout:
+        seconds, connect = idle_seconds, _CONNECT_SECONDS
+        if self.is_busy():
+            seconds, connect = _BUSY_SECONDS, _BUSY_CONNECT_SECONDS
+        return httpx2.Timeout(seconds * self._patience, connect=connect * self._patience)
 
     def response(self, method: str, path: str, **kwargs: Any) -> httpx2.Response:
         """Send a request and return the response, whatever its status.
@@ -131,7 +134,7 @@ class CheckApi:
         """
         if self._connection_error:
             raise self._unreachable_error()
-        kwargs.setdefault("timeout", self._timeout(_TIMEOUT_SECONDS))
+        kwargs.setdefault("timeout", self._timeout())
         try:
             return self._http.request(method, path, **kwargs)
         except httpx2.HTTPError as error:
@@ -152,7 +155,7 @@ class CheckApi:
 
     def _responds(self) -> bool:
         """Return whether one attempt at a request that needs no etcd gets any response."""
-        seconds = self._http.timeout.connect
+        seconds = self._timeout().connect
         try:
             self._http.get("/livez/ping", timeout=seconds, extensions={retries.ONCE: True})
         except httpx2.HTTPError:
@@ -289,7 +292,9 @@ class CheckApi:
         deadline = time.monotonic() + self._retry_seconds
         while True:
             try:
-                with self._http.websocket(path, params=query, subprotocols=[protocol]) as stream:
+                with self._http.websocket(
+                    path, params=query, subprotocols=[protocol], timeout=self._timeout()
+                ) as stream:
                     try:
                         return exchange(stream, self._stream_seconds)
                     finally:

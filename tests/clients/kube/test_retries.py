@@ -104,10 +104,11 @@ def test_kubernetes_api_retries_stop_with_last_result_before_deadline(slept: lis
         (httpx2.RemoteProtocolError, 5, 2),
         (httpx2.ReadError, 5, 2),
         (httpx2.ReadError, 0, 1),
-        (httpx2.ConnectTimeout, 5, 1),
+        (httpx2.ConnectTimeout, 5, 2),
+        (httpx2.ConnectTimeout, 0, 1),
     ],
 )
-def test_connection_that_is_closed_late_is_retried_once(monkeypatch, error, seconds, requests):
+def test_connection_that_fails_late_is_retried_once(monkeypatch, error, seconds, requests):
     server = Server(*[error("failed")] * 3)
     clock = SimpleNamespace(monotonic=lambda: 6 * server.request_count, sleep=lambda _: None)
     monkeypatch.setattr(retries, "time", clock)
