@@ -16,6 +16,7 @@ from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.fixtures import QUIET_SECONDS, Cluster, NoResponse
 from labtool.verify.model import CheckFailed
 from labtool.verify.resources import objects
+from labtool.verify.suite import test_kubeadm as kubeadm_checks
 from labtool.verify.suite import test_kubelet_pods as kubelet_checks
 from labtool.verify.waits import LISTEN_SECONDS
 
@@ -38,6 +39,31 @@ for _ in $(seq 100); do queued && break; sleep 0.1; done; queued
 nft 'add table ip t; add chain ip t c { type filter hook input priority 0; }'; nft delete table ip t
 sleep 0.5; ! queued
 """
+REJECT_SIGNATURES = """
+kubectl apply -f - <<'END'
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: reject-signatures}
+spec:
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [configmaps]}
+  validations: [{expression: object.metadata.name != 'cluster-info'}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: reject-signatures}
+spec: {policyName: reject-signatures, validationActions: [Deny]}
+END
+for _ in $(seq 100); do
+  kubectl -n kube-public label configmap cluster-info a=b --dry-run=server || exit 0
+  sleep 0.2
+done
+exit 1
+"""
+ACCEPT_SIGNATURES = (
+    "kubectl delete validatingadmissionpolicy,validatingadmissionpolicybinding reject-signatures"
+)
 EDITS = {
     "another-user": "",
     "another-context": "kubectl config use-context dev",
@@ -144,6 +170,13 @@ def test_verify_suite_runs_under_plain_pytest(worker_lab, backend, tmp_path):
     assert "/var/lib/etcd on m1 has mode 0755" in out
 
 
+@pytest.fixture
+def topology(worker_lab, monkeypatch):
+    """Let the test's own process connect to the lab."""
+    monkeypatch.setenv("LABTOOL_HOME", str(worker_lab.cli.home))
+    return Topology.from_dict(worker_lab.topology)
+
+
 @contextmanager
 def running_objects(topology, name):
     """Create one of verify's sets of test objects, and delete it afterwards."""
@@ -156,10 +189,8 @@ def running_objects(topology, name):
             cluster.clean_up()
 
 
-def test_udp_request_survives_a_pod_that_listens_late_and_a_lost_packet(worker_lab, monkeypatch):
+def test_udp_request_survives_a_pod_that_listens_late_and_a_lost_packet(worker_lab, topology):
     """The kernel refuses only the first few requests to a closed port, and drops the others."""
-    monkeypatch.setenv("LABTOOL_HOME", str(worker_lab.cli.home))
-    topology = Topology.from_dict(worker_lab.topology)
     with running_objects(topology, "probes") as cluster:
         request = ("probe-m1", cluster.address("probe-w1"))
         cluster.dial(*request, 8080)
@@ -176,9 +207,7 @@ def test_udp_request_survives_a_pod_that_listens_late_and_a_lost_packet(worker_l
         lost.result()
 
 
-def test_requests_wait_for_a_server_to_listen_while_other_pods_start(worker_lab, monkeypatch):
-    monkeypatch.setenv("LABTOOL_HOME", str(worker_lab.cli.home))
-    topology = Topology.from_dict(worker_lab.topology)
+def test_requests_wait_for_a_server_to_listen_while_other_pods_start(topology):
     image = objects.agnhost(topology)
     script = "until [ -e /tmp/listen ]; do sleep 0.2; done; exec /agnhost netexec"
     late = objects.pod_spec(image, container_command=["sh", "-c", script])
@@ -201,9 +230,7 @@ def test_requests_wait_for_a_server_to_listen_while_other_pods_start(worker_lab,
         assert [request.result() for request in requests[:2]] == [["probe-w1"], "probe-w1"]
 
 
-def test_api_requests_wait_longer_only_while_pods_start(worker_lab, monkeypatch):
-    monkeypatch.setenv("LABTOOL_HOME", str(worker_lab.cli.home))
-    topology = Topology.from_dict(worker_lab.topology)
+def test_api_requests_wait_longer_only_while_pods_start(topology):
     spec = objects.pod_spec(objects.agnhost(topology), *objects.NETEXEC)
     slow_command = "sleep 12; echo done"
     with running_objects(topology, "namespace") as cluster:
@@ -213,6 +240,19 @@ def test_api_requests_wait_longer_only_while_pods_start(worker_lab, monkeypatch)
         time.sleep(QUIET_SECONDS)
         with pytest.raises(CheckFailed, match="API request timed out"):
             cluster.shell("slow", slow_command)
+
+
+def test_token_check_survives_a_failed_update_of_the_signer(worker_lab, topology):
+    path = "/api/v1/namespaces/kube-system/secrets?fieldSelector=type=bootstrap.kubernetes.io/token"
+    with running_objects(topology, "namespace") as cluster:
+        cluster.wait_until_created()
+        tokens = len(cluster.api.items(path))
+        with changed(worker_lab, "m1", REJECT_SIGNATURES, ACCEPT_SIGNATURES):
+            check = parallel.start(kubeadm_checks.test_token, cluster)
+            until(lambda: len(cluster.api.items(path)) > tokens, 10, "a new token")
+            time.sleep(1)
+            assert not check.done()
+        assert check.exception() is None
 
 
 def test_verify_checks_ports_that_extra_args_moved(labs):

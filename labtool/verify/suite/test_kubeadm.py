@@ -250,6 +250,7 @@ def test_token(cluster: Cluster) -> None:
     api = cluster.api
     token_id, secret = secrets.token_hex(3), secrets.token_hex(8)
     name = f"bootstrap-token-{token_id}"
+    path = f"{SYSTEM}/secrets/{name}"
     expires = dt.datetime.now(dt.UTC) + dt.timedelta(minutes=10)
     token = {
         "token-id": token_id,
@@ -265,7 +266,12 @@ def test_token(cluster: Cluster) -> None:
 
         def signed() -> dict[str, str] | None:
             data: dict[str, str] = api.get(CLUSTER_INFO)["data"]
-            return data if f"jws-kubeconfig-{token_id}" in data else None
+            if f"jws-kubeconfig-{token_id}" in data:
+                return data
+            # The signer does not retry a failed update until a token or cluster-info changes
+            # (Kubernetes, pkg/controller/bootstrap/bootstrapsigner.go, updateConfigMap).
+            api.patch(path, {"stringData": {"description": secrets.token_hex(4)}})
+            return None
 
         data = wait("cluster-info is signed with a new bootstrap token", signed, seconds=10)
         expect(
@@ -274,7 +280,7 @@ def test_token(cluster: Cluster) -> None:
             tried="an HMAC of cluster-info with a fresh token",
         )
     finally:
-        api.delete(f"{SYSTEM}/secrets/{name}")
+        api.delete(path)
     _expect_allowed(
         api, BOOTSTRAP_GROUP, "create certificatesigningrequests", group="certificates.k8s.io"
     )
