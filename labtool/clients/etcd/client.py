@@ -389,8 +389,3 @@ def prefix_range(prefix: str) -> dict[str, str]:
     """Return the request fields that select all keys with a prefix."""
     # The range ends at the prefix with its last character incremented.
     return {"key": encode(prefix), "range_end": encode(prefix[:-1] + chr(ord(prefix[-1]) + 1))}
-
-
-def decode(text: str) -> str:
-    """Decode a base64 bytes field to text."""
-    return base64.b64decode(text).decode()

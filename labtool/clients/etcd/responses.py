@@ -249,13 +249,14 @@ class WatchResponse:
 def _event(row: Json) -> Event:
     pair = row.get("kv", {})
     deleted = row.get("type") == "DELETE"
-    value = None if deleted else _text(pair.get("value", ""))
+    value = None if deleted else decode(pair.get("value", ""))
     previous = _event({"kv": row["prev_kv"]}) if row.get("prev_kv") else None
-    return Event(_text(pair.get("key", "")), value, int(pair.get("mod_revision", 0)), previous)
+    return Event(decode(pair.get("key", "")), value, int(pair.get("mod_revision", 0)), previous)
 
 
-def _text(encoded: str) -> str:
-    return base64.b64decode(encoded).decode()
+def decode(text: str) -> str:
+    """Decode a base64 bytes field to text."""
+    return base64.b64decode(text).decode()
 
 
 def hexadecimal(number: int | str) -> str:

@@ -10,8 +10,8 @@ import etcd_fakes
 import pytest
 
 from labtool.clients.etcd import target
-from labtool.clients.etcd.client import decode
 from labtool.clients.etcd.etcd_errors import EtcdError, NoSpaceError, UnreachableError
+from labtool.clients.etcd.responses import decode
 from labtool.etcd.drill.checkers.consistency import check_history
 from labtool.etcd.drill.checkers.linearizability import Verdict
 from labtool.etcd.drill.workloads import workload

@@ -11,7 +11,8 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 
-from labtool.clients.etcd.client import decode, prefix_range
+from labtool.clients.etcd.client import prefix_range
+from labtool.clients.etcd.responses import decode
 from labtool.clients.etcd.target import Target
 from labtool.errors import LabtoolError
 from labtool.etcd.drill.checkers.history import Operation

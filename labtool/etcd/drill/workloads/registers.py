@@ -22,9 +22,9 @@ from lightkube.core.exceptions import ApiError
 from lightkube.models.meta_v1 import ObjectMeta
 from lightkube.resources.core_v1 import ConfigMap
 
-from labtool.clients.etcd.client import Client, decode, encode
+from labtool.clients.etcd.client import Client, encode
 from labtool.clients.etcd.etcd_errors import EtcdError, UnreachableError
-from labtool.clients.etcd.responses import revision_of
+from labtool.clients.etcd.responses import decode, revision_of
 from labtool.clients.etcd.target import Target
 from labtool.clients.kube import api_client
 from labtool.etcd.drill.checkers.history import Value, serialize

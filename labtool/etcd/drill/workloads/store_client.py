@@ -7,9 +7,9 @@ import json
 import time
 from collections.abc import Mapping, Sequence
 
-from labtool.clients.etcd.client import Client, decode, encode
+from labtool.clients.etcd.client import Client, encode
 from labtool.clients.etcd.etcd_errors import NotAppliedError
-from labtool.clients.etcd.responses import revision_of
+from labtool.clients.etcd.responses import decode, revision_of
 from labtool.errors import LabtoolError
 from labtool.etcd.drill.checkers.history import Operation, Value, serialize
 from labtool.etcd.drill.checkers.observations import Lease, Observations, Renewal
