@@ -59,9 +59,7 @@ def quorum(cluster: ClusterStatus) -> Quorum:
     topology = cluster.target.topology
     lab_members = [n.name for n in topology.etcd_members] if topology else []
     voters = {m.id: str(m) for m in cluster.members if not m.learner}
-    # `linear` is the result of a test read that needs a quorum (a linearizable read). `in_cluster`
-    # holds the responding members of the cluster with the highest revision.
-    serves_reads = any(s.linear.succeeded for s in cluster.in_cluster)
+    serves_reads = bool(cluster.with_quorum)
     # One of two members may remain while the other is replaced. But if fewer than half of a lab's
     # members agree, they are a separate cluster, and only their own API servers see its writes.
     established = serves_reads and 2 * len(voters) >= len(lab_members)
@@ -69,7 +67,7 @@ def quorum(cluster: ClusterStatus) -> Quorum:
         # There is no complete member list, so count the endpoints as the voters.
         voters = {name: name for name in lab_members or cluster.target.urls}
     # A member that is isolated from its peers still reports its own status.
-    available = [s for s in cluster.in_cluster if s.linear.succeeded or not established]
+    available = cluster.with_quorum if established else cluster.in_cluster
     # `voters` is keyed either by ID or by name, so collect both.
     available_keys = {s.status.member for s in available if s.status} | {
         s.name for s in available if not s.learner
@@ -128,7 +126,7 @@ def describe(cluster: ClusterStatus, *, advise: bool = True) -> list[str]:
     lines += [f"  {name}: {cluster.explain(name)}" for name in state.missing]
     if not state.missing:
         lines.append("  all members respond but have no leader: they cannot reach each other")
-    if any(s.linear.succeeded for s in cluster.in_cluster):
+    if cluster.with_quorum:
         lines.append(
             f"  writes to {', '.join(state.available)} are not replicated to the other members"
         )
