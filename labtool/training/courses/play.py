@@ -59,7 +59,6 @@ class CheckResult:
         output: what the script printed, and why it was stopped if it timed out.
     """
 
-    attempt: Attempt
     page: Page
     passed: bool
     timed_out: bool = False
@@ -197,7 +196,7 @@ def check(runner: Runner, name: str | None = None, *, language: str = "") -> Che
     scenario = attempt.scenario
     page = scenario.page(name) if name else attempt.current_page
     if not page.verify:
-        return CheckResult(attempt, page, passed=True)
+        return CheckResult(page, passed=True)
     if page.name not in attempt.opened:
         raise UsageError(
             f"{page.label} has not been opened yet",
@@ -219,16 +218,15 @@ def check(runner: Runner, name: str | None = None, *, language: str = "") -> Che
             lambda code: f"{page.name}. {english.in_language(code).title}",
             output.strip().split("\n")[lessons.course_for(topology).cause_line],
         )
-        return CheckResult(attempt, page, passed=False, timed_out=timed_out, output=output)
+        return CheckResult(page, passed=False, timed_out=timed_out, output=output)
 
     def record(stored: Attempt) -> Attempt:
         passed = tuple(dict.fromkeys((*stored.passed, page.name)))
         return _record_if_solved(replace(stored, passed=passed), scenario)
 
     failed_check.clear(topology.name)
-    return CheckResult(
-        attempts.update(topology.name, record), page, passed=True, output=outcome.output
-    )
+    attempts.update(topology.name, record)
+    return CheckResult(page, passed=True, output=outcome.output)
 
 
 def advance(

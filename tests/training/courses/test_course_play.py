@@ -121,10 +121,12 @@ def test_steps_open_in_order_run_their_scripts_once_and_record_progress(begin, t
     assert not play.open_page(RUNNER, "2").first_time
     assert play.advance(RUNNER)[1].terminal_command.startswith("bash ")
     assert (tmp_path / "runs").read_text() == "run\n"
-    assert not play.check(RUNNER).attempt.solved
+    play.check(RUNNER)
+    assert not attempts.current(RUNNER.topology.name).solved
     assert not progress.solved()
     (tmp_path / "one").touch()
-    assert play.check(RUNNER, "1").attempt.as_dict()["reached"] == 2
+    play.check(RUNNER, "1")
+    assert attempts.current(RUNNER.topology.name).as_dict()["reached"] == 2
     assert list(progress.solved()) == ["c/s"]
 
 
