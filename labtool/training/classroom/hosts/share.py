@@ -11,6 +11,7 @@ import hashlib
 import os
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -87,10 +88,7 @@ def use_scenarios(classroom: Classroom) -> None:
 def build(classroom: Classroom, host: Host) -> Share:
     """Return a host's share."""
     name, students = classroom.name, classroom.students_on(host.name)
-
-    def moved(path: Path | str) -> Path:
-        return path_on(host, name, path)
-
+    moved = partial(path_on, host, name)
     tasks = {Path(task): Path(task) for exam in classroom.exams[-1:] for task in exam.tasks}
     for directory in library.directories().values():
         if not directory.is_relative_to(paths.asset("scenarios")):
