@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import asdict
 from typing import Any
 
 import click
@@ -44,7 +45,7 @@ def command(
     with console.step("Read sockets", summary=False):
         snapshot = observe(topology, provider)
     if as_json:
-        console.data(snapshot.as_dict())
+        console.data(asdict(snapshot))
     elif output == "text":
         console.show(as_text(snapshot))
     else:

@@ -5,9 +5,8 @@ survey.py builds a `Snapshot` from what the nodes report, and the diagram module
 
 from __future__ import annotations
 
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from enum import StrEnum
-from typing import Any
 
 RUNNING = "running"
 LEADER = "leader"
@@ -100,7 +99,3 @@ class Snapshot:
 
     def instances_of(self, component: str) -> tuple[Instance, ...]:
         return tuple(instance for instance in self.instances if instance.component == component)
-
-    def as_dict(self) -> dict[str, Any]:
-        """Return the snapshot as plain data for JSON."""
-        return asdict(self)

@@ -28,7 +28,7 @@ from labtool.training.ui.session import Parameters, UiSession
 def snapshot(session: UiSession, parameters: Parameters) -> Json:
     """Wait for the next snapshot and its diagram. Return an empty object if nothing changes."""
     version, latest = session.live.newer_than(parameters["after"])
-    return {"version": version, "svg": as_svg(latest), **latest.as_dict()} if latest else {}
+    return {"version": version, "svg": as_svg(latest), **asdict(latest)} if latest else {}
 
 
 def diagnosis(session: UiSession, _: Parameters, *, force: bool = False) -> Json:
