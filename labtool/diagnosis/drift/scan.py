@@ -119,15 +119,12 @@ def _on_node(topology: Topology, node: Node, report: Report) -> Iterator[Differe
             if i not in report["images"]
         )
     if topology.configures_cluster:
-        # Each entry: whether it applies to this node, its key in the report, its kind and name.
-        expected = (
-            (node.role in CLUSTER and topology.pod_network, "cni", "file", CNI_CONFIG),
-            (node.role is Role.WORKER, "kubelet_conf", "file", KUBELET_CONF),
-            ("etcd" in report["roles"], "etcd_data", "etcd", ETCD_DATA),
-        )
-        for applies, key, kind, subject in expected:
-            if applies and not report[key]:
-                yield Difference(name, kind, subject, "missing")
+        if node.role in CLUSTER and topology.pod_network and not report["cni"]:
+            yield Difference(name, "file", CNI_CONFIG, "missing")
+        if node.role is Role.WORKER and not report["kubelet_conf"]:
+            yield Difference(name, "file", KUBELET_CONF, "missing")
+        if "etcd" in report["roles"] and not report["etcd_data"]:
+            yield Difference(name, "etcd", ETCD_DATA, "missing")
         # The CNI pod installs its binaries before it writes the configuration.
         for path in cni_binaries(topology) if node.role in CLUSTER and report["cni"] else ():
             if path not in report["cni_binaries"]:
