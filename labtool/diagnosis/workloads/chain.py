@@ -123,8 +123,7 @@ def _client(facts: ObjectFacts, target: ObjectTarget) -> Json:
     if not network.is_running(pod):
         raise UsageError(
             f"cannot connect from pod {name}, because it is not running",
-            next_step=f"labtool explain {facts.lab['name']} pod/{name} "
-            f"-n {namespace or target.namespace}",
+            next_step=facts.explain_command(pod),
         )
     return pod
 

@@ -81,7 +81,7 @@ def _first_consumer(
         LinkStatus.BROKEN if message else LinkStatus.WAITING,
         f"the claim waits for {ref(pod)}, which is not scheduled",
         message,
-        commands=(f"labtool explain {facts.lab['name']} {ref(pod)} -n {namespace_of(pod)}",),
+        commands=(facts.explain_command(pod),),
     )
 
 

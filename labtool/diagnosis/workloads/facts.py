@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Any
 
 from labtool.clients.kube.json_client import runtime_uid
-from labtool.diagnosis.workloads.names import name_of, namespace_of
+from labtool.diagnosis.workloads.names import name_of, namespace_of, ref
 from labtool.model import Json
 
 # Runs a query, given the name and the arguments of a method of `reader.LabReader`.
@@ -39,6 +39,10 @@ class ObjectFacts:
     def on_lab(self, advice: str, otherwise: str) -> str:
         """Return advice with the lab's name for `{}`, or the advice for a user's own cluster."""
         return advice.format(self.lab["name"]) if self.lab.get("is_lab", True) else otherwise
+
+    def explain_command(self, obj: Json) -> str:
+        """Return the command that follows the links of another namespaced object."""
+        return f"labtool explain {self.lab['name']} {ref(obj)} -n {namespace_of(obj)}"
 
     def age(self, timestamp: str) -> float:
         """Return the seconds since a time, by the API server's clock."""

@@ -195,11 +195,8 @@ def _endpoints(facts: ObjectFacts, service: Json) -> Links:
             state, summary, facts.event(service), commands=commands, cluster=bool(error)
         )
     if unready := [pod for pod in selected if pod not in serving and not pods.health(pod)[0]]:
-        explain = (
-            f"labtool explain {facts.lab['name']} {ref(unready[0])} -n {namespace_of(service)}"
-        )
         summary = f"ready: {listed(addresses)}; not ready: {listed(map(ref, unready))}"
-        yield check.warning(summary, commands=(explain,))
+        yield check.warning(summary, commands=(facts.explain_command(unready[0]),))
     else:
         yield check.ok(f"ready: {listed(addresses)}")
 
@@ -320,7 +317,7 @@ def _connection(facts: ObjectFacts, service: Json, flow: Flow, client: Json | No
         and policies.denying(facts, replace(flow, client=pod))[0]
     ]
     if link.id == "network" and (denied or isolating):
-        explain = f"labtool explain {facts.lab['name']} {ref(service)} -n {namespace_of(service)}"
+        explain = facts.explain_command(service)
         yield check.warning(
             f"NetworkPolicies allow that connection, but may deny others to port {flow.port}",
             *(policies.describe(policy, "Ingress") for policy in isolating),
