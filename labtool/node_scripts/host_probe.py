@@ -117,8 +117,6 @@ def meminfo(key: str) -> int:
 
 def firewalls() -> list[str]:
     """Return the units of the active firewall front ends."""
-    if not shutil.which("systemctl"):
-        return []
     units = ("ufw.service", "firewalld.service", "nftables.service")
     states = command_output("systemctl", "is-active", *units).split()
     active = [unit for unit, state in zip(units, states, strict=False) if state == "active"]

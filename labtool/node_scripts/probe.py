@@ -241,7 +241,6 @@ def _tls_context(job: Job) -> ssl.SSLContext:
 def _web_once(job: Job) -> Result:
     url = urllib.parse.urlsplit(job["url"])
     result: Result = {}
-    started = time.monotonic()
     try:
         plain = socket.create_connection(
             (url.hostname, url.port), timeout=job.get("timeout", 4) * PATIENCE
@@ -261,7 +260,6 @@ def _web_once(job: Job) -> Result:
                 _send_request(job, url, sock, result)
     except (OSError, http.client.HTTPException) as error:
         result.update(connection_error(error))
-    result["seconds"] = time.monotonic() - started
     return result
 
 

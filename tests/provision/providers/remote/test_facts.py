@@ -86,7 +86,6 @@ def test_ssh_host_probe_reports_ufw_only_if_enabled(
 ) -> None:
     """ufw.service is active on every stock Ubuntu, even if ufw is disabled."""
     monkeypatch.setattr(host_probe, "command_output", lambda *_: "active\ninactive\nactive\n")
-    monkeypatch.setattr(host_probe.shutil, "which", lambda _: "/bin/systemctl")
     monkeypatch.setattr(
         host_probe, "read_text", lambda _: f"# Set to yes\nENABLED={enabled}\nLOGLEVEL=low\n"
     )
