@@ -7,12 +7,11 @@ from functools import partial
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from labtool.clients.nodes.probe_job import RETRY_UNTIL_OK, web
 from labtool.model import Json
-from labtool.model.pki import x509_info
+from labtool.model.pki import certificates, x509_info
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.cluster.fixtures import Cluster
@@ -127,7 +126,7 @@ def test_csr(cluster: Cluster, lab: Lab) -> None:
 
 
 def _csr(name: str) -> Json:
-    key = ec.generate_private_key(ec.SECP256R1())
+    key = certificates.new_key("ecdsa")
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, NAMESPACE)])
     request = (
         x509.CertificateSigningRequestBuilder().subject_name(subject).sign(key, hashes.SHA256())

@@ -11,7 +11,6 @@ from labtool.clients.nodes.probe_job import Jobs, web
 from labtool.diagnosis.root_cause.model import API, Kind, Part
 from labtool.diagnosis.root_cause.upstream_errors import response_kind
 from labtool.model.plan import haproxy
-from labtool.model.plan.components import STATS_PORT
 from labtool.verify.check_registry import check
 from labtool.verify.cluster.api import CheckApi
 from labtool.verify.configuration import allows_anonymous
@@ -93,7 +92,7 @@ def _frontend_port(node: ProbeTarget) -> str:
 
 def _spread_job(node: ProbeTarget) -> Jobs:
     """Read the statistics before and after some API requests, to see which backends got them."""
-    stats = web(f"http://{node.loopback}:{STATS_PORT}/stats;csv", limit=100_000)
+    stats = web(node.topology.proxy_statistics, limit=100_000)
     requests = web(
         f"https://{node.loopback}:{_frontend_port(node)}/livez",
         times=3 * len(node.topology.masters),
@@ -112,7 +111,7 @@ def test_backends(node: NodeView) -> None:
     expect(
         set(backends) == expected,
         f"haproxy has the wrong backends, expected {', '.join(sorted(expected))}",
-        tried=f"GET http://{node.loopback}:{STATS_PORT}/stats;csv",
+        tried=f"GET {node.topology.proxy_statistics}",
         got=", ".join(sorted(backends)) or "no backends",
     )
     for name, row in backends.items():
@@ -120,7 +119,7 @@ def test_backends(node: NodeView) -> None:
             row["status"] == "UP",
             f"haproxy marked backend {name} as down: {row['check_status']} "
             f"{row.get('last_chk', '')}",
-            tried=f"GET http://{node.loopback}:{STATS_PORT}/stats;csv",
+            tried=f"GET {node.topology.proxy_statistics}",
             got=f"{name}: {row['status']}",
             node=name,
             kind=_CHECK_KINDS.get(row["check_status"].removeprefix("* "), Kind.WRONG_VALUE),
@@ -130,7 +129,7 @@ def test_backends(node: NodeView) -> None:
             (row["check_status"], row.get("check_code")) in {("L7OK", "200"), ("* L7OK", "0")}
             or not _has_public_health(node),
             f"haproxy's health check of {name} is not a successful HTTP check",
-            tried=f"GET http://{node.loopback}:{STATS_PORT}/stats;csv",
+            tried=f"GET {node.topology.proxy_statistics}",
             got=f"{row['check_status']} {row.get('check_code')}",
             node=name,
             peer=Part(API, name),
@@ -180,7 +179,7 @@ def _statistics(node: NodeView, index: int) -> str:
     expect_response(
         is_ok(response),
         "haproxy's stats page did not respond on loopback",
-        tried=f"GET http://{node.loopback}:{STATS_PORT}/stats;csv",
+        tried=f"GET {node.topology.proxy_statistics}",
         got=response,
     )
     return str(response["body"])
