@@ -245,7 +245,7 @@ def render_tree(
             content = _render(environment, path, source, {**context, **variables})
             if content.strip():
                 mode = _mode(target, source, {**_MODES, **(modes or {})})
-                public = diff and _is_public(environment, path, [root / name for root in roots])
+                public = diff and is_public(name, path, overrides)
                 overridden = bool(overrides) and source.is_relative_to(overrides)
                 files.append(
                     NodeFile(target, content.encode(), mode, public=public, overridden=overridden)
@@ -334,23 +334,14 @@ def _digest_below(
 
 
 def is_public(role: str, path: str, overrides: str) -> bool:
-    """Return whether a role's file can be shown, because its templates use no secrets."""
-    roots = [*([Path(overrides)] if overrides else []), asset("templates")]
-    directories = [root / role for root in roots]
-    return _is_public(_environment(*directories, *roots), path, directories)
-
-
-def _is_public(environment: jinja2.Environment, path: str, directories: list[Path]) -> bool:
     """Return whether neither the built-in template nor any override of a file uses secrets.
 
     A file that only the user's overrides provide is never public, because its content is unknown.
-
-    Args:
-        environment: resolves included templates.
-        path: the file's path on the node.
-        directories: the role's template directories, starting with the overrides if there are any.
     """
-    role, names = directories[0].name, (path[1:], f"{path[1:]}{_SUFFIX}")
+    roots = [*([Path(overrides)] if overrides else []), asset("templates")]
+    directories = [root / role for root in roots]
+    environment = _environment(*directories, *roots)
+    names = (path[1:], f"{path[1:]}{_SUFFIX}")
     add_ons = _add_on_templates() if role == _ADD_ONS else {}
     built_in = [add_ons.get(name, asset("templates") / role / name) for name in names]
     if not any(file.is_file() for file in built_in):
