@@ -291,46 +291,43 @@ def _edit_files(files: Iterable[Path], context: str) -> Iterator[dict[Path, Docu
         unrelated_content = {
             path: d.content_except(context, CURRENT_CONTEXT) for path, d in documents.items()
         }
-        try:
+        message = f"cannot safely update {', '.join(map(str, files))}; nothing was changed"
+        with _report_as(message, yaml.YAMLError, ValueError):
             yield documents
             if unrelated_content != {
                 path: d.content_except(context, CURRENT_CONTEXT) for path, d in documents.items()
             }:
-                raise ValueError("other entries depend on the lab's entries")  # noqa: TRY301
-        except (yaml.YAMLError, ValueError) as error:
-            message = f"cannot safely update {', '.join(map(str, files))}; nothing was changed"
-            raise _kubeconfig_error(message, error) from error
+                raise ValueError("other entries depend on the lab's entries")
         for path, document in documents.items():
             if document.text != original_texts[path]:
                 _write(path, originals[path].encode(document.text))
 
 
-def _kubeconfig_error(message: str, error: Exception) -> LabtoolError:
-    hint = "fix the file, set KUBECONFIG to another file, or use labtool create --no-kubeconfig"
-    return LabtoolError(message, cause=str(error), next_step=hint)
+@contextmanager
+def _report_as(message: str, *errors: type[Exception]) -> Iterator[None]:
+    try:
+        yield
+    except errors as error:
+        hint = "fix the file, set KUBECONFIG to another file, or use labtool create --no-kubeconfig"
+        raise LabtoolError(message, cause=str(error), next_step=hint) from error
 
 
 def _read(path: Path) -> TextFile:
-    try:
+    with _report_as(f"failed to read {path}", OSError, ValueError):
         return TextFile.decode(path.read_bytes() if _exists(path) else b"")
-    except (OSError, ValueError) as error:
-        raise _kubeconfig_error(f"failed to read {path}", error) from error
 
 
 def _parse(path: Path, text: str) -> Document:
     lines = [line.strip() for line in text.splitlines()]
     if all(stripped in {"", "---"} or stripped.startswith("#") for stripped in lines):
         text += ("\n" if lines and lines[-1] else "") + _SKELETON
-    try:
+    message = f"{path} is not a valid kubeconfig; nothing was changed"
+    with _report_as(message, yaml.YAMLError, ValueError):
         return Document(text)
-    except (yaml.YAMLError, ValueError) as error:
-        raise _kubeconfig_error(
-            f"{path} is not a valid kubeconfig; nothing was changed", error
-        ) from error
 
 
 def _write(path: Path, content: bytes) -> None:
-    try:
+    with _report_as(f"failed to write {path}", OSError):
         try:
             text_file.replace(path, content)
         except OSError as error:
@@ -338,8 +335,6 @@ def _write(path: Path, content: bytes) -> None:
             if error.errno not in {errno.EBUSY, errno.EACCES, errno.EROFS} or not _exists(path):
                 raise
             _overwrite(path, content)
-    except OSError as error:
-        raise _kubeconfig_error(f"failed to write {path}", error) from error
 
 
 def _overwrite(path: Path, content: bytes) -> None:
