@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import re
 import shlex
-import time
 from pathlib import Path
 
 from ansible.errors import AnsibleConnectionFailure
@@ -20,6 +19,7 @@ from ansible_collections.labtool.node.plugins.plugin_utils import sessions
 
 from labtool.provision.host import container_exec
 from labtool.provision.host.endpoint import EngineError
+from labtool.wait import poll
 
 DOCUMENTATION = """
 name: docker
@@ -99,19 +99,15 @@ class Connection(ConnectionBase):
 
     def _run(self, cmd: str, in_data: bytes | None = None) -> tuple[int, bytes, bytes]:
         """Run a shell command, waiting for the container to be created and to boot."""
-        deadline = time.monotonic() + int(self.get_option("connect_timeout"))
         argv = [*self.get_option("exec_prefix"), "/bin/sh", "-c", WAIT_FOR_BOOT + cmd]
-        while True:
+        for _ in poll(int(self.get_option("connect_timeout")), every=0.1):
             try:
                 return container_exec.run(self._container, argv, in_data)
             except EngineError as error:
                 if error.status not in NOT_RUNNING_YET:
                     raise
-                if time.monotonic() > deadline:
-                    raise AnsibleConnectionFailure(
-                        f"container {self._container} is not running"
-                    ) from error
-                time.sleep(0.1)
+                cause = error
+        raise AnsibleConnectionFailure(f"container {self._container} is not running") from cause
 
     def put_file(self, in_path: str, out_path: str) -> None:
         """Copy a file into the container."""
