@@ -21,6 +21,7 @@ MOVED = {
     "certs.observe": "operations.certs.inspection",
     "classroom": "training.classroom",
     "commands": "cli.commands",
+    "commands._lab_argument": "cli.commands._labs",
     "controller": "provision.in_container",
     "courses": "training.courses",
     "diagnosis.probes": "node_scripts",

@@ -378,7 +378,7 @@ def test_addon_add_keeps_addon_installed_by_concurrent_process(
     """The second process read the lab before the first one finished."""
     lab.save(three_masters)
     monkeypatch.setattr(lookup, "provider_for", lambda _: CommandRecorder())
-    monkeypatch.setattr(addon, "split_lab", lambda args, _: (three_masters, args))
+    monkeypatch.setattr(_labs, "split_lab", lambda args, _: (three_masters, None, args))
     for name in ("metrics", "storage"):
         CliRunner().invoke(addon.command, ["add", name], obj=QUIET, catch_exceptions=False)
     assert [add_on.name for add_on in lab.current(three_masters).addons] == ["metrics", "storage"]

@@ -11,7 +11,6 @@ from typing import Any
 import click
 
 from labtool.cli.commands import _labs
-from labtool.cli.commands._lab_argument import split_lab
 from labtool.console import Console, table
 from labtool.errors import UsageError
 from labtool.model.plan.addons import ADD_ONS, AddOn
@@ -112,7 +111,7 @@ def _parse_args(args: tuple[str, ...], usage: str) -> tuple[Topology, list[AddOn
     Raises:
         UsageError: no add-on is named, or one has been retired.
     """
-    topology, rest = split_lab(args, usage)
+    topology, _, rest = _labs.split_lab(args, usage)
     if not rest:
         raise UsageError("missing add-on name", next_step=usage)
     try:

@@ -9,7 +9,6 @@ import click
 from rich.text import Text
 
 from labtool.cli.commands import _labs
-from labtool.cli.commands._lab_argument import split_lab
 from labtool.console import Console, counted, table
 from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
@@ -95,7 +94,7 @@ def renew_command(
     """
     from labtool.operations.certs.rotate import rotate  # noqa: PLC0415 - as above
 
-    topology, names = split_lab(args, _USAGE)
+    topology, _, names = _labs.split_lab(args, _USAGE)
     if ca is None:
         _renew(console, topology, names, nodes)
         return
@@ -132,7 +131,7 @@ def age_command(
     Use 0 or a negative number for expired certificates. `labtool create` keeps them, and `labtool
     certs renew` replaces them.
     """
-    topology, names = split_lab(args, _USAGE)
+    topology, _, names = _labs.split_lab(args, _USAGE)
     _renew(console, topology, names, nodes, days)
     next_steps = f"labtool certs show {topology.name}   undo: labtool certs renew {topology.name}"
     console.info(f"next: {next_steps}")

@@ -6,12 +6,12 @@ from contextlib import ExitStack
 
 import click
 
-from labtool.cli.commands._lab_argument import split_lab
+from labtool.cli.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.state import operations
 from labtool.model.state.operations import OperationKind
-from labtool.operations import image_load, lookup
+from labtool.operations import image_load
 
 
 @click.group()
@@ -39,8 +39,7 @@ def load(console: Console, args: tuple[str, ...]) -> None:
     if not args:
         raise UsageError("missing image or archive", next_step="labtool image load my/app:1.2")
     # The last argument is always an image, even if a lab has the same name.
-    topology, first = split_lab(args[:-1], "labtool image load LAB IMAGE...")
-    provider = lookup.provider_for(topology)
+    topology, provider, first = _labs.split_lab(args[:-1], "labtool image load LAB IMAGE...")
     # These operations do not affect images, so they may be unfinished.
     compatible = {
         OperationKind.RESTORE,

@@ -8,8 +8,7 @@ from pathlib import Path
 import click
 from rich.text import Text
 
-from labtool.cli.commands import _scenario_text, _tour
-from labtool.cli.commands._lab_argument import split_lab
+from labtool.cli.commands import _labs, _scenario_text, _tour
 from labtool.cli.commands.scenario import exam_option, language_option, path_option, series_option
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
@@ -79,7 +78,7 @@ def command(  # noqa: PLR0913 - one per option
     if series and (certification or weakest):
         raise UsageError("--exam and --weakest do not apply to a series", next_step="omit them")
     certification = series or certification
-    topology, rest = split_lab(args, "labtool learn LAB")
+    topology, provider, rest = _labs.split_lab(args, "labtool learn LAB")
     if len(rest) > 1:
         raise UsageError("specify only one scenario", next_step="labtool scenario list")
     if guided and by_hand:
@@ -110,7 +109,7 @@ def command(  # noqa: PLR0913 - one per option
             next_step=f"omit them, or end the lesson: labtool scenario reset {topology.name}",
         )
     exam.reject_help(topology)
-    player = _tour.Tour(console, topology, lookup.provider_for(topology), language, course)
+    player = _tour.Tour(console, topology, provider, language, course)
     player.run(course.find(name) if name else None, _read_key)
 
 

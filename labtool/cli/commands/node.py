@@ -7,14 +7,14 @@ from functools import partial
 
 import click
 
-from labtool.cli.commands._lab_argument import split_lab
+from labtool.cli.commands import _labs
 from labtool.clients.kube import manual_upgrade
 from labtool.clients.kube.drain import DRAIN_SECONDS, DrainOptions
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.plan.components import Role
 from labtool.model.plan.topology import Topology
-from labtool.operations import lookup
+from labtool.provision.providers import Provider
 
 _ROLES = (Role.MASTER, Role.WORKER, Role.ETCD)
 SYNC_SECONDS = 180.0
@@ -63,7 +63,7 @@ def add_command(
     from labtool.operations.nodes.add import add  # noqa: PLC0415 - the Kubernetes client is slow to import
     from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
 
-    topology, role = _parse_args(args, "labtool node add LAB worker")
+    topology, provider, role = _parse_args(args, "labtool node add LAB worker")
     if role not in _ROLES:
         available = ", ".join(r.value for r in _ROLES)
         raise UsageError(f"unknown role {role!r}; available roles: {available}")
@@ -73,8 +73,8 @@ def add_command(
             next_step="repeat --name for each new node, and omit --count",
         )
     started = time.monotonic()
-    manual_upgrade.require_recorded(topology, lookup.provider_for(topology))
-    context = ChangeContext(lookup.provider_for(topology), console, timeout)
+    manual_upgrade.require_recorded(topology, provider)
+    context = ChangeContext(provider, console, timeout)
     nodes = add(topology, context, Role(role), count or len(names) or 1, names)
     _report(console, topology, f"{', '.join(n.name for n in nodes)} added", started)
 
@@ -103,14 +103,12 @@ def remove_command(
     from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
     from labtool.operations.nodes.remove import remove  # noqa: PLC0415 - as above
 
-    topology, name = _parse_args(args, "labtool node remove LAB NODE")
+    topology, provider, name = _parse_args(args, "labtool node remove LAB NODE")
     console.confirm(f"Remove {name} and all its data from lab {topology.name}?", yes=yes)
     started = time.monotonic()
     draining = DrainOptions(f"labtool node remove {topology.name} {name}", timeout, force)
-    manual_upgrade.require_recorded(topology, lookup.provider_for(topology))
-    removed = remove(
-        topology, ChangeContext(lookup.provider_for(topology), console), name, draining
-    )
+    manual_upgrade.require_recorded(topology, provider)
+    removed = remove(topology, ChangeContext(provider, console), name, draining)
     _report(console, topology, f"{', '.join(n.name for n in removed)} removed", started)
 
 
@@ -140,26 +138,26 @@ def replace_command(
     from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
     from labtool.operations.nodes.remove import replace  # noqa: PLC0415 - as above
 
-    topology, name = _parse_args(args, "labtool node replace LAB NODE")
+    topology, provider, name = _parse_args(args, "labtool node replace LAB NODE")
     question = f"Replace {name} in lab {topology.name} and delete all its data?"
     console.confirm(question, yes=yes)
     started = time.monotonic()
-    context = ChangeContext(lookup.provider_for(topology), console, timeout)
+    context = ChangeContext(provider, console, timeout)
     draining = DrainOptions(f"labtool node replace {topology.name} {name}", timeout, force)
     node = replace(topology, context, name, draining)
     _report(console, topology, f"{node.name} replaced", started)
 
 
-def _parse_args(args: tuple[str, ...], usage: str) -> tuple[Topology, str]:
-    """Return the lab and the single remaining argument, which is a role or a node's name."""
+def _parse_args(args: tuple[str, ...], usage: str) -> tuple[Topology, Provider, str]:
+    """Return the lab, its provider and the single remaining argument: a role or a node's name."""
     from labtool.operations.nodes import journal  # noqa: PLC0415 - as above
 
-    topology, rest = split_lab(args, usage)
+    topology, provider, rest = _labs.split_lab(args, usage)
     if len(rest) != 1:
         raise UsageError(
             "expected one role" if "add" in usage else "expected one node", next_step=usage
         )
-    return topology, journal.with_pending_nodes(topology).node_name(rest[0])
+    return topology, provider, journal.with_pending_nodes(topology).node_name(rest[0])
 
 
 def _report(console: Console, topology: Topology, outcome: str, started: float) -> None:

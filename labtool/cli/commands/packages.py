@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import click
 
-from labtool.cli.commands._lab_argument import split_lab
+from labtool.cli.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.spec.versions import RELEASES, resolve
 from labtool.model.state import operations
-from labtool.operations import lookup
 from labtool.provision.artifacts import patch_releases
 
 
@@ -30,7 +29,7 @@ def add(console: Console, args: tuple[str, ...]) -> None:
     """
     from labtool.operations.upgrade import packages  # noqa: PLC0415 - slow to import
 
-    topology, rest = split_lab(args, "labtool packages add LAB VERSION")
+    topology, provider, rest = _labs.split_lab(args, "labtool packages add LAB VERSION")
     version = " ".join(rest)
     release = resolve(version.lower())
     if release is None:
@@ -40,6 +39,6 @@ def add(console: Console, args: tuple[str, ...]) -> None:
         )
     versions = patch_releases.choose(release, console)
     with operations.lock(topology.name):
-        packages.add(topology, lookup.provider_for(topology), console, versions)
+        packages.add(topology, provider, console, versions)
     number = versions.kubernetes.removeprefix("v")
     console.info(f"next, on a node: apt-get install -y kubeadm='{number}-*'")

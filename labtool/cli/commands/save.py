@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from labtool.cli.commands._lab_argument import split_lab
+from labtool.cli.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
 
@@ -29,7 +29,7 @@ def command(console: Console, args: tuple[str, ...], *, replace: bool) -> None:
 
     if not args:
         raise UsageError("missing save name", next_step="labtool save NAME")
-    topology, names = split_lab(args, "labtool save LAB NAME")
+    topology, _, names = _labs.split_lab(args, "labtool save LAB NAME")
     if len(names) != 1:
         raise UsageError("expected one save name", next_step=f"labtool save {topology.name} NAME")
     save = save_lab(topology, console, names[0], replace=replace)

@@ -13,14 +13,12 @@ from click.decorators import FC
 from rich.text import Text
 
 from labtool.cli.commands import _course, _labs, _scenario_text
-from labtool.cli.commands._lab_argument import split_lab
 from labtool.cli.commands._renamed_option import RenamedOption
 from labtool.console import Console, table
 from labtool.errors import SpecError, UsageError
 from labtool.model.kubeconfig import user_config
 from labtool.model.plan.topology import Topology
 from labtool.model.state.lab import published_kubeconfig
-from labtool.operations import lookup
 from labtool.paths import asset
 from labtool.training.courses import attempts as course_attempts
 from labtool.training.courses import play as course_play
@@ -198,10 +196,10 @@ def start(  # noqa: PLR0913 - one per option
 
     PATH is a directory with an index.json in Killercoda's format, or a lesson such as tour/1.
     """
-    topology, rest = split_lab(args, "labtool scenario start LAB SCENARIO")
+    topology, provider, rest = _labs.split_lab(args, "labtool scenario start LAB SCENARIO")
     if len(rest) != 1:
         raise UsageError("specify exactly one scenario", next_step="labtool scenario list")
-    language, provider = phrases.language(lang), lookup.provider_for(topology)
+    language = phrases.language(lang)
     if imported := _course.find(rest[0], extra_dirs):
         if imported.lesson and offline:
             raise UsageError("a lesson downloads nothing", next_step="omit --offline")
@@ -431,10 +429,10 @@ def test(
     """Test scenarios on a lab: solutions must pass; the initial state and mistakes must fail."""
     from labtool.training.scenarios import selftest  # noqa: PLC0415 - slow to import
 
-    topology, names = split_lab(args, "labtool scenario test LAB SCENARIO")
+    topology, provider, names = _labs.split_lab(args, "labtool scenario test LAB SCENARIO")
     scenarios = [library.find(name, extra_dirs) for name in names]
     console.confirm(f"Run {len(scenarios)} scenarios on lab {topology.name}?", yes=yes)
-    provider, failures = lookup.provider_for(topology), 0
+    failures = 0
     for scenario in scenarios:
         results = selftest.run_all(topology, provider, scenario, console)
         for result in islice(results, 1 if first else None):

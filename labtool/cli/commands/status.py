@@ -14,7 +14,6 @@ from rich.table import Table
 from rich.text import Text
 
 from labtool.cli.commands import _causes, _inventory, _labs
-from labtool.cli.commands._lab_argument import warn_if_removed
 from labtool.cli.commands.list import summary as lab_state
 from labtool.clients.kube import blank
 from labtool.console import Console, table
@@ -124,7 +123,7 @@ def _check_lab(
     """Report problems with a lab's state, and return its unfinished operations."""
     if observation.api and observation.api.error:
         lab.require_keys(topology)
-    warn_if_removed(console, topology, provider)
+    _labs.warn_if_removed(console, topology, provider)
     unfinished = operations.unfinished(topology.name)
     for operation in unfinished:
         console.warn(str(operation))

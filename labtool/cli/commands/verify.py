@@ -8,11 +8,10 @@ from pathlib import Path
 import click
 
 from labtool import verify
-from labtool.cli.commands._lab_argument import split_lab, warn_if_removed
+from labtool.cli.commands import _labs
 from labtool.clients.kube import blank, manual_upgrade
 from labtool.console import Console, table
 from labtool.model.plan.topology import Topology
-from labtool.operations import lookup
 
 
 @click.command(
@@ -65,12 +64,11 @@ def command(  # noqa: PLR0913 - one per option
 
     Root causes are reported first. Exits with code 1 if any check fails.
     """
-    topology, selection = split_lab(args, "labtool verify LAB CHECK")
+    topology, provider, selection = _labs.split_lab(args, "labtool verify LAB CHECK")
     if only_list:
         _list(topology, selection, also, console, as_json=as_json)
         return 0
-    provider = lookup.provider_for(topology)
-    warn_if_removed(console, topology, provider)
+    _labs.warn_if_removed(console, topology, provider)
     topology = blank.require_cluster(topology, provider)
     report = verify.run(topology, selection, console, report_dir, also, show_all=every)
     if as_json:

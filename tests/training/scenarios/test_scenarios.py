@@ -18,8 +18,7 @@ from click.testing import CliRunner
 from plans import plan
 
 from labtool import cli, paths, verify
-from labtool.cli.commands import _scenario_text, learn
-from labtool.cli.commands import scenario as commands
+from labtool.cli.commands import _labs, _scenario_text, learn
 from labtool.cli.commands.scenario import command
 from labtool.console import Console, Step
 from labtool.errors import LabBusyError, LabtoolError, ProviderError, SpecError, UsageError
@@ -320,7 +319,7 @@ def test_scenario_command_suggested_with_yes_keeps_the_path_option(
 ) -> None:
     """Without --path, the suggested command would not find the user's scenario."""
     directory = write_scenario(tmp_path / "my own" / "mine", EXAMPLE_YAML).parent
-    monkeypatch.setattr(commands, "split_lab", lambda args, _: (plan(), args))
+    monkeypatch.setattr(_labs, "split_lab", lambda args, _: (plan(), None, args))
     assert cli.run(["scenario", "test", "mine", "--path", str(directory)]) == 2
     stderr = capsys.readouterr().err
     assert f"next: labtool scenario test mine --path '{directory}' --yes" in stderr

@@ -10,7 +10,6 @@ from typing import Any, TypeVar
 import click
 
 from labtool.cli.commands import _labs
-from labtool.cli.commands._lab_argument import split_lab
 from labtool.clients.etcd.credentials import ClientTLS, LoginState
 from labtool.clients.etcd.target import Target, of_endpoints, of_lab
 from labtool.console import Console, table
@@ -61,7 +60,7 @@ def target_and_args(
     """Return the selected cluster and the arguments that follow the optional lab name."""
     if _is_external(args, options):
         return _external(options), tuple(args)
-    topology, rest = split_lab(args, usage)
+    topology, _, rest = _labs.split_lab(args, usage)
     return target(topology.name, options), rest
 
 

@@ -6,11 +6,10 @@ import time
 
 import click
 
-from labtool.cli.commands._lab_argument import split_lab
+from labtool.cli.commands import _labs
 from labtool.cli.commands.node import SYNC_SECONDS
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.operations import lookup
 
 
 @click.command(
@@ -43,14 +42,14 @@ def command(console: Console, /, args: tuple[str, ...], *, yes: bool, timeout: f
     from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
 
     usage = "labtool etcd replace LAB MEMBER"
-    topology, rest = split_lab(args, usage)
+    topology, provider, rest = _labs.split_lab(args, usage)
     if len(rest) != 1:
         raise UsageError("expected exactly one MEMBER", next_step=usage)
     name = topology.node_name(rest[0])
     question = f"Replace etcd member {name} in lab {topology.name}? Its data will be deleted."
     console.confirm(question, yes=yes)
     started = time.monotonic()
-    replace(topology, ChangeContext(lookup.provider_for(topology), console, timeout), name)
+    replace(topology, ChangeContext(provider, console, timeout), name)
     console.info(
         f"Lab {topology.name}: replaced etcd member {name} ({time.monotonic() - started:.1f} s)."
     )

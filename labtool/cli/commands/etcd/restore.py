@@ -6,11 +6,10 @@ from pathlib import Path
 
 import click
 
-from labtool.cli.commands._lab_argument import split_lab
+from labtool.cli.commands import _labs
 from labtool.cli.commands.etcd import _confirm
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.operations import lookup
 from labtool.operations.etcd.backup import restore, restore_state
 
 
@@ -34,12 +33,12 @@ def command(console: Console, /, args: tuple[str, ...], *, keep: bool, yes: bool
     Changes made after the snapshot are lost, and the API is unavailable during the restore. The
     old data is kept until the result is verified. If interrupted, rerun the command to resume.
     """
-    topology, rest = split_lab(args, "labtool etcd restore LAB FILE")
+    topology, provider, rest = _labs.split_lab(args, "labtool etcd restore LAB FILE")
     if len(rest) > 1:
         raise UsageError(f"expected one FILE, got {len(rest)}: {' '.join(rest)}")
     file = Path(rest[0]) if rest else None
     if file and not restore_state.read(topology):
         _confirm.warn_if_database_copy(console, topology, file)
         _confirm.ask(console, topology.name, str(file), yes=yes)
-    restored = restore.restore(topology, lookup.provider_for(topology), console, file, keep=keep)
+    restored = restore.restore(topology, provider, console, file, keep=keep)
     _confirm.report(console, topology.name, restored)
