@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import tarfile
 from collections.abc import Mapping
 from pathlib import Path
@@ -34,11 +33,9 @@ def extract(file: Path, wanted: Mapping[str, str], directory: Path) -> set[str]:
         with tarfile.open(file, "r|*") as tar:
             for member in tar:
                 binary = names.get(normalize_path(member.name))
-                content = tar.extractfile(member) if binary and member.isreg() else None
-                if not binary or not content:
+                if not binary or not member.isreg():
                     continue
-                with (directory / binary).open("wb") as target:
-                    shutil.copyfileobj(content, target, 1 << 20)
+                tar.makefile(member, directory / binary)
                 (directory / binary).chmod(0o755)
                 extracted.add(binary)
                 if len(extracted) == len(wanted):
