@@ -5,14 +5,12 @@ A host records only its lab's name, which two users may share, so the CAs are co
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from labtool.errors import PreflightError
+from labtool.node_scripts.helpers import pem_certificates
 from labtool.provision.providers.remote.facts import InspectedHost
-
-_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----", re.DOTALL)
 
 
 def reject_foreign_cluster(hosts: Sequence[InspectedHost], lab: str, pki_dir: Path) -> None:
@@ -46,4 +44,4 @@ def reject_foreign_cluster(hosts: Sequence[InspectedHost], lab: str, pki_dir: Pa
 
 
 def _certificates(texts: Iterable[str]) -> set[str]:
-    return {pem for text in texts for pem in _CERTIFICATE.findall(text)}
+    return {pem for text in texts for pem in pem_certificates(text)}
