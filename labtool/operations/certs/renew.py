@@ -56,10 +56,9 @@ class RenewalRequest:
 
 
 @dataclass(frozen=True, slots=True)
-class _Task:
+class _Task(InstallStep):
     """The settings shared by all nodes. Certificates issued after `since` are already renewed."""
 
-    step: InstallStep
     since: dt.datetime
     days: float | None
 
@@ -100,10 +99,8 @@ def renew_locked(
     # Do not wait for readiness if certificates are or will be expired: they eventually take the
     # cluster down, and one node may then depend on another being renewed first.
     remains_valid = request.days is None or request.days > 0
-    step = InstallStep(
-        provider, topology, store, "certs", remains_valid and readiness.api_servers_ready(topology)
-    )
-    task = _Task(step, since, request.days)
+    wait_for_ready = remains_valid and readiness.api_servers_ready(topology)
+    task = _Task(provider, topology, store, "certs", wait_for_ready, since, request.days)
     renewed = {name: _renew_on_node(task, name, selected[name], console) for name in selected}
     # Add-ons that mount control-plane certificates need a restart, as pods keep the old files.
     components = [c.name for addon in topology.addons if addon.has_keys for c in addon.components]
@@ -116,9 +113,9 @@ def renew_locked(
             return renewed
     elif remains_valid:
         power.wait_ready(topology, console)
-        if not step.wait_for_ready:  # otherwise `install_on_node` has already waited
+        if not wait_for_ready:  # otherwise `install_on_node` has already waited
             for node in topology.masters:
-                wait_for_kubelet_connection(step, node)
+                wait_for_kubelet_connection(task, node)
         if components:
             with console.step("Reload certificates in pods") as progress:
                 restart_workloads.restart(topology, progress.update, only=components)
@@ -189,17 +186,16 @@ def _renew_on_node(
     task: _Task, name: str, leaves: dict[str, CertSpec], console: Console
 ) -> list[str]:
     """Issue and install the certificates of one node, or of the local kubeconfig."""
-    step = task.step
     with console.step(f"Issue certificates for {name}") as progress:
         issued = [n for n, leaf in leaves.items() if _issue(task, name, leaf)]
         if name == HOST:
-            refresh_kubeconfigs(step.topology, step.store)
+            refresh_kubeconfigs(task.topology, task.store)
             restarted = []
         else:
             # The certificate of ~/.kube/config is renewed with the node's other client identities.
             if task.days is None and leaves.keys() & {"admin.conf", "kubelet-client"}:
                 _issue(task, name, SHELL_ADMIN)
-            restarted = install_on_node(step, step.topology.node(name), progress.update)
+            restarted = install_on_node(task, task.topology.node(name), progress.update)
         suffix = f", restarted {', '.join(restarted)}" if restarted else ""
         progress.update(f"{len(issued)} issued{suffix}")
     return issued
@@ -207,7 +203,7 @@ def _renew_on_node(
 
 def _issue(task: _Task, node_name: str, leaf: CertSpec) -> bool:
     """Reissue a certificate and return True, unless an interrupted run has already done so."""
-    stored = task.step.store.stored_leaf(node_name, leaf)
+    stored = task.store.stored_leaf(node_name, leaf)
     if stored and task.days is None:
         certificate = x509.load_pem_x509_certificate(stored.certificate)
         if issued_at(certificate) >= task.since:
@@ -215,7 +211,7 @@ def _issue(task: _Task, node_name: str, leaf: CertSpec) -> bool:
     expires = None
     if task.days is not None:
         expires = dt.datetime.now(dt.UTC).replace(microsecond=0) + dt.timedelta(days=task.days)
-    task.step.store.issue(node_name, leaf, expires)
+    task.store.issue(node_name, leaf, expires)
     return True
 
 
