@@ -183,7 +183,7 @@ def prepare(  # noqa: PLR0913 - the inputs of a RestoreState
             has_other_ca = snapshot_keys.has_other_ca(topology, client)
         step.update(f"{status.keys} keys, revision {status.revision}")
     return RestoreState(
-        id=plans.new_id(),
+        id=time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()),
         source=source,
         sha256=file_sha256(saved_copy),
         revision=revision,

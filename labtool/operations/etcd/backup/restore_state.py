@@ -5,7 +5,6 @@ The record lets the same command resume after an interruption, and prevents a se
 
 from __future__ import annotations
 
-import time
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
@@ -95,11 +94,6 @@ def _bump_count(topology: Topology) -> int:
         return int((lab.state(topology) / _BUMP_COUNT_FILE).read_text(encoding="utf-8"))
     except FileNotFoundError:
         return 0
-
-
-def new_id() -> str:
-    """Return an ID for a new restore."""
-    return time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
 
 
 def read(topology: Topology) -> RestoreState | None:
