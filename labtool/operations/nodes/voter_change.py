@@ -36,7 +36,7 @@ def even_count_warning(before: int, after: int) -> str:
     if after % 2 == 1:
         return ""
     detail = (
-        f"the {after}th member adds no fault tolerance"
+        f"the {after}{'nd' if after == 2 else 'th'} member adds no fault tolerance"  # noqa: PLR2004
         if after > before
         else f"{before} tolerated the loss of {failure_tolerance(before)}"
     )

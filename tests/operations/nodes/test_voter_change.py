@@ -77,6 +77,7 @@ def test_etcd_member_may_stop_before_removal_only_if_the_others_have_quorum(
             "4 voting etcd members need 3 for quorum and tolerate the loss of 1; the 4th member",
         ),
         (3, 2, "2 voting etcd members need 2 for quorum and tolerate the loss of 0; 3 tolerated"),
+        (1, 2, "2 voting etcd members need 2 for quorum and tolerate the loss of 0; the 2nd "),
         (4, 5, ""),
         (2, 1, ""),
         (3, 5, ""),
