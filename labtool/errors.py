@@ -82,12 +82,9 @@ class CommandError(LabtoolError):
         output: the end of the process's output.
     """
 
-    def __init__(self, argv: Sequence[str], code: int, output: str, *, next_step: str = "") -> None:
+    def __init__(self, argv: Sequence[str], code: int, output: str) -> None:
         tail = "\n".join(output.strip().splitlines()[-15:])
-        super().__init__(
-            f"{' '.join(argv[:6])} failed with exit code {code}", cause=tail, next_step=next_step
-        )
-        self.argv = tuple(argv)
+        super().__init__(f"{' '.join(argv[:6])} failed with exit code {code}", cause=tail)
         self.code = code
         self.output = output
 
