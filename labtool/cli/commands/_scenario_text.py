@@ -6,27 +6,21 @@ fixed label into the selected language.
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 from rich.text import Text
 
-from labtool import paths
-from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
 from labtool.training.scenarios import pages, solution_text
 from labtool.training.scenarios.attempts import Attempt
 from labtool.training.scenarios.grading import CheckResult, CheckState
-from labtool.training.scenarios.model import FILE, LocalizedText, Scenario
+from labtool.training.scenarios.model import LocalizedText, Scenario
 from labtool.training.scenarios.phrases import say
 from labtool.training.scenarios.script_runner import substitute_image
 
-# `labtool scenario new` copies this scenario because it is small and works on every lab.
-_EXAMPLE = "pods-stay-pending"
 _MARKS = {
     CheckState.PASSED: ("✓", "green"),
     CheckState.FAILED: ("✗", "bold red"),
@@ -140,20 +134,6 @@ def sheet(scenarios: Sequence[Scenario], language: str, *, solutions: bool) -> s
         solutions=solutions,
         say=partial(say, in_language=language),
     )
-
-
-def copy_example(directory: Path) -> None:
-    """Create a scenario directory from the example.
-
-    Raises:
-        UsageError: the directory already exists.
-    """
-    if directory.exists():
-        raise UsageError(
-            f"{directory} already exists", next_step=f"labtool scenario lint {directory}"
-        )
-    directory.mkdir(parents=True)
-    shutil.copyfile(paths.asset("scenarios") / _EXAMPLE / FILE, directory / FILE)
 
 
 def missing_translations(scenario: Scenario) -> list[str]:

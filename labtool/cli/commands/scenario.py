@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+import shutil
 import time
 from collections.abc import Callable
 from itertools import islice
@@ -29,6 +30,8 @@ from labtool.training.scenarios.grading import CheckState
 from labtool.training.scenarios.model import FILE, read
 from labtool.training.scenarios.script_runner import ScriptRunner
 
+# `labtool scenario new` copies this scenario because it is small and works on every lab.
+_EXAMPLE = "pods-stay-pending"
 _LAB = click.argument("lab", required=False)
 _JSON = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 _TIMEOUT = click.option(
@@ -349,7 +352,12 @@ def reset(console: Console, lab: str | None) -> None:
 @click.pass_obj
 def new(console: Console, directory: Path) -> None:
     """Create a scenario in the directory DIR from a working example."""
-    _scenario_text.copy_example(directory)
+    if directory.exists():
+        raise UsageError(
+            f"{directory} already exists", next_step=f"labtool scenario lint {directory}"
+        )
+    directory.mkdir(parents=True)
+    shutil.copyfile(asset("scenarios") / _EXAMPLE / FILE, directory / FILE)
     lint_command = shlex.join(["labtool", "scenario", "lint", str(directory)])
     console.info(f"Created {directory / FILE}. next: {lint_command}")
 
