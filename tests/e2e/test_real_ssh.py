@@ -124,6 +124,9 @@ def _assert_transfer_resumes(
 def _assert_commands_work(stock: SshHosts, cli: CommandLine, create: tuple[str, ...]) -> None:
     again = cli.run(*create).err
     assert "0 changed" in again
+    mistyped = stock.inventory.with_stem("mistyped")
+    mistyped.write_text(stock.inventory.read_text().replace("vars:", "vars:\n    ansible_port: 2"))
+    assert "host is unreachable" in cli.run(*create[:2], str(mistyped), *create[3:], code=1).err
     nodes = cli.run("status", stock.name, "--json").data["nodes"]
     assert {n["node"]: n["kubernetes"] for n in nodes} == {
         "m1.lab.example": "Ready",

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -55,9 +54,8 @@ def read_hosts(
 class Connections:
     """The SSH connections to some hosts, by their names in the inventory."""
 
-    def __init__(self, names: Sequence[str], config: Path) -> None:
-        self._config = config
-        self.ssh = {name: connection.SshConnection(name, config) for name in names}
+    def __init__(self, names: Sequence[str], config: Path, inventory: Path) -> None:
+        self.ssh = {name: connection.SshConnection(name, config, inventory) for name in names}
 
     def python(self, name: str) -> Python:
         """Return a host's interpreter."""
@@ -79,8 +77,6 @@ class Connections:
             try:
                 results[name] = action(name)
             except LabtoolError as error:
-                if str(self._config) in error.next_step:  # deleted before the user could try it
-                    error.next_step = f"ansible -i INVENTORY {shlex.quote(name)} -m ping"
                 errors[name] = error
 
         parallel.each(attempt, self.ssh)
@@ -103,7 +99,7 @@ def connect(inventory: Path, hosts: list[Host], *, accept_new: bool) -> Iterator
         config, names = Path(directory) / "ssh_config", [host.name for host in hosts]
         _write_config(config, inventory, hosts, accept_new=accept_new)
         try:
-            yield Connections(names, config)
+            yield Connections(names, config, inventory)
         finally:
             close = connection.ssh_command(config, "-O", "exit", persistent=True)
             parallel.each(lambda name: process.run([*close, name], check=False), names)

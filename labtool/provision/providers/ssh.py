@@ -117,28 +117,27 @@ class SshProvider:
             PreflightError: checks failed, and nothing was created. The error lists them all.
             UsageError: the existing lab uses different hosts.
         """
-        lab_hosts = hosts.read(Path(spec.ssh.inventory), spec.ssh.groups, existing)
+        inventory = Path(spec.ssh.inventory)
+        lab_hosts = hosts.read(inventory, spec.ssh.groups, existing)
         inventory_hosts = lab_hosts.hosts
         for warning in lab_hosts.warnings:
             console.warn(warning)
         state_dir = paths.private_dir(paths.lab_dir(spec.lab_name))
-        config = state_dir / "ssh_config"
-        previous_config = config.read_bytes() if existing and config.exists() else b""
         require_same_hosts(existing, {host.machine: () for host in inventory_hosts})
-        connections = [SshConnection(host.machine, config) for host in inventory_hosts]
-        self._connections |= {(c.machine, config): c for c in connections}
-        write_config(config, inventory_hosts, accept_new=spec.ssh.accept_new)
-        with console.step("Inspect the hosts") as step:
-            inspected = facts.gather(connections, inventory_hosts)
-            step.update(f"{len(inspected)} reached")
+        # An existing lab keeps its ssh_config until the new settings have reached its hosts.
+        trial = state_dir / "ssh_config.new"
+        connections = [SshConnection(host.machine, trial, inventory) for host in inventory_hosts]
+        write_config(trial, inventory_hosts, accept_new=spec.ssh.accept_new)
         try:
-            require_same_hosts(
-                existing, {item.host.machine: _interface_addresses(item) for item in inspected}
-            )
-        except UsageError:
-            config.write_bytes(previous_config)
-            raise
-        write_config(config, inventory_hosts)  # from now on, accept no new host keys
+            with console.step("Inspect the hosts") as step:
+                inspected = facts.gather(connections, inventory_hosts)
+                step.update(f"{len(inspected)} reached")
+        finally:
+            trial.unlink()
+        require_same_hosts(
+            existing, {item.host.machine: _interface_addresses(item) for item in inspected}
+        )
+        write_config(state_dir / "ssh_config", inventory_hosts)
         preflight(inspected, spec.lab_name, state_dir, console)
         return inspected
 

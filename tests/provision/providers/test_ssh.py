@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import shutil
 from types import SimpleNamespace
 
 import pytest
 
-from labtool.errors import ProviderError, UsageError
+from labtool import paths
+from labtool.console import Console
+from labtool.errors import PreflightError, ProviderError, UsageError
 from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml
 from labtool.provision.providers import ssh
 from labtool.provision.providers.ssh import require_same_hosts
 
@@ -36,6 +40,19 @@ def test_ssh_host_whose_address_changed_is_rejected(
     with pytest.raises(UsageError) as raised:
         require_same_hosts(three_masters, {**addresses, first.machine: ["10.9.9.9"]})
     assert f"{first.machine} has changed" in raised.value.cause
+
+
+@pytest.mark.skipif(not shutil.which("ssh"), reason="needs ssh")
+def test_unreachable_host_leaves_the_labs_ssh_config_unchanged(tmp_path) -> None:
+    inventory = tmp_path / "hosts.ini"
+    inventory.write_text("[masters]\nm1 ansible_host=127.0.0.1 ansible_port=1\n")
+    settings = {"name": "own", "provider": "ssh", "ssh": {"inventory": str(inventory)}}
+    config = paths.private_dir(paths.lab_dir("own")) / "ssh_config"
+    config.write_text("Host m1\n")
+    with pytest.raises(PreflightError, match="m1: host is unreachable") as raised:
+        ssh.SshProvider().inspect(lab_yaml.build(settings, "test"), Console(), None)
+    assert [file.read_text() for file in config.parent.glob("ssh_config*")] == ["Host m1\n"]
+    assert raised.value.next_step == f"test the connection: ansible -i {inventory} m1 -m ping"
 
 
 @pytest.mark.parametrize(("seconds", "expected"), [(15, [0, 25]), (1, [0, 1, 12])])

@@ -121,6 +121,14 @@ def test_unreachable_host_is_named_before_anything_is_stored(create, hosts):
     assert not record.directory("k8s").exists()
 
 
+def test_wrong_inventory_entry_does_not_disconnect_a_host_in_use(run, create, hosts):
+    create(hosts[:1], "1-node", "--students=1")
+    hosts[1].disconnect()
+    assert "skipping host a" in create({"a": hosts[1]}).err
+    run("add", "Chen")
+    assert hosts[0].labs() == ["k8s-1", "k8s-2"]
+
+
 def test_second_name_of_a_host_in_use_is_rejected(create, hosts):
     create(hosts[:1], "1-node", "--students=1")
     assert "two names" in create(dict.fromkeys(("a", "alias"), hosts[0]), code=1).err

@@ -67,11 +67,13 @@ class SshConnection:
     Args:
         machine: the host's name in the inventory.
         config: the lab's ssh_config.
+        inventory: the file that errors refer to instead of `config`, if that is temporary.
     """
 
-    def __init__(self, machine: str, config: Path) -> None:
+    def __init__(self, machine: str, config: Path, inventory: Path | None = None) -> None:
         self.machine = machine
         self._config = config
+        self._inventory = inventory
         self._is_root: bool | None = None
 
     # -- commands ---------------------------------------------------------------------
@@ -240,8 +242,10 @@ class SshConnection:
         # without one.
         error = self._try_connecting()
         cause = error.strip()
-        test_command = shlex.join(["ssh", "-F", str(self._config), self.machine])
-        next_step = f"test the connection: {test_command}"
+        test_command = ["ssh", "-F", str(self._config), self.machine]
+        if self._inventory:
+            test_command = ["ansible", "-i", str(self._inventory), self.machine, "-m", "ping"]
+        next_step = f"test the connection: {shlex.join(test_command)}"
         message = "host is unreachable"
         if "IDENTIFICATION HAS CHANGED" in error:
             message = "the host key has changed: this is a different host, or it was reinstalled"

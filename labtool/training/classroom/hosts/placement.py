@@ -10,6 +10,7 @@ from typing import Annotated, Any
 
 from pydantic import BaseModel, Field
 
+from labtool import paths
 from labtool.console import Console, counted
 from labtool.errors import PreflightError, UsageError
 from labtool.training.classroom import blueprint, capacity, labs, record
@@ -50,9 +51,13 @@ def with_hosts(
             "registry credentials are not copied to the hosts of a class",
             next_step="remove them, and put the images into a bundle for --bundle",
         )
+    known = {host.name: host for host in classroom.hosts}
+    stored = {h: ssh.config(name, h).read_bytes() for h in known if ssh.config(name, h).exists()}
     names = ssh.configure(classroom, hosts, console, accept_new=options["accept_new"], yes=yes)
     errors = remote.each("", lambda host: ssh.run(classroom, host, ["true"]), names, console)
-    known = {host.name: host for host in classroom.hosts}
+    # A wrong inventory entry must not disconnect students from a host that is in use.
+    for host in errors.keys() & stored.keys():
+        paths.write_private(ssh.config(name, host), stored[host])
     new = {host: error for host, error in errors.items() if host not in known}
     advice = "correct their entries in the inventory; --accept-new accepts unknown host keys"
     remote.require_success(new, "cannot log in to", advice)
