@@ -21,11 +21,6 @@ from labtool.model.spec import downloads, versions
 from labtool.model.spec.lab_spec import LabSpec
 from labtool.node_scripts.helpers import read_text
 from labtool.preflight import root_step
-from labtool.provision import artifacts
-from labtool.provision.artifacts import patch_releases
-from labtool.provision.artifacts.cni import cni_images
-from labtool.provision.artifacts.node import base_image
-from labtool.provision.artifacts.releases import failures
 from labtool.provision.host import endpoint, engine, packages, resources
 from labtool.provision.host.engine import PingResult
 from labtool.wait import poll
@@ -51,6 +46,9 @@ def _build_packages() -> tuple[tuple[str, ...], str]:
 
     Every setup command includes them, so that the user needs root only once.
     """
+    from labtool.provision import artifacts  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.releases import failures  # noqa: PLC0415 - slow import
+
     if not packages.is_apt() or not (missing := resources.missing_packages()):
         return (), ""
     reasons = artifacts.parts_to_build(versions.release(versions.DEFAULT)).values()
@@ -123,6 +121,11 @@ def ensure_packages(
     """
     if not resources.missing_packages() or (not for_binaries and node_image_present(spec)):
         return
+    from labtool.provision import artifacts  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.cni import cni_images  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.node import base_image  # noqa: PLC0415 - slow import
+    from labtool.provision.artifacts.releases import failures  # noqa: PLC0415 - slow import
+
     release = _release(spec)
     can_build_cni_images = cni_images.buildable(release, spec.cni)
     needs_mmdebstrap = not artifacts.rootfs_entry().present or (
@@ -147,9 +150,11 @@ def ensure_packages(
 
 def node_image_present(spec: LabSpec) -> bool:
     """Return whether the Docker daemon has the lab's node image."""
+    from labtool.provision.artifacts import node_image_tag  # noqa: PLC0415 - slow import
+
     if spec.provider == "ssh":
         return False
-    return engine.has_image(artifacts.node_image_tag(_release(spec), spec.cni))
+    return engine.has_image(node_image_tag(_release(spec), spec.cni))
 
 
 def _release(spec: LabSpec) -> versions.Versions:
@@ -157,6 +162,8 @@ def _release(spec: LabSpec) -> versions.Versions:
 
     If the requested patch release is unavailable, ignore that here: `create` reports it later.
     """
+    from labtool.provision.artifacts import patch_releases  # noqa: PLC0415 - slow import
+
     # Choosing an untested release would download its kubeadm without showing progress.
     if versions.pinned(spec.kubernetes):
         with suppress(UsageError):

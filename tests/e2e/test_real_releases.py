@@ -57,7 +57,7 @@ def download(
     option = sources.download_options(part, architecture())[source_index]
     wanted = {part: tuple(replace(s, sha256=sources.digests()[s.address]) for s in option)}
     with Console().step("fetch") as step:
-        assert obtain.download_parts(wanted, step) == {}
+        assert obtain.download_parts(wanted, {part: entry}, step) == {}
     return entry.path
 
 

@@ -13,7 +13,6 @@ from labtool.console import Console, counted, table
 from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
 from labtool.operations import lookup
-from labtool.operations.certs import renew, rotate, show
 
 _CA_NAMES = ("kubernetes", "etcd", "front-proxy", "all")
 _USAGE = "labtool certs renew LAB NAME"
@@ -37,8 +36,10 @@ def show_command(console: Console, name: str | None, *, as_json: bool) -> int:
     Exits with 1 if a certificate is invalid or a port serves a different certificate from the one
     on disk.
     """
+    from labtool.operations.certs.show import show  # noqa: PLC0415 - slow to import
+
     topology, provider = _labs.find(name)
-    rows, errors = show.show(topology, provider)
+    rows, errors = show(topology, provider)
     certificates = [asdict(row) for row in rows]
     if as_json:
         console.data({"lab": topology.name, "certificates": certificates, "unreachable": errors})
@@ -91,6 +92,8 @@ def renew_command(
     Only components that cannot reload certificates are restarted, and each port is checked
     afterwards. Run an interrupted command again to resume it.
     """
+    from labtool.operations.certs.rotate import rotate  # noqa: PLC0415 - as above
+
     topology, _, names = _labs.split_lab(args, _USAGE)
     if ca is None:
         _renew(console, topology, names, nodes)
@@ -100,7 +103,7 @@ def renew_command(
             "--ca rotates a CA on all nodes and cannot be combined with NAME or --node",
             next_step=f"labtool certs renew {topology.name} --ca {ca}",
         )
-    stale_pods = rotate.rotate(topology, lookup.provider_for(topology), console, ca)
+    stale_pods = rotate(topology, lookup.provider_for(topology), console, ca)
     console.info(f"Lab {topology.name} now trusts only the new CA.")
     if stale_pods:
         console.info(f"next: restart the pods that still use the old CA: {', '.join(stale_pods)}")
@@ -141,7 +144,9 @@ def _renew(
     nodes: tuple[str, ...],
     days: float | None = None,
 ) -> None:
-    request = renew.RenewalRequest(names, tuple(map(topology.node_name, nodes)), days)
-    renewals = renew.renew(topology, lookup.provider_for(topology), console, request)
+    from labtool.operations.certs.renew import RenewalRequest, renew  # noqa: PLC0415 - as above
+
+    request = RenewalRequest(names, tuple(map(topology.node_name, nodes)), days)
+    renewals = renew(topology, lookup.provider_for(topology), console, request)
     issued = counted(sum(map(len, renewals.values())), "certificate")
     console.info(f"Lab {topology.name}: {issued} issued on {counted(len(renewals), 'node')}.")

@@ -14,8 +14,6 @@ from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.plan.components import Role
 from labtool.model.plan.topology import Topology
-from labtool.operations.nodes import add, journal, remove
-from labtool.operations.nodes.change import ChangeContext
 from labtool.provision.providers import Provider
 
 _ROLES = (Role.MASTER, Role.WORKER, Role.ETCD)
@@ -62,6 +60,9 @@ def add_command(
     A new etcd member joins as a learner and is promoted once it has caught up. Load balancers and
     certificates are updated, as are the API servers' endpoints if etcd is external.
     """
+    from labtool.operations.nodes.add import add  # noqa: PLC0415 - the Kubernetes client is slow to import
+    from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
+
     topology, provider, role = _parse_args(args, "labtool node add LAB worker")
     if role not in _ROLES:
         available = ", ".join(r.value for r in _ROLES)
@@ -74,7 +75,7 @@ def add_command(
     started = time.monotonic()
     manual_upgrade.require_recorded(topology, provider)
     context = ChangeContext(provider, console, timeout)
-    nodes = add.add(topology, context, Role(role), count or len(names) or 1, names)
+    nodes = add(topology, context, Role(role), count or len(names) or 1, names)
     _report(console, topology, f"{', '.join(n.name for n in nodes)} added", started)
 
 
@@ -99,12 +100,15 @@ def remove_command(
     Respects PodDisruptionBudgets. Fails if etcd would lose quorum or no control-plane node would
     remain. Also reverts an interrupted `node add`.
     """
+    from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
+    from labtool.operations.nodes.remove import remove  # noqa: PLC0415 - as above
+
     topology, provider, name = _parse_args(args, "labtool node remove LAB NODE")
     console.confirm(f"Remove {name} and all its data from lab {topology.name}?", yes=yes)
     started = time.monotonic()
     draining = DrainOptions(f"labtool node remove {topology.name} {name}", timeout, force)
     manual_upgrade.require_recorded(topology, provider)
-    removed = remove.remove(topology, ChangeContext(provider, console), name, draining)
+    removed = remove(topology, ChangeContext(provider, console), name, draining)
     _report(console, topology, f"{', '.join(n.name for n in removed)} removed", started)
 
 
@@ -131,18 +135,23 @@ def replace_command(
     The old node may be down. Its etcd member is removed first. The new member joins as a learner
     with new keys and an empty data directory.
     """
+    from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
+    from labtool.operations.nodes.remove import replace  # noqa: PLC0415 - as above
+
     topology, provider, name = _parse_args(args, "labtool node replace LAB NODE")
     question = f"Replace {name} in lab {topology.name} and delete all its data?"
     console.confirm(question, yes=yes)
     started = time.monotonic()
     context = ChangeContext(provider, console, timeout)
     draining = DrainOptions(f"labtool node replace {topology.name} {name}", timeout, force)
-    node = remove.replace(topology, context, name, draining)
+    node = replace(topology, context, name, draining)
     _report(console, topology, f"{node.name} replaced", started)
 
 
 def _parse_args(args: tuple[str, ...], usage: str) -> tuple[Topology, Provider, str]:
     """Return the lab, its provider and the single remaining argument: a role or a node's name."""
+    from labtool.operations.nodes import journal  # noqa: PLC0415 - as above
+
     topology, provider, rest = _labs.split_lab(args, usage)
     if len(rest) != 1:
         raise UsageError(

@@ -7,7 +7,6 @@ import click
 from labtool.cli.commands import _labs
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.operations.saves import create
 
 
 @click.command(
@@ -26,12 +25,14 @@ def command(console: Console, args: tuple[str, ...], *, replace: bool) -> None:
     All nodes are paused together for a second or two. Restore the save with `labtool load`. See
     docs/labs/saves.md for what a save contains.
     """
+    from labtool.operations.saves.create import save_lab  # noqa: PLC0415 - the Docker SDK is slow to import
+
     if not args:
         raise UsageError("missing save name", next_step="labtool save NAME")
     topology, _, names = _labs.split_lab(args, "labtool save LAB NAME")
     if len(names) != 1:
         raise UsageError("expected one save name", next_step=f"labtool save {topology.name} NAME")
-    save = create.save_lab(topology, console, names[0], replace=replace)
+    save = save_lab(topology, console, names[0], replace=replace)
     console.info(
         f"Saved lab {save.lab} as {save.name}: {save.size / 1e6:.0f} MB; nodes were paused for "
         f"{save.frozen_seconds:.1f} s."

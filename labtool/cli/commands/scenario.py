@@ -24,7 +24,7 @@ from labtool.paths import asset
 from labtool.training.courses import attempts as course_attempts
 from labtool.training.courses import play as course_play
 from labtool.training.courses.scripts import SETUP_SECONDS, VERIFY_SECONDS, Runner
-from labtool.training.scenarios import attempts, curriculum, exam, library, phrases, play, selftest
+from labtool.training.scenarios import attempts, curriculum, exam, library, phrases, play
 from labtool.training.scenarios.attempts import Attempt
 from labtool.training.scenarios.grading import CheckState
 from labtool.training.scenarios.model import FILE, read
@@ -324,6 +324,8 @@ def solve(console: Console, lab: str | None, lang: str | None, number: int, *, a
         raise UsageError(f"{scenario.id} has {len(scenario.solutions)} solutions, numbered from 1")
     console.show(_scenario_text.solution(scenario, number, language, attempt.namespace))
     if apply:
+        from labtool.training.scenarios import selftest  # noqa: PLC0415 - slow to import
+
         runner = ScriptRunner(topology, provider, attempt.namespace)
         selftest.solve(runner, scenario.solutions[number - 1], console)
 
@@ -433,6 +435,8 @@ def test(
     console: Console, args: tuple[str, ...], extra_dirs: tuple[Path, ...], *, first: bool, yes: bool
 ) -> int:
     """Test scenarios on a lab: solutions must pass; the initial state and mistakes must fail."""
+    from labtool.training.scenarios import selftest  # noqa: PLC0415 - slow to import
+
     topology, provider, names = _labs.split_lab(args, "labtool scenario test LAB SCENARIO")
     scenarios = [library.find(name, extra_dirs) for name in names]
     console.confirm(f"Run {len(scenarios)} scenarios on lab {topology.name}?", yes=yes)

@@ -18,7 +18,7 @@ from labtool.cli.commands.list import summary as lab_state
 from labtool.clients.kube import blank
 from labtool.console import Console, table
 from labtool.diagnosis import commands
-from labtool.diagnosis.root_cause import collect, display, examine, summary
+from labtool.diagnosis.root_cause import display
 from labtool.diagnosis.root_cause.observation import Observation
 from labtool.errors import UsageError
 from labtool.model.plan.components import CONTROL_PLANE
@@ -76,6 +76,8 @@ def command(
         with suppress(KeyboardInterrupt):
             _watch(console, topology.name, as_json=as_json)
         return
+    from labtool.diagnosis.root_cause import examine, summary  # noqa: PLC0415 - slow to import
+
     with console.step("Inspect the nodes", summary=False):
         observation, diagnosis = examine.examine(topology, provider)
     unfinished = _check_lab(console, topology, provider, observation) if topology.is_lab else []
@@ -129,6 +131,8 @@ def _check_lab(
 
 
 def _api_state(topology: Topology, observation: Observation) -> str:
+    from labtool.diagnosis.root_cause import summary  # noqa: PLC0415 - slow to import
+
     if observation.api is None:
         return _NO_CLUSTER if "running" in observation.states.values() else "stopped"
     if error := observation.api.error or summary.endpoint_error(observation):
@@ -190,6 +194,8 @@ def _watch(console: Console, name: str, *, as_json: bool) -> None:
 
 def _collect(topology: Topology, provider: Provider) -> dict[str, Any]:
     """Collect the current status for one update of `--watch`."""
+    from labtool.diagnosis.root_cause import collect, summary  # noqa: PLC0415 - slow to import
+
     observation = collect.Observer(topology, provider).health()
     return {
         "time": time.strftime("%Y-%m-%dT%H:%M:%S%z"),

@@ -12,7 +12,6 @@ from labtool.console import Console, table
 from labtool.errors import UsageError
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.versions import Versions, resolve, satisfies
-from labtool.operations.upgrade import plan
 from labtool.operations.upgrade.record import Record
 
 
@@ -77,6 +76,8 @@ def command(  # noqa: PLR0913 - one per option
 
 def _target_versions(topology: Topology, requested: str | None, console: Console) -> Versions:
     """Return the requested versions, or the target of the interrupted upgrade."""
+    from labtool.operations.upgrade import plan  # noqa: PLC0415 - as above
+
     in_progress = Record.load(topology)
     if in_progress and (
         requested is None or (resolve(requested) and satisfies(requested, in_progress.to))
@@ -97,11 +98,13 @@ def _target_versions(topology: Topology, requested: str | None, console: Console
 
 def _show_plan(console: Console, topology: Topology, versions: Versions, *, as_json: bool) -> None:
     """Print the steps in order, and mark the completed ones."""
+    from labtool.operations.upgrade.plan import steps  # noqa: PLC0415 - as above
+
     record = Record.load(topology)
     done = set(record.done if record else ())
     rows = [
         {"node": s.node, "step": s.title, "id": s.id, "done": s.id in done}
-        for s in plan.steps(topology, versions)
+        for s in steps(topology, versions)
     ]
     if as_json:
         release = topology.versions.kubernetes

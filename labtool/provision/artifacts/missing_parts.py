@@ -112,7 +112,8 @@ def obtain_parts(wanted: Collection[ArtifactPart], console: Console, *, nodes: b
             if plan.fetched:
                 announce("upstream releases")
                 with console.step(f"Download {len(plan.fetched)} upstream releases") as step:
-                    to_build |= obtain.download_parts(plan.fetched, step)
+                    entries = {part: builder.entry(part) for part in plan.fetched}
+                    to_build |= obtain.download_parts(plan.fetched, entries, step)
 
             def on_start(description: str) -> None:
                 check_rootfs()

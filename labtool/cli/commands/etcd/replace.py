@@ -10,8 +10,6 @@ from labtool.cli.commands import _labs
 from labtool.cli.commands.node import SYNC_SECONDS
 from labtool.console import Console
 from labtool.errors import UsageError
-from labtool.operations.etcd import replace
-from labtool.operations.nodes.change import ChangeContext
 
 
 @click.command(
@@ -40,6 +38,9 @@ def command(console: Console, /, args: tuple[str, ...], *, yes: bool, timeout: f
     Removes the member and its data, adds a learner, and promotes it once it has caught up. All
     other members must be healthy. If interrupted, rerun the command to resume.
     """
+    from labtool.operations.etcd.replace import replace  # noqa: PLC0415 - slow to import
+    from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
+
     usage = "labtool etcd replace LAB MEMBER"
     topology, provider, rest = _labs.split_lab(args, usage)
     if len(rest) != 1:
@@ -48,7 +49,7 @@ def command(console: Console, /, args: tuple[str, ...], *, yes: bool, timeout: f
     question = f"Replace etcd member {name} in lab {topology.name}? Its data will be deleted."
     console.confirm(question, yes=yes)
     started = time.monotonic()
-    replace.replace(topology, ChangeContext(provider, console, timeout), name)
+    replace(topology, ChangeContext(provider, console, timeout), name)
     console.info(
         f"Lab {topology.name}: replaced etcd member {name} ({time.monotonic() - started:.1f} s)."
     )

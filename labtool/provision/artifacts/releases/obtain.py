@@ -16,9 +16,9 @@ from labtool import parallel, paths
 from labtool.console import Step
 from labtool.errors import ArtifactError
 from labtool.model.spec import downloads
-from labtool.provision.artifacts.binaries import builder
 from labtool.provision.artifacts.binaries.parts import ArtifactPart
 from labtool.provision.artifacts.cache import store
+from labtool.provision.artifacts.cache.store import Entry
 from labtool.provision.artifacts.container_images.archives import architecture
 from labtool.provision.artifacts.releases import (
     checksums,
@@ -123,12 +123,15 @@ def _no_digest_reason(part: ArtifactPart) -> str:
 
 
 def download_parts(
-    wanted: Mapping[ArtifactPart, tuple[Source, ...]], step: Step
+    wanted: Mapping[ArtifactPart, tuple[Source, ...]],
+    entries: Mapping[ArtifactPart, Entry],
+    step: Step,
 ) -> dict[ArtifactPart, str]:
     """Download parts in parallel, and cache each part as soon as it is complete.
 
     Args:
         wanted: the sources of each part.
+        entries: the cache entry of each part.
         step: shows progress.
 
     Returns:
@@ -166,7 +169,7 @@ def download_parts(
                     elif error:
                         raise error
                     elif part not in pending.values() and part not in failed:
-                        _store_part(part, wanted[part], Path(scratch, part.name))
+                        _store_part(part, wanted[part], entries[part], Path(scratch, part.name))
         finally:
             # Cancel the remaining downloads before their client and directory are closed.
             fetcher.stop()
@@ -189,7 +192,9 @@ def download(address: str, sha256: str, target: Path) -> None:
         fetcher.get(reachability.addresses(source, settings), sha256).rename(target)
 
 
-def _store_part(part: ArtifactPart, part_sources: Sequence[Source], binaries_dir: Path) -> None:
+def _store_part(
+    part: ArtifactPart, part_sources: Sequence[Source], entry: Entry, binaries_dir: Path
+) -> None:
     """Move a part's binaries into the cache entry that a build would have created."""
 
     def move(target: Path) -> dict[str, object]:
@@ -200,7 +205,7 @@ def _store_part(part: ArtifactPart, part_sources: Sequence[Source], binaries_dir
             "released": {s.address: s.sha256 for s in part_sources},
         }
 
-    builder.entry(part).create(move)
+    entry.create(move)
 
 
 def _download_and_extract(fetcher: Fetcher, source: Source, directory: Path) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import tarfile
 from collections.abc import Mapping
 from pathlib import Path
@@ -33,9 +34,11 @@ def extract(file: Path, wanted: Mapping[str, str], directory: Path) -> set[str]:
         with tarfile.open(file, "r|*") as tar:
             for member in tar:
                 binary = names.get(normalize_path(member.name))
-                if not binary or not member.isreg():
+                content = tar.extractfile(member) if binary and member.isreg() else None
+                if not binary or not content:
                     continue
-                tar.makefile(member, directory / binary)
+                with (directory / binary).open("wb") as target:
+                    shutil.copyfileobj(content, target, 1 << 20)
                 (directory / binary).chmod(0o755)
                 extracted.add(binary)
                 if len(extracted) == len(wanted):
