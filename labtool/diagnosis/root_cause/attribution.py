@@ -125,11 +125,13 @@ class Explanation:
 def overlaps(first: Iterable[Part], second: Iterable[Part]) -> bool:
     """Return whether two groups share a part. A part without a node stands for all instances."""
     others = list(second)
-    return any(
-        a.component == b.component and (a.node == b.node or not (a.node and b.node))
-        for a in first
-        for b in others
-    )
+    return any(_is_same_part(part, other) for part in first for other in others)
+
+
+def _is_same_part(first: Part, second: Part) -> bool:
+    if first.component != second.component:
+        return False
+    return not first.node or not second.node or first.node == second.node
 
 
 class Attribution:
@@ -148,7 +150,8 @@ class Attribution:
         kept: list[Explanation] = []
         for explanation in sorted(explanations, key=_precedence):
             owners = (e for e in kept if self._absorbs(e, explanation))
-            if owner := next(owners, None) or self._repeated(kept, explanation):
+            owner = next(owners, None) or self._repeated(kept, explanation)
+            if owner:
                 _merge(owner, explanation)
             else:
                 kept.append(explanation)
@@ -159,111 +162,97 @@ class Attribution:
         """Explain each symptom whose own errors confirm another clue than that of its cause."""
         stated = {clue.pattern for e in explanations for clue in (e.clue, e.origin) if clue}
         spare = [clue for clue in self._clues if clue.loaded and clue.pattern not in stated]
-        for owner in explanations if spare else ():
-            first = owner.finding
+        if not spare:
+            return
+        for owner in explanations:
+            clues, symptoms = spare, owner.finding.symptoms
             # A part that is down explains any missing response, and so do all changes to that part.
-            clues = [c for c in spare if not (first.down and overlaps(c.parts, first.broken))]
-            symptoms = first.indirect if first.down else first.symptoms
-            for symptom in (symptom for symptom in symptoms if symptom.observed):
+            if owner.finding.down:
+                clues = [clue for clue in spare if not overlaps(clue.parts, owner.finding.broken)]
+                symptoms = owner.finding.indirect
+            for symptom in symptoms:
+                if not symptom.observed:
+                    continue
                 finding = BrokenPart(symptom.suspects[0], [symptom], down=symptom.down)
                 other = self._explain(finding, clues)
-                errors = " ".join([symptom.error, *(quote.text for quote in other.errors)])
-                if not (clue := other.clue) or (owner.clue and self._quotes(errors, owner.clue)):
-                    continue
-                is_effect = clue.is_state and not other.origin
-                is_vague = {symptom.kind, upstream_errors.classify(errors)} & NO_RESPONSE_KINDS
-                is_specific = not is_vague or (self._quotes(errors, clue) and not first.down)
-                if other.fit >= Fit.RELATED_QUOTED and is_specific and not is_effect:
+                if self._is_separate_cause(symptom, owner, other):
                     yield other
+
+    def _is_separate_cause(self, symptom: Symptom, owner: Explanation, other: Explanation) -> bool:
+        """Return whether a symptom's errors confirm the clue of `other`, and not its owner's."""
+        clue = other.clue
+        if not clue or other.fit < Fit.RELATED_QUOTED:
+            return False
+        if clue.is_state and not other.origin:
+            return False  # this state can be an effect of the owner's cause
+        errors = " ".join([symptom.error, *(quote.text for quote in other.errors)])
+        if owner.clue and self._quotes(errors, owner.clue):
+            return False
+        is_vague = {symptom.kind, upstream_errors.classify(errors)} & NO_RESPONSE_KINDS
+        if is_vague:
+            return self._quotes(errors, clue) and not owner.finding.down
+        return True
 
     def _explain(self, finding: BrokenPart, clues: Sequence[Clue]) -> Explanation:
         explanation = Explanation(finding, parts=[finding.part])
         if explanation.is_node_down or finding.part.component == HOST:
             return explanation
         errors = list({quote.text: quote for quote in self._errors(finding)}.values())
-        # A running component logs many errors that have nothing to do with the failure.
-        relevant = [
-            q.text
-            for q in errors
-            if q.is_decisive or not q.part or upstream_errors.is_significant(q.text)
-        ]
-        relevant += [symptom.error for symptom in finding.direct or finding.indirect]
-        text = _normalized(" ".join(map(_quotable_text, relevant)))
-        related = self._related(finding, errors)
         explanation.age = summary.failing_for(self._observation, finding.part)
-        ranked = sorted(
-            ((self._fit(clue, explanation, related, text), clue) for clue in clues),
-            key=lambda item: item[0],
-            reverse=True,
-        )
-        explanation.fits = {clue: fit for (fit, *_), clue in ranked if fit}
+        explanation.fits = self._fitting_clues(explanation, clues, errors)
         if clue := explanation.clue:
-            changes = (c for c in clues if c.weight is Weight.CHANGE and not c.is_state)
-            origins = (c for c in changes if clue.is_state and self._quotes(clue.what, c))
-            explanation.origin = next(origins, None)
-            quoting = (s for s in finding.symptoms if s.observed and self._quotes(s.error, clue))
-            if not finding.down or finding.is_only_slow:
-                explanation.example = next((s for s in quoting if not s.timed_out), None)
+            explanation.origin = self._origin(clue, clues)
+            explanation.example = self._example(finding, clue)
         explanation.errors = self._best_errors(explanation, errors)
         return explanation
+
+    def _fitting_clues(
+        self, explanation: Explanation, clues: Sequence[Clue], errors: list[Quote]
+    ) -> dict[Clue, Fit]:
+        """Return the clues that fit a finding at all, the best first."""
+        finding = explanation.finding
+        text = _relevant_text(finding, errors)
+        related = self._related(finding, errors)
+        ranked = []
+        for clue in clues:
+            quoted_terms = sum(term in text for term in self._terms(clue))
+            fit = _fit(clue, explanation, related, is_quoted=quoted_terms > 0)
+            if fit:
+                ranked.append((fit, _tie_breakers(clue, finding, quoted_terms), clue))
+        ranked.sort(key=lambda item: item[:2], reverse=True)
+        return {clue: fit for fit, _, clue in ranked}
+
+    def _origin(self, clue: Clue, clues: Sequence[Clue]) -> Clue | None:
+        """Return the changed setting that produced a clue, if that clue is an object's state."""
+        if not clue.is_state:
+            return None
+        changes = (c for c in clues if c.weight is Weight.CHANGE and not c.is_state)
+        return next((change for change in changes if self._quotes(clue.what, change)), None)
+
+    def _example(self, finding: BrokenPart, clue: Clue) -> Symptom | None:
+        """Return a symptom whose error quotes the clue, unless the part is simply down."""
+        if finding.down and not finding.is_only_slow:
+            return None
+        for symptom in finding.symptoms:
+            if symptom.observed and not symptom.timed_out and self._quotes(symptom.error, clue):
+                return symptom
+        return None
 
     def _quotes(self, text: str, clue: Clue) -> bool:
         return any(term in _normalized(text) for term in self._terms(clue))
 
     def _best_errors(self, explanation: Explanation, errors: list[Quote]) -> list[Quote]:
         """Return the error that says why the part fails, and the one that quotes its clue."""
-        finding, clue, example = explanation.finding, explanation.clue, explanation.example
+        clue, example = explanation.clue, explanation.example
         if example:
-            errors = [Quote("error", upstream_errors.readable(example.error), None, True)] + [  # noqa: FBT003
-                quote for quote in errors if quote.part
-            ]
+            response = Quote("error", upstream_errors.readable(example.error), is_decisive=True)
+            errors = [response, *(quote for quote in errors if quote.part)]
         quoting = [quote for quote in errors if clue and self._quotes(quote.text, clue)]
         decisive = [quote for quote in errors if quote.is_decisive]
         best = [*decisive[:1], *quoting[:1], *(quote for quote in decisive if quote.part)]
-        if not (best or finding.fault or all(s.kind is Kind.WRONG_VALUE for s in finding.symptoms)):
-            responses = [quote for quote in errors if not quote.part]
-            logged = [
-                q
-                for q in errors
-                if q.part and (finding.down or upstream_errors.is_significant(q.text))
-            ]
-            best = [*responses[:1], *logged[:1]]
+        if not best:
+            best = _fallback_errors(explanation.finding, errors)
         return list(dict.fromkeys(best))[:_MAX_ERRORS]
-
-    def _fit(
-        self, clue: Clue, explanation: Explanation, related: list[Part], text: str
-    ) -> tuple[Fit, int, int, bool, float]:
-        """Return how well a clue fits, followed by what breaks a tie."""
-        finding = explanation.finding
-        quoted = sum(term in text for term in self._terms(clue))
-        is_own = overlaps(clue.parts, finding.broken)
-        if (
-            finding.is_only_slow
-            and finding.part.component in _SERVERS
-            and clue.is_state
-            and not is_own
-        ):
-            return Fit.NONE, 0, 0, False, 0  # a taint or a pending CSR makes no other part slow
-        fit = Fit.NONE
-        if clue is finding.fault or (is_own and clue.weight is Weight.FAULT and not finding.fault):
-            fit = Fit.OWN_FAULT
-        elif is_own or overlaps(clue.parts, related) or (quoted and clue.weight is Weight.FAULT):
-            if quoted:
-                fit = Fit.OWN_QUOTED if is_own else Fit.RELATED_QUOTED
-            elif clue.weight > Weight.CHANGE or clue.active:
-                fit = Fit.OWN_DEFECT if is_own else Fit.RELATED_DEFECT
-            elif clue.loaded and not any(s.starting for s in finding.direct):
-                is_likely = is_own and (clue.age is None or clue.precedes(explanation.age))
-                fit = Fit.OWN_CHANGE if is_likely else Fit.RELATED_CHANGE
-        nodes = {part.node for symptom in finding.symptoms for part in symptom.suspects}
-        is_change = clue.weight is Weight.CHANGE
-        return (
-            fit,
-            clue.weight,
-            quoted * is_change,
-            is_change and clue.node in nodes,
-            -(clue.age or 0),
-        )
 
     def _terms(self, clue: Clue) -> list[str]:
         terms = map(_normalized, clue.terms)
@@ -273,26 +262,23 @@ class Attribution:
 
     def _related(self, finding: BrokenPart, errors: list[Quote]) -> list[Part]:
         """Return the other parts whose defects could make this one fail in the observed way."""
-        related = [part for s in finding.direct or finding.indirect for part in s.suspects]
-        kinds = {s.kind for s in finding.direct} | {
-            upstream_errors.classify(q.text) for q in errors
-        }
-        if any(q.is_decisive and not upstream_errors.classify(q.text) for q in errors[:1]):
-            kinds = {Kind.NOT_STARTED}  # it has an error of its own
-        carries_traffic = finding.part.component in {self._topology.pod_network, PROXY, DNS}
-        if kinds & NO_RESPONSE_KINDS or (carries_traffic and kinds != {Kind.NOT_STARTED}):
+        part = finding.part
+        symptoms = finding.direct or finding.indirect
+        related = [suspect for symptom in symptoms for suspect in symptom.suspects]
+        kinds = _failure_kinds(finding, errors)
+        carries_traffic = part.component in {self._topology.pod_network, PROXY, DNS}
+        has_started = kinds != {Kind.NOT_STARTED}
+        if kinds & NO_RESPONSE_KINDS or (carries_traffic and has_started):
             related.append(Part(NETWORK))
+        has_failed_requests = kinds - {Kind.WRONG_VALUE, Kind.NOT_STARTED}
         # The runtime uses none of the cluster's credentials.
-        if (
-            kinds - {Kind.WRONG_VALUE, Kind.NOT_STARTED}
-            and finding.part.component not in runtimes.UNITS
-        ):
+        if has_failed_requests and part.component not in runtimes.UNITS:
             related.append(EVERYTHING)
         if Kind.REJECTED in kinds:
             related.append(Part(KUBEADM))  # these include RBAC objects
         if kinds != {Kind.WRONG_VALUE}:
-            part = finding.part
-            for instance in [part] if part.node else self.dependencies.instances(part.component):
+            instances = [part] if part.node else self.dependencies.instances(part.component)
+            for instance in instances:
                 related += self.dependencies.direct_dependencies(instance)
         return related
 
@@ -303,13 +289,14 @@ class Attribution:
             yield from _exit_errors(part, facts, instance)
         for symptom in finding.direct:
             if symptom.observed and symptom.error:
-                is_reason = symptom.kind is Kind.NOT_STARTED or (
-                    symptom.kind not in NO_RESPONSE_KINDS and not finding.down
-                )
+                has_responded = symptom.kind not in NO_RESPONSE_KINDS and not finding.down
+                is_reason = has_responded or symptom.kind is Kind.NOT_STARTED
                 yield Quote("error", upstream_errors.readable(symptom.error), None, is_reason)
         is_observed = any(symptom.observed for symptom in finding.direct)
         for part, facts, instance in instances:
-            for line in upstream_errors.recent(instance, facts.time) if instance.process else ():
+            if not instance.process:
+                continue
+            for line in upstream_errors.recent(instance, facts.time):
                 is_reason = is_observed and upstream_errors.is_permanent(line)
                 yield Quote(f"{part.component} on {part.node} logs", line, part, is_reason)
 
@@ -320,44 +307,54 @@ class Attribution:
         if _share_a_clue(owner, other):
             return True
         has_own_error = any(quote.is_decisive and quote.part for quote in other.errors)
-        symptoms = other.finding.symptoms
-        if not has_own_error and symptoms and all(self._names(owner, s) for s in symptoms):
-            return True
-        is_explained = owner.fit >= Fit.OWN_CHANGE or any(q.is_decisive for q in owner.errors)
-        if not is_explained or other.fit > Fit.RELATED_CHANGE or has_own_error:
+        if has_own_error:
             return False
+        symptoms = other.finding.symptoms
+        if symptoms and all(self._names(owner, symptom) for symptom in symptoms):
+            return True
         # A failure without evidence of its own follows from a broken part that it depends on.
+        if not owner.has_evidence or other.fit > Fit.RELATED_CHANGE:
+            return False
+        return self._follow_from(symptoms, owner)
+
+    def _follow_from(self, symptoms: Sequence[Symptom], owner: Explanation) -> bool:
+        """Return whether the test pods or suspects of the symptoms depend on a broken part."""
         if all(self._blocks_test_pods(owner, symptom) for symptom in symptoms):
             return True
-        needed = {
-            p for s in symptoms for suspect in s.suspects for p in self.dependencies.needs(suspect)
-        }
-        return overlaps(needed, owner.parts) and any(
-            s.kind is not Kind.WRONG_VALUE for s in symptoms
-        )
+        if all(symptom.kind is Kind.WRONG_VALUE for symptom in symptoms):
+            return False
+        suspects = [suspect for symptom in symptoms for suspect in symptom.suspects]
+        needed = {part for suspect in suspects for part in self.dependencies.needs(suspect)}
+        return overlaps(needed, owner.parts)
 
     def _repeated(self, kept: Sequence[Explanation], other: Explanation) -> Explanation | None:
         """Return an earlier explanation, if the earlier ones together name all failed checks."""
+        if other.is_node_down:
+            return None
         owners = [
             next((owner for owner in kept if self._names(owner, symptom)), None)
             for symptom in other.finding.symptoms
         ]
-        return owners[0] if owners and all(owners) and not other.is_node_down else None
+        return owners[0] if owners and all(owners) else None
 
     def _names(self, owner: Explanation, symptom: Symptom) -> bool:
         """Return whether a failed check names a defective file, or a port that is down."""
-        is_defect = owner.clue and owner.clue.weight > Weight.CHANGE
-        terms = owner.clue.terms if owner.clue and is_defect else ()
-        subjects = [term for term in terms if term.startswith("/")]
-        subjects += [
-            host_port(node.address, port.number)
-            for node in self._topology.nodes
-            for component in self._topology.components(node)
-            if owner.finding.down and Part(component.name, node.name) in owner.parts
-            for port in component.ports
-        ]
-        text = "" if symptom.observed else f"{symptom.what} {symptom.error}"
+        if symptom.observed:
+            return False
+        subjects = []
+        if owner.clue and owner.clue.weight > Weight.CHANGE:
+            subjects += [term for term in owner.clue.terms if term.startswith("/")]
+        if owner.finding.down:
+            subjects += self._endpoints(owner.parts)
+        text = f"{symptom.what} {symptom.error}"
         return any(subject in text for subject in subjects)
+
+    def _endpoints(self, parts: Sequence[Part]) -> Iterator[str]:
+        """Yield each address and port on which one of the parts listens."""
+        for node in self._topology.nodes:
+            for component in self._topology.components(node):
+                if Part(component.name, node.name) in parts:
+                    yield from (host_port(node.address, port.number) for port in component.ports)
 
     def _blocks_test_pods(self, owner: Explanation, symptom: Symptom) -> bool:
         """Return whether a broken part keeps the pods of a failed check from running."""
@@ -371,6 +368,97 @@ class Attribution:
         return component in {API, ETCD, PROXY} and symptom.uses_objects and symptom.timed_out
 
 
+def _fit(clue: Clue, explanation: Explanation, related: list[Part], *, is_quoted: bool) -> Fit:
+    """Return how well a clue explains a finding."""
+    finding = explanation.finding
+    is_own = overlaps(clue.parts, finding.broken)
+    is_slow_server = finding.is_only_slow and finding.part.component in _SERVERS
+    if is_slow_server and clue.is_state and not is_own:
+        return Fit.NONE  # a taint or a pending CSR makes no other part slow
+    if clue is finding.fault:
+        return Fit.OWN_FAULT
+    if is_own:
+        return _own_fit(clue, explanation, is_quoted=is_quoted)
+    is_quoted_fault = is_quoted and clue.weight is Weight.FAULT
+    if is_quoted_fault or overlaps(clue.parts, related):
+        return _related_fit(clue, finding, is_quoted=is_quoted)
+    return Fit.NONE
+
+
+def _own_fit(clue: Clue, explanation: Explanation, *, is_quoted: bool) -> Fit:
+    """Return the fit of a clue that concerns the broken part itself."""
+    if clue.weight is Weight.FAULT and not explanation.finding.fault:
+        return Fit.OWN_FAULT
+    if is_quoted:
+        return Fit.OWN_QUOTED
+    if _is_defect(clue):
+        return Fit.OWN_DEFECT
+    if not _is_suspect_change(clue, explanation.finding):
+        return Fit.NONE
+    is_likely = clue.age is None or clue.precedes(explanation.age)
+    return Fit.OWN_CHANGE if is_likely else Fit.RELATED_CHANGE
+
+
+def _related_fit(clue: Clue, finding: BrokenPart, *, is_quoted: bool) -> Fit:
+    """Return the fit of a clue that concerns another part."""
+    if is_quoted:
+        return Fit.RELATED_QUOTED
+    if _is_defect(clue):
+        return Fit.RELATED_DEFECT
+    if _is_suspect_change(clue, finding):
+        return Fit.RELATED_CHANGE
+    return Fit.NONE
+
+
+def _is_defect(clue: Clue) -> bool:
+    return clue.weight > Weight.CHANGE or clue.active
+
+
+def _is_suspect_change(clue: Clue, finding: BrokenPart) -> bool:
+    """Return whether a change is in effect, and the part is not merely starting."""
+    return clue.loaded and not any(symptom.starting for symptom in finding.direct)
+
+
+def _tie_breakers(clue: Clue, finding: BrokenPart, quoted_terms: int) -> tuple[float, ...]:
+    """Return the sort key of clues that fit equally well. The highest key wins."""
+    recency = -(clue.age or 0)
+    if clue.weight is not Weight.CHANGE:
+        return clue.weight, recency
+    suspect_nodes = {part.node for symptom in finding.symptoms for part in symptom.suspects}
+    return clue.weight, quoted_terms, clue.node in suspect_nodes, recency
+
+
+def _failure_kinds(finding: BrokenPart, errors: list[Quote]) -> set[Kind | None]:
+    """Return the ways in which a part fails. None stands for an error of no known kind."""
+    if errors and errors[0].is_decisive and not upstream_errors.classify(errors[0].text):
+        return {Kind.NOT_STARTED}  # it has an error of its own
+    kinds = {upstream_errors.classify(quote.text) for quote in errors}
+    return kinds | {symptom.kind for symptom in finding.direct}
+
+
+def _relevant_text(finding: BrokenPart, errors: list[Quote]) -> str:
+    """Return the text in which to look for the terms of clues."""
+    # A running component logs many errors that have nothing to do with the failure.
+    relevant = [
+        quote.text
+        for quote in errors
+        if quote.is_decisive or not quote.part or upstream_errors.is_significant(quote.text)
+    ]
+    relevant += [symptom.error for symptom in finding.direct or finding.indirect]
+    return _normalized(" ".join(map(_quotable_text, relevant)))
+
+
+def _fallback_errors(finding: BrokenPart, errors: list[Quote]) -> list[Quote]:
+    """Return a response and a log line, unless the finding is clear without them."""
+    if finding.fault or all(symptom.kind is Kind.WRONG_VALUE for symptom in finding.symptoms):
+        return []
+    responses = [quote for quote in errors if not quote.part]
+    logged = [quote for quote in errors if quote.part]
+    if not finding.down:
+        logged = [quote for quote in logged if upstream_errors.is_significant(quote.text)]
+    return [*responses[:1], *logged[:1]]
+
+
 def _precedence(explanation: Explanation) -> tuple[bool, int, float]:
     """Order explanations for merging. If only another part changed, the most affected one leads."""
     finding, fit = explanation.finding, explanation.fit
@@ -379,18 +467,23 @@ def _precedence(explanation: Explanation) -> tuple[bool, int, float]:
 
 
 def _share_a_clue(owner: Explanation, other: Explanation) -> bool:
-    if not (clue := owner.clue):
+    clue = owner.clue
+    if not clue:
         return False
     # One may name a changed setting, and the other the state that this setting produced.
-    if other.origin is clue or (owner.origin and owner.origin in (other.clue, other.origin)):
+    if other.origin is clue:
+        return True
+    if owner.origin and owner.origin in (other.clue, other.origin):
         return True
     is_twin = other.clue and other.clue is not clue and other.clue.pattern == clue.pattern
     if is_twin and other.finding.part.component != owner.finding.part.component:
         return True
     fit = other.fits.get(clue, Fit.NONE)
+    if fit and fit == other.fit:
+        return True
     # A defect of the whole cluster, such as a different CA, also explains lesser defects.
     is_deeper = EVERYTHING in clue.parts and fit >= Fit.RELATED_QUOTED
-    return bool(fit) and (fit == other.fit or (is_deeper and other.fit < Fit.OWN_FAULT))
+    return is_deeper and other.fit < Fit.OWN_FAULT
 
 
 def _exit_errors(part: Part, facts: NodeFacts, instance: Instance) -> Iterator[Quote]:
@@ -399,20 +492,16 @@ def _exit_errors(part: Part, facts: NodeFacts, instance: Instance) -> Iterator[Q
     is_healthy = instance.health and instance.health["status"] == HTTPStatus.OK
     if is_healthy and not upstream_errors.has_crashed(instance, facts.time):
         return
-    for container in (instance.containers or ())[:1]:
-        if container["reason"] == "StartError":
-            yield Quote(
-                "the container runtime",
-                upstream_errors.readable(container["message"]),
-                is_decisive=True,
-            )
+    if instance.containers and instance.containers[0]["reason"] == "StartError":
+        message = upstream_errors.readable(instance.containers[0]["message"])
+        yield Quote("the container runtime", message, is_decisive=True)
     crash = upstream_errors.crash(instance, facts.time)
     for number, line in enumerate(crash):
         is_reason = upstream_errors.classify(line) not in NO_RESPONSE_KINDS
         yield Quote(f"{source} {'logs' if number else 'exits with'}", line, part, is_reason)
-    if not (crash or instance.process or instance.unit) and (
-        kubelet := facts.components.get(KUBELET)
-    ):
+    if crash or instance.process or instance.unit:
+        return
+    if kubelet := facts.components.get(KUBELET):
         for line in upstream_errors.about_pod(kubelet, part.component, facts.time):
             yield Quote(
                 f"kubelet on {part.node} logs", line, Part(KUBELET, part.node), is_decisive=True
@@ -422,13 +511,14 @@ def _exit_errors(part: Part, facts: NodeFacts, instance: Instance) -> Iterator[Q
 def _merge(owner: Explanation, other: Explanation) -> None:
     finding = owner.finding
     owner.parts += other.parts
-    finding.down |= other.finding.down and finding.part.component == other.finding.part.component
-    is_same = other.finding.part.component == finding.part.component
-    (finding.direct if is_same else finding.indirect).extend(other.finding.direct)
+    if other.finding.part.component == finding.part.component:
+        finding.down |= other.finding.down
+        finding.direct += other.finding.direct
+    else:
+        finding.indirect += other.finding.direct
     finding.indirect += other.finding.indirect
-    owner.errors = (
-        owner.errors or [quote for quote in other.errors if other.fit >= Fit.RELATED_QUOTED][:1]
-    )
+    if not owner.errors and other.fit >= Fit.RELATED_QUOTED:
+        owner.errors = other.errors[:1]
 
 
 def _severity(explanation: Explanation) -> tuple[bool, ...]:

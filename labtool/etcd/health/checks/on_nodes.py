@@ -64,43 +64,50 @@ def _check_planned_servers(topology: Topology, node: NodeFacts) -> HealthFinding
 
 def _check_redundant_servers(evidence: Evidence, node: NodeFacts) -> Iterator[HealthFinding]:
     """Check that the API server does not depend on a single etcd member on another node."""
-    member_by_url = {url: str(m) for m in evidence.cluster.members for url in m.client_urls}
-    local_member = next(
-        (member_by_url[url] for url in node.client_urls if url in member_by_url), None
-    )
+    members = evidence.cluster.members
+    member_by_url = {url: str(member) for member in members for url in member.client_urls}
+    local_urls = [url for url in node.client_urls if url in member_by_url]
+    local_member = member_by_url[local_urls[0]] if local_urls else None
     # Map each URL in --etcd-servers to a member's name, or to None if no member advertises it.
     used = {
         url: member_by_url.get(url, local_member if is_loopback(url) else None)
         for url in node.etcd_servers
     }
-    subject = f"the API server on {node.name} uses"
-    for url, name in used.items() if member_by_url else ():
-        served = evidence.clients[name].certificate if name and name in evidence.clients else None
-        if name is None:
-            fix = "remove it from --etcd-servers, unless it is an alias or a load balancer"
-            message = f"{subject} {url}, which no member advertises"
-            yield HealthFinding(Level.WARNING, message, node.name, advice=fix)
-        elif (
-            served
-            and url.startswith("https:")
-            and missing_names(served, [urlsplit(url).hostname or ""])
-        ):
-            message = f"{subject} {url}, but the certificate of {name} lacks that SAN"
-            yield HealthFinding(
-                Level.FAILED, message, node.name, advice="reissue the server certificate"
-            )
+    if member_by_url:
+        for url, name in used.items():
+            yield from _check_server_url(evidence, node, url, name)
     names = set(used.values())
-    # The API server is pinned if all its URLs lead to one known member on another node.
-    pinned = (
-        len(names) == 1 and not names & {local_member, None} and len(evidence.cluster.members) > 1
-    )
+    all_are_remote = names.isdisjoint({local_member, None})
+    is_pinned = all_are_remote and len(names) == 1 and len(members) > 1
+    servers = ", ".join(used)
+    if is_pinned:
+        servers = f"only the remote member {servers}"
     yield finding_for(
-        not pinned,
+        not is_pinned,
         Level.FAILED,
-        f"{subject} {'only the remote member ' if pinned else ''}{', '.join(used)}",
+        f"the API server on {node.name} uses {servers}",
         member=node.name,
         advice="list all members, or the node's own member, in --etcd-servers",
     )
+
+
+def _check_server_url(
+    evidence: Evidence, node: NodeFacts, url: str, member: str | None
+) -> Iterator[HealthFinding]:
+    """Check that a URL in --etcd-servers leads to a member whose certificate is valid for it."""
+    subject = f"the API server on {node.name} uses {url}"
+    if member is None:
+        fix = "remove it from --etcd-servers, unless it is an alias or a load balancer"
+        message = f"{subject}, which no member advertises"
+        yield HealthFinding(Level.WARNING, message, node.name, advice=fix)
+        return
+    if member not in evidence.clients or not url.startswith("https:"):
+        return
+    certificate = evidence.clients[member].certificate
+    if certificate and missing_names(certificate, [urlsplit(url).hostname or ""]):
+        fix = "reissue the server certificate"
+        message = f"{subject}, but the certificate of {member} lacks that SAN"
+        yield HealthFinding(Level.FAILED, message, node.name, advice=fix)
 
 
 def _api_certificate(evidence: Evidence, node: NodeFacts) -> HealthFinding:
@@ -132,14 +139,18 @@ def data_directories(evidence: Evidence) -> Iterator[HealthFinding]:
         path = node.etcd.get("data-dir", ETCD_DATA)
         mode, owner = node.data_dir["mode"], node.data_dir["uid"]
         wal = node.etcd.get("wal-dir") or "the same directory"
+        has_valid_owner = owner == 0 or not is_lab
+        fix = f"chmod 700 {quote(path)}"
+        if is_lab:
+            fix += f"; chown root {quote(path)}"
         yield finding_for(
-            mode == "0700" and (owner == 0 or not is_lab),
+            mode == "0700" and has_valid_owner,
             Level.FAILED,
             f"{path} on {node.name} has mode {mode} and owner {owner}; the WAL is in {wal}",
             member=node.name,
             value=mode,
             limit="0700, root" if is_lab else "0700",
-            advice=f"chmod 700 {quote(path)}" + (f"; chown root {quote(path)}" if is_lab else ""),
+            advice=fix,
         )
 
 
@@ -147,20 +158,21 @@ def same_flags(evidence: Evidence) -> Iterator[HealthFinding]:
     """S16: all members run with the same flags, apart from names and addresses."""
     is_lab = evidence.target.topology is not None
     running = {m.name: shared_flags(m.etcd, paths=is_lab) for m in evidence.machines if m.etcd}
+    has_several_members = len(evidence.cluster.members) > 1
     if not running:
-        quotas = {s.name: s.quota for s in evidence.cluster.responding if s.metrics or s.quota}
-        if len({*quotas.values()}) > 1:
-            per_member = ", ".join(
-                f"{name}: {format_size(quota)}" for name, quota in quotas.items()
-            )
-            yield HealthFinding(
-                Level.WARNING, f"quotas differ: {per_member}", advice="use the same quota"
-            )
+        yield from _check_same_quota(evidence)
         yield skipped(f"comparing flags other than the quota {NEEDS_NODES}")
-    elif len(running) == 1 < len(evidence.cluster.members):
+    elif has_several_members and len(running) == 1:
         yield skipped("the flags of only one member could be read")
     else:
         yield from drift(running, "members")
+
+
+def _check_same_quota(evidence: Evidence) -> Iterator[HealthFinding]:
+    quotas = {s.name: s.quota for s in evidence.cluster.responding if s.metrics or s.quota}
+    if len(set(quotas.values())) > 1:
+        sizes = ", ".join(f"{name}: {format_size(quota)}" for name, quota in quotas.items())
+        yield HealthFinding(Level.WARNING, f"quotas differ: {sizes}", advice="use the same quota")
 
 
 def drift(running: Mapping[str, Mapping[str, str]], components: str) -> Iterator[HealthFinding]:
@@ -202,7 +214,8 @@ def corruption_checks(evidence: Evidence) -> Iterator[HealthFinding]:
     gates = settings.CORRUPTION_GATES
     for member in evidence.cluster.responding:
         features = member.metrics.by_label(_FEATURE, "name") if member.metrics else {}
-        flags = node.etcd if (node := evidence.node_of(member)) else None
+        node = evidence.node_of(member)
+        flags = node.etcd if node else None
         fix = "--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true"
         if features:
             checks = {name: features.get(name, 0) > 0 for name in gates.values()}
