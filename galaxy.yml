@@ -16,7 +16,6 @@ build_ignore:
   - CONTRIBUTING.md
   - README.md
   - SECURITY.md
-  - artifacts
   - bench
   - build
   - dist
@@ -27,6 +26,7 @@ build_ignore:
   - lab.yaml
   - mkdocs.yml
   - molecule
+  - pins
   - pyproject.toml
   - reports
   - requirements.lock

@@ -143,7 +143,7 @@ def log_dir() -> Path:
 
 
 def asset(name: str) -> Path:
-    """Return a bundled directory: roles, playbooks, templates, inventory or artifacts.
+    """Return a bundled directory: roles, playbooks, templates, inventory or pins.
 
     Raises:
         FileNotFoundError: the installation is broken.

@@ -17,7 +17,7 @@ from labtool.provision.artifacts.digests import digest, tree
 
 ROOT = Path(__file__).resolve().parent.parent
 _PRODUCT = (
-    *("labtool", "artifacts", "inventory", "playbooks", "roles", "scenarios", "templates"),
+    *("labtool", "pins", "inventory", "playbooks", "roles", "scenarios", "templates"),
     *("action.yml", "hatch_build.py", "lab", "molecule", "requirements.lock"),
 )
 # Directories whose files, other than Python modules, are the data of live tests.

@@ -16,7 +16,7 @@ from labtool import __version__, process
 
 ROOT = Path(__file__).resolve().parent.parent
 ADD_ONS = ("labtool", "addons")
-ASSETS = ("roles", "playbooks", "templates", "inventory", "artifacts")
+ASSETS = ("roles", "playbooks", "templates", "inventory", "pins")
 
 
 @pytest.fixture(scope="module")
@@ -27,7 +27,7 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
     skip = shutil.ignore_patterns(*caches, "reports", "dist")
     shutil.copytree(ROOT, copy, ignore=skip, symlinks=True)
     shutil.copy(ROOT / ".gitignore", copy)
-    for directory in ("artifacts", "roles", "templates", "scenarios/secret-unreadable"):
+    for directory in ("pins", "roles", "templates", "scenarios/secret-unreadable"):
         (copy / directory).mkdir(exist_ok=True)
         (copy / directory / "secret.key").write_text("s", encoding="utf-8")
         (copy / directory / "ca.pem").write_text("s", encoding="utf-8")
@@ -106,7 +106,7 @@ def test_installed_wheel_works_outside_the_repository(wheel: Path, tmp_path: Pat
     target = tmp_path / "site"
     with zipfile.ZipFile(wheel) as archive:
         names = archive.namelist()
-        assert "labtool/_assets/artifacts/kubernetes/v1.37/go.mod" in names
+        assert "labtool/_assets/pins/kubernetes/v1.37/go.mod" in names
     venv = tmp_path / "venv"
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", venv], check=True)
     python = venv / "bin" / "python"

@@ -47,6 +47,6 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ${{ env.LABTOOL_CACHE }}
-          key: core-${{ hashFiles('artifacts/**', 'labtool/model/spec/**', 'labtool/provision/artifacts/**') }}
+          key: core-${{ hashFiles('pins/**', 'labtool/model/spec/**', 'labtool/provision/artifacts/**') }}
           restore-keys: core-
       - run: ./lab test core

@@ -1,5 +1,5 @@
 ---
-# Proposes the result of artifacts/update.py as a pull request. The job that runs downloaded code
+# Proposes the result of pins/update.py as a pull request. The job that runs downloaded code
 # cannot write to the repository, and the job that can write runs none.
 name: Update the pins
 
@@ -33,7 +33,7 @@ jobs:
         env:
           # A new release of a module may require a newer Go.
           GOTOOLCHAIN: auto
-        run: .venv/bin/python artifacts/update.py | tee "$RUNNER_TEMP/report.md"
+        run: .venv/bin/python pins/update.py | tee "$RUNNER_TEMP/report.md"
       - name: Write the patch
         if: ${{ !cancelled() }}
         run: git add --all && git diff --cached --binary >"$RUNNER_TEMP/update.patch"

@@ -63,7 +63,7 @@ def old_cli(cli: CommandLine, tmp_path_factory: pytest.TempPathFactory) -> Comma
     directory = tmp_path_factory.mktemp("then")
     command = earlier_releases.install(OLD_COMMIT, directory)
     execute("rm", "-r", str(directory / "artifacts"))
-    execute("cp", "-r", str(ROOT / "artifacts"), str(directory))
+    execute("cp", "-r", str(ROOT / "pins"), str(directory / "artifacts"))
     releases = {name: v.as_dict() for name, v in versions.RELEASES.items()}
     with (directory / "labtool" / "versions.py").open("a", encoding="utf-8") as code:
         code.write(

@@ -282,7 +282,7 @@ class Guest:
 
     def copy_source(self):
         """Copy labtool from this checkout."""
-        names = ("labtool", "artifacts", "playbooks", "roles", "scenarios", "templates")
+        names = ("labtool", "pins", "playbooks", "roles", "scenarios", "templates")
         with tempfile.TemporaryDirectory() as copy:
             run("cp", "-a", "--parents", *names, "tests/bare_lab.py", copy, cwd=ROOT)
             run("find", copy, "-name", "*.pyc", "-delete")

@@ -334,7 +334,7 @@ def test_renamed_flag_gets_its_new_name_unless_that_is_set(load, other, value):
 
 
 def test_generator_finds_removed_and_locked_gates():
-    script = runpy.run_path(str(Path(removed.__file__).parents[3] / "artifacts/feature_gates.py"))
+    script = runpy.run_path(str(Path(removed.__file__).parents[3] / "pins/feature_gates.py"))
     source = """
         Constant featuregate.Feature = "Kept"
         Constant: {

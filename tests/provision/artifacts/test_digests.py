@@ -21,7 +21,7 @@ from labtool.provision.artifacts.binaries.parts import parts
 @pytest.fixture
 def copied_assets(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Use a writable copy of the pinned modules and templates."""
-    for name in ("artifacts", "templates"):
+    for name in ("pins", "templates"):
         shutil.copytree(paths.asset(name), tmp_path / "assets" / name)
     monkeypatch.setattr(digests.paths, "asset", lambda name: tmp_path / "assets" / name)
     return tmp_path / "assets"
@@ -45,9 +45,9 @@ def test_node_image_tag_ignores_file_modes(versions: Versions, copied_assets: Pa
 @pytest.mark.parametrize(
     "name",
     [
-        f"artifacts/kubernetes/v{DEFAULT_MINOR}/go.sum",
-        "artifacts/flannel/stub/vpc/v20170312/vpc.go",
-        "artifacts/runc/tools.go",
+        f"pins/kubernetes/v{DEFAULT_MINOR}/go.sum",
+        "pins/flannel/stub/vpc/v20170312/vpc.go",
+        "pins/runc/tools.go",
         "templates/node_image/etc/crictl.yaml",
         "templates/node_image/usr/local/sbin/labtool-entrypoint",
     ],
@@ -65,7 +65,7 @@ def test_node_image_tag_ignores_modules_of_other_releases(
     versions: Versions, copied_assets: Path
 ) -> None:
     before = node_image_tag(versions)
-    with (copied_assets / "artifacts" / "kubernetes" / f"v{PREVIOUS_MINOR}" / "go.sum").open(
+    with (copied_assets / "pins" / "kubernetes" / f"v{PREVIOUS_MINOR}" / "go.sum").open(
         "a"
     ) as file:
         file.write("\n")
@@ -91,7 +91,7 @@ def test_changing_one_component_keeps_cache_keys_of_the_others(
     versions: Versions, copied_assets: Path
 ) -> None:
     before = {part.name: digests.part_digest(part) for part in parts(versions)}
-    with (copied_assets / "artifacts" / "coredns" / versions.coredns / "go.sum").open("a") as file:
+    with (copied_assets / "pins" / "coredns" / versions.coredns / "go.sum").open("a") as file:
         file.write("\n")
     changed = {p.name for p in parts(versions) if digests.part_digest(p) != before[p.name]}
     assert changed == {"coredns"}

@@ -1,6 +1,6 @@
 """Defines the parts of a release: groups of binaries that are built from one pinned source.
 
-The go.mod files in `artifacts/` pin the same versions as model/spec/versions.toml. A source that
+The go.mod files in `pins/` pin the same versions as model/spec/versions.toml. A source that
 differs between releases has one directory per release, such as `kubernetes/v1.36`. Releases that
 use the same version of a part share one build.
 
@@ -45,7 +45,7 @@ class ArtifactPart:
     """Binaries that are built together.
 
     Args:
-        directory: the subdirectory of `artifacts/` that pins the Go modules.
+        directory: the subdirectory of `pins/` that pins the Go modules.
         module: the module in that directory's go.mod that `version` refers to. Empty if the part
             has no Go module, and can only be downloaded.
         seconds: the build time on two cores with an empty Go cache, shown as an estimate.
@@ -53,7 +53,7 @@ class ArtifactPart:
             directory of C sources.
         packages: the Debian packages that the build needs, named in the error if it fails.
         checksums: the digests that a lab recorded for the downloads, by address.
-        root: the parent of `directory`, if it is not `artifacts/`.
+        root: the parent of `directory`, if it is not `pins/`.
     """
 
     name: str
@@ -73,7 +73,7 @@ class ArtifactPart:
     @property
     def path(self) -> Path:
         """The absolute path of `directory`."""
-        return (self.root or paths.asset("artifacts")) / self.directory
+        return (self.root or paths.asset("pins")) / self.directory
 
     @property
     def buildable(self) -> bool:

@@ -1,7 +1,7 @@
 """Provides Go for source builds. If the host's Go is missing or too old, it is downloaded.
 
 Module proxies serve each Go release as a version of the module golang.org/toolchain
-(https://go.dev/doc/toolchain#download). The go.mod files in `artifacts/` determine the release.
+(https://go.dev/doc/toolchain#download). The go.mod files in `pins/` determine the release.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ _DIRECTIVE = re.compile(r"^go (\d[\d.]*)", re.MULTILINE)
 @cache
 def required_version() -> str:
     """Return the newest Go version that a go.mod file requires, such as 1.26.8."""
-    files = (*paths.asset("artifacts").rglob("go.mod"), *paths.ADD_ONS.rglob("go.mod"))
+    files = (*paths.asset("pins").rglob("go.mod"), *paths.ADD_ONS.rglob("go.mod"))
     required: list[str] = [v for f in files for v in _DIRECTIVE.findall(f.read_text("utf-8"))]
     return max(required, key=version_tuple)
 

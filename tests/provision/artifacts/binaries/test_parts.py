@@ -69,7 +69,7 @@ def test_kubernetes_releases_share_cached_builds_of_identical_components() -> No
 
 def test_every_go_module_directory_is_used_by_a_component_build() -> None:
     """This catches leftovers of a dropped release."""
-    roots = (paths.asset("artifacts"), paths.ADD_ONS)
+    roots = (paths.asset("pins"), paths.ADD_ONS)
     present = {module.parent for root in roots for module in root.rglob("go.mod")}
     used = {part.path for release in RELEASES.values() for part in parts(release)}
     used |= {part.path for part in ON_DEMAND}

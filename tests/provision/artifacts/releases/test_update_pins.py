@@ -1,4 +1,4 @@
-"""Tests artifacts/update.py with Go, a module proxy on disk and a mirror on loopback."""
+"""Tests pins/update.py with Go, a module proxy on disk and a mirror on loopback."""
 
 from __future__ import annotations
 
@@ -138,7 +138,7 @@ def part(name, **changes):
 
 @pytest.fixture
 def world(tmp_path, monkeypatch):
-    monkeypatch.syspath_prepend(paths.asset("artifacts"))
+    monkeypatch.syspath_prepend(paths.asset("pins"))
     with only_mirror(Upstream(), monkeypatch) as upstream:
         world = World(tmp_path, upstream, monkeypatch)
         go = {"GOPROXY": world.proxy.as_uri(), "GOSUMDB": "off", "GOTOOLCHAIN": "local"}
@@ -159,12 +159,12 @@ def world(tmp_path, monkeypatch):
             for name, version in required.items():
                 world.module(name, version)
             follows = {CLIENT: "v0.50.0"} if directory.startswith("coredns") else {}
-            world.local_module(f"artifacts/{directory}", required | follows)
+            world.local_module(f"pins/{directory}", required | follows)
         replacement = f"replace {CLIENT} => {CLIENT} v0.50.0\n"
-        world.local_module("artifacts/kubernetes/v1.50", {KUBE: "v1.50.0"}, replacement)
+        world.local_module("pins/kubernetes/v1.50", {KUBE: "v1.50.0"}, replacement)
         world.local_module("tests/conformance", {KUBE: "v1.50.0", CLIENT: "v0.50.0"}, replacement)
-        world.local_module("artifacts/helm", {CLIENT: "v0.50.0"})
-        subprocess.run(["go", "mod", "tidy"], cwd=world.root / "artifacts/helm", check=True)
+        world.local_module("pins/helm", {CLIENT: "v0.50.0"})
+        subprocess.run(["go", "mod", "tidy"], cwd=world.root / "pins/helm", check=True)
         yield world
 
 
@@ -174,7 +174,7 @@ def test_update_changes_the_pin_its_digests_and_its_module_once(world):
     world.binaries(part("runc", runc="v1.10.0"))
     assert world.update("runc", "etcd", "kubernetes") == {"runc v1.9.0 to v1.10.0": ""}
     assert (world.root / world.script.DATA).read_text() == PINS.replace("v1.9.0", "v1.10.0")
-    assert world.required("artifacts/runc")[RUNC] == "v1.10.0"
+    assert world.required("pins/runc")[RUNC] == "v1.10.0"
     files = {a: digest(data) for a, data in world.upstream.files.items() if "sha256" not in a}
     assert world.digests() == files | {"z.test/add-on": "1" * 64}
     assert len(files) == 2
@@ -220,7 +220,7 @@ def test_etcd_stays_on_its_minor_version_and_updates_all_its_modules(world):
         world.module(name, "v3.10.0")
     world.binaries(part("etcd", etcd="v3.9.1"))
     assert world.update("etcd") == {"etcd v3.9.0 to v3.9.1": ""}
-    assert world.required("artifacts/etcd/v3.9").items() >= dict.fromkeys(ETCD, "v3.9.1").items()
+    assert world.required("pins/etcd/v3.9").items() >= dict.fromkeys(ETCD, "v3.9.1").items()
 
 
 def test_kubernetes_patch_brings_its_coredns_and_moves_the_modules_that_share_its_libraries(world):
@@ -229,9 +229,9 @@ def test_kubernetes_patch_brings_its_coredns_and_moves_the_modules_that_share_it
     world.binaries(part("kubernetes", kubernetes="v1.50.1"), part("coredns", coredns="v1.20.1"))
     assert world.update("kubernetes") == {"kubernetes v1.50.0 to v1.50.1": ""}
     assert world.pins()["minors"]["v1.50"]["coredns"] == "v1.20.1"
-    assert [path.name for path in (world.root / "artifacts/coredns").iterdir()] == ["v1.20.1"]
+    assert [path.name for path in (world.root / "pins/coredns").iterdir()] == ["v1.20.1"]
     for directory in ("kubernetes/v1.50", "coredns/v1.20.1", "helm", "../tests/conformance"):
-        assert world.required(f"artifacts/{directory}")[CLIENT] == "v0.50.1"
+        assert world.required(f"pins/{directory}")[CLIENT] == "v0.50.1"
     assert world.required("tests/conformance")[KUBE] == "v1.50.1"
 
 
@@ -252,14 +252,14 @@ def test_new_minor_version_is_added_completely_and_becomes_the_default_only_on_r
     assert world.update("kubernetes", "cri-o") == {"kubernetes v1.51.0": "", "cri-o v1.51.1": ""}
     added = replace(RELEASE, kubernetes="v1.51.0", etcd="v3.10.2", etcd_kubeadm_tag="3.10.0-0")
     assert list(versions.pinned_releases(world.pins()).values()) == [RELEASE, added]
-    assert world.required("artifacts/kubernetes/v1.51")[CLIENT] == "v0.51.0"
-    assert world.required("artifacts/etcd/v3.10")[ETCD[0]] == "v3.10.2"
+    assert world.required("pins/kubernetes/v1.51")[CLIENT] == "v0.51.0"
+    assert world.required("pins/etcd/v3.10")[ETCD[0]] == "v3.10.2"
     assert world.pins()["default"] == "v1.50"
-    assert world.required("artifacts/helm")[CLIENT] == "v0.50.0"
+    assert world.required("pins/helm")[CLIENT] == "v0.50.0"
 
     assert world.update(default="v1.51") == {"default v1.50 to v1.51": ""}
     assert world.pins()["default"] == "v1.51"
-    assert world.required("artifacts/helm")[CLIENT] == "v0.51.0"
+    assert world.required("pins/helm")[CLIENT] == "v0.51.0"
 
 
 def test_module_that_needs_a_newer_go_replaces_the_hashes_of_the_toolchain(world):

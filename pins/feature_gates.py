@@ -1,6 +1,6 @@
 """Regenerates the removed and locked feature gates in labtool/model/spec/removed.tsv.
 
-Usage: python artifacts/feature_gates.py
+Usage: python pins/feature_gates.py
 
 It reads the source of each Kubernetes minor version, which `go mod download` stores in GOMODCACHE
 (about 3 GB). Nothing is compiled.

@@ -1,6 +1,6 @@
 """Updates the pins in versions.toml, with their digests and Go modules.
 
-Usage: python artifacts/update.py [--default MINOR] [NAME...]
+Usage: python pins/update.py [--default MINOR] [NAME...]
 
 It adds new minor versions of Kubernetes, but changes the default only with --default. NAME limits
 it to some components, such as `etcd` or `kubernetes`. It needs Go, and access to upstream's
@@ -157,7 +157,7 @@ def _module_directories(root: Path) -> list[Path]:
 
 def _update_modules(root: Path, before: dict[str, Any], after: dict[str, Any]) -> None:
     """Make the go.mod files match the pins, and remove those that are no longer used."""
-    old, new, home = _parts(before), _parts(after), root / "artifacts"
+    old, new, home = _parts(before), _parts(after), root / "pins"
     followers = _followers(root, old[before["default"], "kubernetes"].version)
     changed = set()
     for (minor, name), part in new.items():
@@ -312,7 +312,7 @@ def main() -> int:
     minors = _pins(ROOT)["minors"].keys()
     outcomes = run(ROOT, options.names or NAMES, console, options.default)
     console.raw(f"{report(outcomes)}\n")
-    scripts = ["artifacts/feature_gates.py"] if _pins(ROOT)["minors"].keys() != minors else []
+    scripts = ["pins/feature_gates.py"] if _pins(ROOT)["minors"].keys() != minors else []
     for script in [*scripts, "docs/generate.py"] if "" in outcomes.values() else []:
         with console.step(f"Run {script}"):
             env = os.environ | {"PYTHONPATH": str(ROOT)}
