@@ -59,7 +59,7 @@ runs:
     - name: Restore the downloads
       id: restore
       if: inputs.cache == 'true'
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v5
       with:
         path: ${{ steps.install.outputs.cache }}
         key: labtool-${{ runner.os }}-${{ runner.arch }}-${{ steps.install.outputs.key }}
@@ -80,7 +80,7 @@ runs:
     # Save before the commands run, so that a failed test does not discard the downloads.
     - name: Save the downloads
       if: inputs.cache == 'true' && steps.restore.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v5
       with:
         path: ${{ steps.install.outputs.cache }}
         key: ${{ steps.restore.outputs.cache-primary-key }}
@@ -103,7 +103,7 @@ runs:
 
     - name: Upload the logs
       if: failure()
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v6
       with:
         name: ${{ inputs.logs-artifact }}
         path: ${{ runner.temp }}/labtool/logs.tar.gz

@@ -1,6 +1,7 @@
 """The composite action, with a labtool that prints its arguments."""
 
 import os
+import re
 import shutil
 import sys
 
@@ -63,3 +64,19 @@ def test_online_workflow_uses_the_action():
     jobs = yaml.safe_load((ROOT / ".github/workflows/online.yml").read_text())["jobs"]
     (step,) = (step for step in jobs["lab"]["steps"] if step.get("uses") == "./")
     assert step["with"].keys() <= ACTION["inputs"].keys()
+
+
+def test_action_and_workflows_use_no_action_that_runs_on_node_20():
+    first_with_node_24 = {
+        "cache": 5,
+        "checkout": 5,
+        "download-artifact": 7,
+        "setup-go": 6,
+        "setup-python": 6,
+        "upload-artifact": 6,
+    }
+    files = [ROOT / "action.yml", *(ROOT / ".github").rglob("*.yml")]
+    text = "".join(file.read_text() for file in files)
+    used = set(re.findall(r"uses: actions/([\w-]+)\S*@v(\d+)", text))
+    assert used
+    assert [name for name, major in used if int(major) < first_with_node_24[name]] == []

@@ -25,7 +25,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/set-up-tests
       - run: ./lab test core
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v5
         with:
           path: ${{ env.LABTOOL_CACHE }}
           key: binaries-${{ github.run_id }}
@@ -71,7 +71,7 @@ jobs:
       - uses: ./.github/actions/set-up-tests
       - uses: ./.github/actions/install-podman
         if: matrix.group == 'engines'
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v5
         with:
           path: ${{ env.LABTOOL_CACHE }}
           key: binaries-${{ github.run_id }}
@@ -83,7 +83,7 @@ jobs:
           sudo chown -R root: . "$LABTOOL_CACHE"
           sudo --preserve-env=LABTOOL_CACHE env "PATH=$PATH" ./lab test ${{ matrix.group }} \
             --ignore tests/e2e/test_real_first_solutions.py  # the self-tests include these
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: results-${{ matrix.group }}

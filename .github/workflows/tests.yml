@@ -44,7 +44,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/set-up-tests
       # labtool rebuilds only the binaries whose inputs differ from those of the restored cache.
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: ${{ env.LABTOOL_CACHE }}
           key: core-${{ hashFiles('pins/**', 'labtool/model/spec/**', 'labtool/provision/artifacts/**') }}

@@ -37,7 +37,7 @@ jobs:
       - name: Write the patch
         if: ${{ !cancelled() }}
         run: git add --all && git diff --cached --binary >"$RUNNER_TEMP/update.patch"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: ${{ !cancelled() }}
         with:
           name: update
@@ -60,7 +60,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v7
         with:
           name: update
           path: ${{ runner.temp }}
