@@ -23,6 +23,7 @@ class Source:
         omitted: the parts of the file that are not in `flags`, by reason.
         unread: what may have more settings, such as an environment file that was not found.
         services: the number of etcd services in a Compose file.
+        has_command_line: whether `arguments` is known. An environment file does not show it.
     """
 
     flags: Mapping[str, str]
@@ -32,6 +33,12 @@ class Source:
     omitted: Mapping[str, list[str]] = field(default_factory=dict)
     unread: tuple[str, ...] = ()
     services: int = 0
+    has_command_line: bool = False
+
+    @property
+    def has_all_arguments(self) -> bool:
+        """Whether the command line is known, and has no undefined variable such as $OPTIONS."""
+        return self.has_command_line and not any(flag.startswith("$") for flag in self.flags)
 
     def is_unchecked(self, flag: str) -> bool:
         """Return whether etcd starts with a value that it would reject in a flag or variable."""

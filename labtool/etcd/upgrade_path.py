@@ -51,12 +51,16 @@ class UpgradePath:
         """Plan an upgrade. Unless `target` names a patch, each step installs the latest one."""
         releases = [running]
         for number in range(running.minor + 1, target.minor + 1):
-            if releases[-1] < Version(GUIDES[f"3.{number}"].get("requires", "0")):
+            required = Version(GUIDES[f"3.{number}"].get("requires", "0"))
+            if releases[-1] < required:
                 releases.append(latest_patch(releases[-1]))
             if number < target.minor:
                 releases.append(latest_patch(Version(f"3.{number}")))
-        last = latest_patch(target) if str(target) == minor(target) else target
-        return cls((*releases, last) if last > running else (running,))
+        names_patch = str(target) != minor(target)
+        last = target if names_patch else latest_patch(target)
+        if last <= running:
+            return cls((running,))
+        return cls((*releases, last))
 
     def __str__(self) -> str:
         return ", then ".join(map(str, self.releases[1:]))
@@ -68,7 +72,7 @@ class UpgradePath:
 
     def steps(self) -> Iterator[str]:
         """Yield the instructions in order."""
-        if not self.releases[1:]:
+        if len(self.releases) == 1:
             yield f"None: the cluster already runs etcd {self.releases[0]}"
             return
         yield "Before each step, fix its blockers and take a snapshot. Restart one member at a time"
@@ -77,13 +81,24 @@ class UpgradePath:
             text = f"Upgrade every member from {old} to {new}"
             if "requires" in guide:
                 text += f", which requires {guide['requires']} or later"
-            yield f"{text}; {guide['note']}" if "note" in guide else text
+            if "note" in guide:
+                text += f"; {guide['note']}"
+            yield text
 
     def removed(self, flags: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
         """Yield each removed flag or flag=value, the version that removed it, and its successor."""
         for version in self.minors:
-            guide = GUIDES[version]
-            table = guide["removed"] | {f"experimental-{f}": f"{f}={{}}" for f in guide["prefixed"]}
+            successors = _successors(version)
             for flag, value in flags.items():
-                for setting in table.keys() & {flag, f"{flag}={value}"}:
-                    yield setting, version, (table[setting] or "").format(value)
+                for setting in (flag, f"{flag}={value}"):
+                    if setting in successors:
+                        yield setting, version, successors[setting].format(value)
+
+
+def _successors(version: str) -> dict[str, str]:
+    """Map each setting that a version removed to its successor, in which `{}` is the value."""
+    guide = GUIDES[version]
+    successors = {setting: successor or "" for setting, successor in guide["removed"].items()}
+    for flag in guide["prefixed"]:
+        successors[f"experimental-{flag}"] = f"{flag}={{}}"
+    return successors

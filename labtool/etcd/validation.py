@@ -207,7 +207,7 @@ def run(
                 with console.step("Measure the database"):
                     evidence = replace(evidence, contents=contents.measure(data.file, data.source))
             if settings is None:
-                own = [*evidence.settings.values(), *[Source({})] * size][:size]
+                own = upgrade_facts.rehearsed(evidence, size)
                 steps = on_linux.call(upgrade_drill.run, evidence.upgrade, etcd, own, data, console)
             else:
                 series = on_linux.call(_drill, etcd, size, settings, data, console)

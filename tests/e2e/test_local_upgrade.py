@@ -164,6 +164,25 @@ def test_removed_flags_fail_the_drill_and_the_real_upgrade_until_they_are_replac
         restart(cluster, etcd_releases.latest("3.7"))
 
 
+def test_settings_file_hides_neither_a_running_flag_nor_a_missing_file(cli, tmp_path):
+    etcd, removed = etcd_releases.latest("3.6"), ["--experimental-initial-corrupt-check"]
+    file = tmp_path / "settings"
+    options = ("3.7", "removed-flags", f"--settings={file}")
+    with local.cluster(etcd, tmp_path / "real", 1, removed) as cluster:
+        file.write_text("ETCD_SNAPSHOT_COUNT=10000\n")
+        assert "flag provided but not defined" in failed_upgrade(cluster, "3.7")
+        result = check(cli, cluster, *options, "--drill", code=1)
+        assert [finding["check"] for finding in findings(result)] == ["U2", "U5"]
+
+        restart(cluster, etcd, remove=removed)
+        file.write_text("[Service]\nEnvironmentFile=/etc/etcd.env\nExecStart=etcd --max-wals=5\n")
+        result = check(cli, cluster, *options, code=1)
+        assert result.data["alert"] == "The upgrade may be blocked: removed-flags is incomplete"
+        (tmp_path / "etcd.env").touch()
+        check(cli, cluster, *options, code=0)
+        restart(cluster, etcd_releases.latest("3.7"))
+
+
 def test_removed_variable_only_warns_but_a_rejected_value_fails_the_drill(cli, tmp_path):
     file = tmp_path / "etcd.env"
     options = ("3.6", "removed-flags", "--drill", f"--settings={file}")

@@ -65,8 +65,7 @@ def run(
         for old, new in pairwise([first, *path.releases, *way_back]):
             if new != old and binaries[new] == binaries[old]:
                 continue
-            action = "Upgrade to" if new > old else "Downgrade to" if new < old else "Start"
-            title = f"{action} etcd {deployment.version(binaries[new])} with your flags"
+            title = f"{_action(old, new)} etcd {deployment.version(binaries[new])} with your flags"
             try:
                 with console.step(title):
                     result = rehearsal.step(binaries[new], minor(new), down=new.minor < old.minor)
@@ -78,6 +77,12 @@ def run(
                 return (*findings, HealthFinding(Level.FAILED, reason, advice=fix))
             findings.append(HealthFinding(Level.OK, f"{title}: {result}"))
     return tuple(findings)
+
+
+def _action(old: Version, new: Version) -> str:
+    if new == old:
+        return "Start"
+    return "Upgrade to" if new > old else "Downgrade to"
 
 
 def _is_applied(member: Source, flag: str) -> bool:
@@ -94,6 +99,8 @@ def _limits(first: Version, members: Sequence[Source], seed: Seed | None) -> Ite
         yield "the drill has neither your v2 data nor your membership records: a restore drops both"
     if first < _OLDEST_DOWNGRADE:
         yield "the drill does not downgrade to 3.4; restore your snapshot to go back"
+    if not all(member.has_all_arguments for member in members):
+        yield "the drill ran without the flags that labtool could not read"
     unused = {flag for m in members for flag in m.flags if not _is_applied(m, flag)}
     if names := sorted(flag for flag in unused if not settings.is_per_member(flag)):
         yield f"the drill did not apply your values of {', '.join(names)}"
@@ -107,7 +114,9 @@ class _Rehearsal:
         self._arguments = sorted({flag for member in members for flag in member.arguments})
         for member, own in zip(cluster.members, members, strict=True):
             member.flags = [flag for flag in member.flags if flag != _NO_QUOTA]
-            for flag, value in (item for item in own.flags.items() if _is_applied(own, item[0])):
+            for flag, value in own.flags.items():
+                if not _is_applied(own, flag):
+                    continue
                 if flag in own.arguments:
                     member.flags.append(f"--{flag}={value}")
                 else:  # etcd ignores an unknown variable, as it does an unknown configuration key

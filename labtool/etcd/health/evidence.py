@@ -56,7 +56,8 @@ class Evidence:
         command_lines: the arguments that members report, if their nodes cannot be inspected.
         contents: what fills the snapshot of --snapshot or --from.
         upgrade: the path of --upgrade-to, which also fills in the remaining fields.
-        settings, v2_keys: each member's settings, and its number of top-level v2 keys.
+        settings, v2_keys: each member's running settings, and its number of top-level v2 keys.
+        file_settings: the content of --settings FILE, which applies to every member.
     """
 
     cluster: ClusterStatus
@@ -75,6 +76,7 @@ class Evidence:
     upgrade: UpgradePath = UpgradePath(())  # noqa: RUF009 - immutable
     settings: Mapping[str, Source] = field(default_factory=dict)
     v2_keys: Mapping[str, int] = field(default_factory=dict)
+    file_settings: Source | None = None
 
     @property
     def own_contents(self) -> Contents | None:

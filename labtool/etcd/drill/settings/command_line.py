@@ -112,7 +112,8 @@ def read(command: Sequence[str], variables: Mapping[str, str]) -> Source:
         if previous == "--etcd-arg" or argument.startswith("--etcd-arg=")
     ]:
         applied, ignored = k3s_flags(etcd_args)
-        return Source(applied | {f"--etcd-arg={item}": item for item in ignored}, is_config=True)
+        reported = {f"--etcd-arg={item}": item for item in ignored}
+        return Source(applied | reported, is_config=True, has_command_line=True)
     # Find the arguments that name etcd. Its flags follow the first that is not a flag's value.
     mentions = [
         index
@@ -131,7 +132,7 @@ def read(command: Sequence[str], variables: Mapping[str, str]) -> Source:
     # Flags take precedence over ETCD_* variables.
     environment = etcd_flags.from_environment({**variables, **inline})
     flags = parse_flags(arguments[start + 1 :])
-    return Source(environment | flags | unknown, frozenset(flags))
+    return Source(environment | flags | unknown, frozenset(flags), has_command_line=True)
 
 
 def _takes_value(argument: str) -> bool:

@@ -100,7 +100,9 @@ def _document(content: Mapping[Any, Any], directory: Path) -> Source:
     """Read a k3s configuration, a Pod manifest, a Compose file or an etcd config file."""
     if etcd_args := list(_etcd_args(content)):
         flags, ignored = command_line.k3s_flags(etcd_args)
-        return Source(flags, is_config=True, omitted={"k3s and RKE2 ignore these items": ignored})
+        omitted = {"k3s and RKE2 ignore these items": ignored}
+        # k3s and RKE2 pass no settings as arguments, so nothing is missing from this file.
+        return Source(flags, is_config=True, omitted=omitted, has_command_line=True)
     if "kind" in content:
         return _manifest(content)
     # The first version of the Compose format had its services at the top level.
@@ -194,7 +196,7 @@ def _unit(text: str, directory: Path) -> Source:
     variables = dict(item.partition("=")[::2] for item in values["Environment"]) | from_files
     executable, *arguments = values["ExecStart"] or ["etcd"]
     source = command_line.read([executable.lstrip("-@+!:"), *arguments], variables)
-    return replace(source, unread=unread)
+    return replace(source, unread=unread, has_command_line=bool(values["ExecStart"]))
 
 
 def _unit_lines(text: str) -> Iterator[tuple[int, str]]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from packaging.version import Version
 
@@ -11,6 +11,7 @@ from labtool.etcd import known_bugs, upgrade_path
 from labtool.etcd.health.checks.on_nodes import NEEDS_NODES
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import HealthFinding, Impact, Level, finding_for, skipped
+from labtool.etcd.settings import Source
 
 # This release repairs the membership records when it starts.
 _REPAIRS_MEMBERS = Version("3.5.26")
@@ -20,17 +21,20 @@ _NOT_AFFECTED = HealthFinding(Level.OK, "only the upgrade from 3.5 to 3.6 is aff
 def patch_versions(evidence: Evidence) -> Iterator[HealthFinding]:
     """U1: every member runs the patch that the next minor version requires."""
     for member in evidence.cluster.endpoints:
-        if not (running := known_bugs.release(member.status.version if member.status else "")):
+        running = known_bugs.release(member.status.version) if member.status else None
+        if running is None:
             yield skipped(f"the release of {member.name} is unknown")
             continue
         following = f"3.{running.minor + 1}"
         guide = upgrade_path.GUIDES[following] if following in evidence.upgrade.minors else {}
         required = guide.get("requires")
+        message = f"{member.name} runs etcd {running}"
+        if required:
+            message += f", and the upgrade to {following} requires {required}"
         yield finding_for(
             running >= Version(required or "0"),
             Level.FAILED,
-            f"{member.name} runs etcd {running}"
-            + (f", and the upgrade to {following} requires {required}" if required else ""),
+            message,
             member=member.name,
             value=str(running),
             advice=f"upgrade every member to etcd {upgrade_path.latest_patch(running)} first",
@@ -39,30 +43,74 @@ def patch_versions(evidence: Evidence) -> Iterator[HealthFinding]:
 
 def removed_flags(evidence: Evidence) -> Iterator[HealthFinding]:
     """U2: no member has a setting that a later version removed."""
-    for name in (member.name for member in evidence.cluster.endpoints):
-        if not (settings := evidence.settings.get(name)):
-            yield skipped(
-                f"cannot read the settings of {name}; pass --settings FILE", Impact.UPGRADE
-            )
-            continue
+    file = evidence.file_settings
+    for member in evidence.cluster.endpoints:
+        running = evidence.settings.get(member.name)
+        sources = [source for source in (running, file) if source]
+        problems = _removed_settings(evidence.upgrade, member.name, sources)
+        gaps = list(_unread_settings(member.name, running, file))
+        is_inconclusive = any(gap.impact for gap in gaps)
+        if not problems and not is_inconclusive:
+            yield HealthFinding(Level.OK, f"no removed flag was seen on {member.name}", member.name)
+        yield from problems
+        yield from gaps
+
+
+def _removed_settings(
+    path: upgrade_path.UpgradePath, member: str, sources: Iterable[Source]
+) -> list[HealthFinding]:
+    """Return a finding for each removed setting. If several sources have it, the worst counts."""
+    findings: dict[str, HealthFinding] = {}
+    for source in sources:
         # etcd parses its command line even if a configuration file replaces it.
-        flags = {**dict.fromkeys(sorted(settings.arguments), "VALUE"), **settings.flags}
-        if not (removed := [*evidence.upgrade.removed(flags)]):
-            yield HealthFinding(Level.OK, f"no removed flag was seen on {name}", name)
-        for setting, version, successor in removed:
-            # etcd ignores unknown variables and configuration keys, but few invalid values.
-            flag, _, value = setting.partition("=")
-            rejected = flag in settings.arguments or (value and not settings.is_unchecked(flag))
+        flags = {**dict.fromkeys(sorted(source.arguments), "VALUE"), **source.flags}
+        for setting, version, successor in path.removed(flags):
+            rejected = _is_rejected(source, setting)
+            if setting in findings and not rejected:
+                continue
             effect = "does not start with" if rejected else "ignores"
             fix = f"replace it with --{successor} when" if successor else "remove it before"
-            yield HealthFinding(
+            findings[setting] = HealthFinding(
                 Level.FAILED if rejected else Level.WARNING,
-                f"etcd {version} {effect} the setting --{setting} of {name}",
-                name,
+                f"etcd {version} {effect} the setting --{setting} of {member}",
+                member,
                 advice=f"{fix} you install {version}",
             )
-        if settings.unread:
+    return list(findings.values())
+
+
+def _is_rejected(source: Source, setting: str) -> bool:
+    """Return whether etcd exits because of a removed flag or flag=value."""
+    flag, _, value = setting.partition("=")
+    if flag in source.arguments:
+        return True
+    # etcd ignores unknown variables and configuration keys, but few invalid values.
+    return bool(value) and not source.is_unchecked(flag)
+
+
+def _unread_settings(
+    member: str, running: Source | None, file: Source | None
+) -> Iterator[HealthFinding]:
+    """Yield what neither the running member nor the file of --settings shows."""
+    if file and file.unread:
+        yield skipped(
+            f"cannot find {', '.join(file.unread)}, which the --settings file refers to; copy it "
+            "next to that file, or create an empty one there if the members have none",
+            Impact.UPGRADE,
+        )
+    if running:
+        uses_config = "config-file" in running.arguments
+        file_has_the_rest = file is not None and file.is_config == uses_config
+        if running.unread and not file_has_the_rest:
             yield skipped(f"reading ETCD_* variables and configuration files {NEEDS_NODES}")
+    elif file and file.has_all_arguments:
+        yield skipped(f"cannot read the settings of {member}; only --settings FILE was checked")
+    else:
+        yield skipped(
+            f"cannot read the settings of {member}; pass --settings FILE with a unit or manifest "
+            "that has its whole command line, and defines the variables in it",
+            Impact.UPGRADE,
+        )
 
 
 def v2_data(evidence: Evidence) -> Iterator[HealthFinding]:
@@ -73,7 +121,8 @@ def v2_data(evidence: Evidence) -> Iterator[HealthFinding]:
     for member in evidence.cluster.endpoints:
         node = evidence.node_of(member)
         counts = node.v2_data if node else {"top-level key": evidence.v2_keys.get(member.name, 0)}
-        if amounts := ", ".join(counted(count, kind) for kind, count in counts.items() if count):
+        amounts = ", ".join(counted(count, kind) for kind, count in counts.items() if count)
+        if amounts:
             yield HealthFinding(
                 Level.FAILED,
                 f"etcd 3.6 does not start with the v2 data of {member.name}: {amounts}",
@@ -113,11 +162,11 @@ def membership_records(evidence: Evidence) -> Iterator[HealthFinding]:
         for key in sorted({*listed, *data.members})
         if listed.get(key) != data.members.get(key)
     )
+    verdict = f"differ from the member list: {differences}" if differences else "are correct"
     yield finding_for(
         not differences,
         Level.FAILED,
-        f"the membership records in {data.source} "
-        + (f"differ from the member list: {differences}" if differences else "are correct"),
+        f"the membership records in {data.source} {verdict}",
         advice=f"upgrade every member to etcd {upgrade_path.latest_patch(_REPAIRS_MEMBERS)} first, "
         "which repairs the records (etcd#19557, #20793 and #20967). A backup also differs if it "
         "predates a membership change",
