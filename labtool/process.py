@@ -7,6 +7,7 @@ import errno
 import os
 import resource
 import signal
+import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -46,16 +47,20 @@ class ExecResult:
 
 
 def clean_environment(extra: Mapping[str, str] | None = None) -> dict[str, str]:
-    """Return the user's environment without interfering variables, in a UTF-8 locale.
-
-    C.UTF-8 exists on every supported host. The user's LC_ALL and LANGUAGE are dropped because
-    Ansible fails to start with an unknown locale.
-    """
+    """Return the user's environment without interfering variables, in a UTF-8 locale."""
     env = {k: v for k, v in os.environ.items() if not k.startswith(_DROPPED_PREFIXES)}
     env.pop("LANGUAGE", None)
     env["LC_ALL"] = env["LANG"] = "C.UTF-8"
     env.update(extra or {})
     return env
+
+
+def ansible_locale() -> str:
+    """Return the value of LC_ALL for Ansible, which exits unless it is an installed UTF-8 locale.
+
+    macOS has C.UTF-8 only since version 15.
+    """
+    return "en_US.UTF-8" if sys.platform == "darwin" else "C.UTF-8"
 
 
 def run(  # noqa: PLR0913 - the options of subprocess.run that matter

@@ -70,3 +70,9 @@ def test_failed_command_on_a_node_raises_with_the_end_of_its_output():
         result.require("failed to copy", "retry", ProviderError)
     assert raised.value.cause.splitlines() == ["line"] * 11 + ["the cause"]
     assert (raised.value.what, raised.value.next_step) == ("failed to copy", "retry")
+
+
+@pytest.mark.parametrize(("platform", "locale"), [("linux", "C.UTF-8"), ("darwin", "en_US.UTF-8")])
+def test_ansible_gets_a_locale_that_every_release_of_the_system_has(monkeypatch, platform, locale):
+    monkeypatch.setattr(sys, "platform", platform)
+    assert process.ansible_locale() == locale

@@ -21,7 +21,7 @@ from typing import Any
 from labtool.console import Console
 from labtool.errors import AnsibleError
 from labtool.paths import asset, private_dir
-from labtool.process import clean_environment
+from labtool.process import ansible_locale, clean_environment
 from labtool.provision.ansible import literals
 
 # The name, as it appears in events, of the pki role's task that writes keys.
@@ -102,6 +102,7 @@ class Playbook:
                 "ANSIBLE_INJECT_FACT_VARS": "False",
                 "ANSIBLE_NOCOLOR": "1",
                 "LABTOOL_EVENTS_FD": str(write),
+                "LC_ALL": ansible_locale(),
             }
         )
         # -P keeps Python from importing files in the state directory, which may come from a save.

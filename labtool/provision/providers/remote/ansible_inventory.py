@@ -17,6 +17,7 @@ from typing import Any
 
 from labtool.errors import SpecError, UsageError
 from labtool.model.spec.text_file import TextFile
+from labtool.process import ansible_locale
 from labtool.provision.providers.remote.groups import ROLE_VARIABLES, Groups
 
 # Never import this module here: Ansible loads slowly, and exits if the locale is unsupported.
@@ -114,15 +115,22 @@ def read(
         SpecError: Ansible cannot read the inventory. The error includes Ansible's message.
     """
     _require_readable(path)
-    # Use a separate process with the user's full environment, because Ansible caches what it reads.
-    argv = [sys.executable, "-P", "-m", _READER, str(path)]
-    request = {"mapping": dict(mapping), "known": [*known, *ROLE_VARIABLES], "limit": limit}
-    text, cwd = json.dumps(request | {"restricted": restricted}), "/" if restricted else None
-    env = {**os.environ, "ANSIBLE_NOCOLOR": "1", "ANSIBLE_FORCE_COLOR": "0"}
-    env["ANSIBLE_INVENTORY_UNPARSED_WARNING"] = "1"
-    env |= {"ANSIBLE_INVENTORY_ENABLED": "yaml,ini,toml"} if restricted else {}
+    request = {
+        "mapping": dict(mapping),
+        "known": [*known, *ROLE_VARIABLES],
+        "limit": limit,
+        "restricted": restricted,
+    }
+    # Use a separate process, because Ansible caches what it reads.
     result = subprocess.run(
-        argv, input=text, capture_output=True, text=True, check=False, env=env, cwd=cwd
+        [sys.executable, "-P", "-m", _READER, str(path)],
+        input=json.dumps(request),
+        capture_output=True,
+        encoding="utf-8",
+        errors="replace",
+        check=False,
+        env=_environment(restricted=restricted),
+        cwd="/" if restricted else None,
     )
     if result.returncode:
         message = " ".join(result.stderr.split()[-120:])
@@ -140,6 +148,20 @@ def read(
     hosts = {entry["name"]: Host(**entry) for entry in response["hosts"]}
     groups = Groups(response["groups"], mapping, {n: h.variables for n, h in hosts.items()})
     return Inventory(path, groups, hosts, response["errors"], tuple(warnings))
+
+
+def _environment(*, restricted: bool) -> dict[str, str]:
+    """Return the reader's environment. It keeps the user's variables, which configure Ansible."""
+    env = {
+        **os.environ,
+        "ANSIBLE_FORCE_COLOR": "0",
+        "ANSIBLE_INVENTORY_UNPARSED_WARNING": "1",
+        "ANSIBLE_NOCOLOR": "1",
+        "LC_ALL": ansible_locale(),
+    }
+    if restricted:
+        env["ANSIBLE_INVENTORY_ENABLED"] = "yaml,ini,toml"
+    return env
 
 
 def _require_readable(path: Path) -> None:

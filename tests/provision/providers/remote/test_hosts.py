@@ -398,3 +398,12 @@ def test_every_unused_variable_is_reported_with_advice_that_fits_its_value(tmp_p
         "  cluster_name: use network.domain in",
         "  ansible_python_interpreter, metallb_enabled=false, vip: see docs/reference/",
     ]
+
+
+@pytest.mark.parametrize("setting", ["LANG=xx_XX.UTF-8", "LC_ALL=C", "LC_TIME=xx_XX"])
+def test_inventory_is_read_in_a_locale_that_ansible_rejects(tmp_path, monkeypatch, setting):
+    monkeypatch.delenv("LC_ALL", raising=False)
+    monkeypatch.setenv(*setting.split("="))
+    path = write_inventory(tmp_path, "masters: {hosts: {m1: {ansible_private_key_file: /clé}}}")
+    (host,) = hosts.read(path).hosts
+    assert dict(host.options)["identityfile"] == "/clé"
