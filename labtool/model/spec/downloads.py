@@ -85,10 +85,19 @@ def effective() -> Downloads:
     Raises:
         UsageError: an environment variable has an invalid value.
     """
+    return _resolve(_overrides)
+
+
+def trusted() -> Downloads:
+    """Return the settings without the mirrors of a lab.yaml, which anyone may have written."""
+    return _resolve({field: value for field, value in _overrides.items() if field != "mirrors"})
+
+
+def _resolve(overrides: dict[str, Any]) -> Downloads:
     from_environment = {field: os.environ.get(name) for field, name in _VARIABLES.items()}
     try:
         return Downloads.model_validate(
-            {**{k: v for k, v in from_environment.items() if v}, **_overrides}
+            {**{k: v for k, v in from_environment.items() if v}, **overrides}
         )
     except ValidationError as error:
         first = error.errors()[0]

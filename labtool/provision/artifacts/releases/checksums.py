@@ -10,6 +10,7 @@ from __future__ import annotations
 import hashlib
 import re
 import time
+from collections.abc import Collection
 from dataclasses import replace
 from functools import cache
 
@@ -47,6 +48,45 @@ def verified_sources(part: ArtifactPart) -> tuple[Source, ...]:
     if reason := reachability.unreachable(files).get(files[0].host):
         raise ArtifactError(f"cannot reach {files[0].host}: {reason}")
     return _with_published_digests(files, downloads.effective())
+
+
+def alternative_sources(
+    part: ArtifactPart, failed: Collection[Source], unreachable: Collection[str] = ()
+) -> tuple[Source, ...]:
+    """Return other sources for a part with their digests, or nothing if there are none.
+
+    Args:
+        part: the part. If a lab recorded its digests, nothing may replace those downloads.
+        failed: the sources that could not be downloaded.
+        unreachable: the hosts that need not be probed again.
+    """
+    if part.checksums:
+        return ()
+    failed_addresses = {source.address for source in failed}
+    for option in sources.download_options(part, architecture()):
+        if any(s.address in failed_addresses or s.host in unreachable for s in option):
+            continue
+        if verified := _verified_alternative(part, option):
+            return verified
+    return ()
+
+
+def _verified_alternative(part: ArtifactPart, option: tuple[Source, ...]) -> tuple[Source, ...]:
+    """Return the sources with their digests, or nothing if one is unknown or unreachable."""
+    known = sources.digests()
+    recorded = tuple(replace(s, sha256=known[s.address]) for s in option if s.address in known)
+    unrecorded = tuple(source for source in option if source.address not in known)
+    if any(source.is_image for source in unrecorded):
+        return ()
+    if unrecorded and part.name not in sources.WITH_CHECKSUM_FILES:
+        return ()
+    if reachability.unreachable(option):
+        return ()
+    try:
+        # A mirror in a lab.yaml must not bypass a recorded digest: these binaries run on the host.
+        return recorded + _with_published_digests(unrecorded, downloads.trusted())
+    except ArtifactError:
+        return ()  # the caller reports why the preferred sources failed
 
 
 @cache

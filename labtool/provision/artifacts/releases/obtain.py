@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import shutil
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent import futures
 from dataclasses import dataclass
 from pathlib import Path
@@ -77,9 +77,15 @@ def plan(parts: Sequence[ArtifactPart]) -> Plan:
     if source == "auto":
         unreachable = reachability.unreachable(s for option in fetched.values() for s in option)
         hosts = "; ".join(unreachable.values())
-        for part in [p for p in fetched if any(s.host in unreachable for s in fetched[p])]:
-            built[part] = f"cannot reach the upstream release servers: {hosts}\n{RETRY}"
-            del fetched[part]
+        for part, part_sources in tuple(fetched.items()):
+            blocked = [s for s in part_sources if s.host in unreachable]
+            if not blocked:
+                continue
+            if alternative := checksums.alternative_sources(part, blocked, unreachable):
+                fetched[part] = alternative
+            else:
+                built[part] = f"cannot reach the upstream release servers: {hosts}\n{RETRY}"
+                del fetched[part]
     _require_buildable(built)
     if source == "release" and built:
         raise ArtifactError(
@@ -129,6 +135,8 @@ def download_parts(
 ) -> dict[ArtifactPart, str]:
     """Download parts in parallel, and cache each part as soon as it is complete.
 
+    If a download fails, and upstream also publishes the part elsewhere, it is taken from there.
+
     Args:
         wanted: the sources of each part.
         entries: the cache entry of each part.
@@ -140,42 +148,72 @@ def download_parts(
     Raises:
         ArtifactError: a download failed, and the part must not or cannot be built.
     """
-    settings = downloads.effective()
-    directory = paths.private_dir(downloads_dir())
+    meter = Meter()
     failed: dict[ArtifactPart, str] = {}
+    alternatives: dict[ArtifactPart, tuple[Source, ...]] = {}
+
+    def build_instead(part: ArtifactPart, _source: Source, error: ArtifactError) -> None:
+        if downloads.effective().source != "auto":
+            raise error
+        failed[part] = f"{part.name} {part.version}: {error.what}\n{error.cause}\n{RETRY}"
+        _require_buildable(failed)
+
+    def find_alternative(part: ArtifactPart, source: Source, error: ArtifactError) -> None:
+        if alternative := checksums.alternative_sources(part, [source]):
+            alternatives[part] = alternative
+        else:
+            build_instead(part, source, error)
+
+    _download_all(wanted, entries, step, meter, find_alternative)
+    if alternatives:
+        _download_all(alternatives, entries, step, meter, build_instead)
+    step.update(meter.total())
+    return failed
+
+
+def _download_all(
+    wanted: Mapping[ArtifactPart, tuple[Source, ...]],
+    entries: Mapping[ArtifactPart, Entry],
+    step: Step,
+    meter: Meter,
+    on_failure: Callable[[ArtifactPart, Source, ArtifactError], None],
+) -> None:
+    """Download and cache parts. `on_failure` gets each part's first error, and may raise it."""
+    directory = paths.private_dir(downloads_dir())
+    remaining = {part: set(part_sources) for part, part_sources in wanted.items()}
     with (
-        http_client.client(settings.ca) as client,
+        http_client.client(downloads.effective().ca) as client,
         tempfile.TemporaryDirectory(prefix=".programs-", dir=directory) as scratch,
     ):
-        fetcher = Fetcher(client, directory, Meter())
-        for part in wanted:
-            Path(scratch, part.name).mkdir()
-        # These are daemon threads, so that Ctrl-C does not wait for a stalled server.
-        pending = {
-            parallel.start(_download_and_extract, fetcher, source, Path(scratch, part.name)): part
-            for part, part_sources in wanted.items()
-            for source in part_sources
-        }
+        fetcher = Fetcher(client, directory, meter)
+        pending = {}
+        for part, part_sources in wanted.items():
+            target = Path(scratch, part.name)
+            target.mkdir()
+            for source in part_sources:
+                # This is a daemon thread, so that Ctrl-C does not wait for a stalled server.
+                future = parallel.start(_download_and_extract, fetcher, source, target)
+                pending[future] = part, source
         try:
             while pending:
-                step.update(fetcher.meter.text())
-                for download in futures.wait(pending, 0.5, futures.FIRST_COMPLETED).done:
-                    part, error = pending.pop(download), download.exception()
-                    if isinstance(error, ArtifactError) and settings.source == "auto":
-                        failed[part] = (
-                            f"{part.name} {part.version}: {error.what}\n{error.cause}\n{RETRY}"
-                        )
-                        _require_buildable(failed)
-                    elif error:
-                        raise error
-                    elif part not in pending.values() and part not in failed:
+                step.update(meter.text())
+                for future in futures.wait(pending, 0.5, futures.FIRST_COMPLETED).done:
+                    part, source = pending.pop(future)
+                    if part not in remaining:  # another of its sources has failed
+                        continue
+                    try:
+                        future.result()
+                    except ArtifactError as error:
+                        del remaining[part]
+                        on_failure(part, source, error)
+                        continue
+                    remaining[part].remove(source)
+                    if not remaining[part]:
                         _store_part(part, wanted[part], entries[part], Path(scratch, part.name))
         finally:
             # Cancel the remaining downloads before their client and directory are closed.
             fetcher.stop()
             futures.wait(pending, STOP_SECONDS)
-    step.update(fetcher.meter.total())
-    return failed
 
 
 def download(address: str, sha256: str, target: Path) -> None:

@@ -15,12 +15,13 @@ from labtool import parallel
 from labtool.console import Console
 from labtool.errors import ArtifactError, PreflightError, UsageError
 from labtool.model.plan.runtimes import CRI_O
+from labtool.model.spec import downloads
 from labtool.model.spec.lab_spec import LabSpec
 from labtool.model.spec.versions import DEFAULT, RELEASES, Versions
 from labtool.preflight import host_setup, inspection, software_checks
 from labtool.provision.artifacts import missing_parts
 from labtool.provision.artifacts.binaries import builder
-from labtool.provision.artifacts.binaries.parts import ArtifactPart, cri_o_part, parts
+from labtool.provision.artifacts.binaries.parts import ArtifactPart, cri_o_part, part_named, parts
 from labtool.provision.artifacts.cache import store
 from labtool.provision.artifacts.cni import cni_parts
 from labtool.provision.artifacts.digests import rootfs_entry
@@ -250,3 +251,57 @@ def test_cri_o_is_downloaded_and_verified_whatever_the_source(
     upstream.files[address] = bundle
     missing_parts.build_parts(versions, Console(quiet=True), CRI_O)
     assert (builder.entry(part).path / "crio").read_bytes() == fake_binary("cri-o", "crio")
+
+
+ETCD = part_named(VERSIONS, "etcd")
+(ETCD_ARCHIVE,), (ETCD_IMAGE,) = sources.download_options(ETCD, sources.architecture())
+
+
+@pytest.fixture
+def without_quay(upstream, monkeypatch):
+    """Record only the digest of etcd's image, as labtool does, and block its registry."""
+    record(upstream.publish(ETCD, fake_binary, way=1), sources.local_table())
+    upstream.faults[f"etcd/manifests/{ETCD.version}"] = [busy(403)] * 9
+    upstream.blobs.clear()
+    monkeypatch.setattr(sources, "tables", list)
+    return upstream
+
+
+def obtain_etcd():
+    missing_parts.obtain_parts([ETCD], Console(quiet=True), nodes=False)
+
+
+@pytest.mark.parametrize("source", ["auto", "release"])
+@pytest.mark.parametrize("blocked", ["registry", "content"])
+def test_etcd_comes_from_github_if_quay_is_blocked(
+    without_quay, built, monkeypatch, source, blocked
+):
+    monkeypatch.setenv("LABTOOL_SOURCE", source)
+    if blocked == "content":
+        without_quay.faults.clear()
+    obtain_etcd()
+    assert built == []
+    assert list(builder.entry(ETCD).checksums()) == [ETCD_ARCHIVE.address]
+    assert (builder.entry(ETCD).path / "etcd").read_bytes() == fake_binary("etcd", "etcd")
+
+
+def test_etcd_comes_from_quay_if_its_recorded_archive_is_missing(upstream, built):
+    sources.add(upstream.publish(ETCD, fake_binary, way=1))
+    del upstream.files[ETCD_ARCHIVE.address]
+    obtain_etcd()
+    assert list(builder.entry(ETCD).checksums()) == [ETCD_IMAGE.address]
+
+
+@pytest.mark.parametrize("damaged", [ETCD_ARCHIVE.address, ETCD_ARCHIVE.sums], ids=["file", "sums"])
+def test_etcd_is_built_if_the_archive_cannot_be_verified(without_quay, built, damaged):
+    without_quay.files[damaged] = b"something else"
+    obtain_etcd()
+    assert built == ["etcd"]
+
+
+def test_mirror_of_a_lab_yaml_cannot_replace_a_recorded_digest(without_quay, built, monkeypatch):
+    monkeypatch.delenv("LABTOOL_MIRRORS")
+    monkeypatch.setattr(downloads, "_overrides", {"mirrors": without_quay.mirrors.split()})
+    obtain_etcd()
+    assert built == ["etcd"]
+    assert not [path for path, _ in without_quay.requests if path.endswith("SHA256SUMS")]
