@@ -1,10 +1,11 @@
 """The Python code that runs on nodes to probe and observe them.
 
-labtool is not installed on nodes, so a script imports only the standard library and helpers.py.
+labtool is not installed on nodes, so a script imports only the standard library and other scripts.
 A script that keeps a TLS connection open while it uses another must also import labtool.tls.
 
 loader.py       sends a script to a node, and calls one of its functions
 helpers.py      the functions that several scripts share
+redaction.py    which values may leave a node; config_redaction.py and object_redaction.py apply it
 components.py   units, processes, containers, health endpoints and logs, for a diagnosis
 files.py        manifests, certificates and kubeconfigs, for a diagnosis
 network.py      routes, firewall rules and connections, for a diagnosis

@@ -8,9 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from labtool.node_scripts.api_relay import get, local_context
+from labtool.node_scripts.config_redaction import read_without_secrets
 from labtool.node_scripts.etcd_probe import processes
-from labtool.node_scripts.files import read_without_secrets
 from labtool.node_scripts.helpers import command_output, kubeconfig_values
+from labtool.node_scripts.redaction import redact_text
 
 _KUBERNETES = Path("/etc/kubernetes")
 _DISTRIBUTIONS = {
@@ -30,7 +31,7 @@ def describe() -> dict[str, Any]:
     facts, servers = processes(), {}
     for path in (_KUBERNETES / "admin.conf", _KUBERNETES / "kubelet.conf"):
         with suppress(OSError):
-            servers[path.name] = kubeconfig_values(path, "server")[:1]
+            servers[path.name] = [redact_text(url) for url in kubeconfig_values(path, "server")[:1]]
     addresses = command_output("ip", "-o", "address", "show", "scope", "global")
     etcd = " ".join(facts["running"].get("etcd", {}).get("arguments", ()))
     return {

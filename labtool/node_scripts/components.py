@@ -22,6 +22,7 @@ from labtool.node_scripts.helpers import (
     ticks_to_epoch,
     unverified_context,
 )
+from labtool.node_scripts.redaction import redact_arguments, redact_text
 
 _POD_LOGS = Path("/var/log/pods")
 _UNIT_FIELDS = "LoadState,ActiveState,UnitFileState,ExecMainStatus"
@@ -91,7 +92,7 @@ def _processes(names: set[str]) -> list[dict[str, Any]]:
                         "name": name,
                         "frozen": state == "T",
                         "started": ticks_to_epoch(ticks),
-                        "argv": argv,
+                        "argv": redact_arguments(argv),
                         "pod": pod_uid_of(pid),
                     }
                 )
@@ -137,7 +138,7 @@ def _containers(listed: list[dict[str, Any]], uid: str, timeout: float) -> list[
                 "restarts": container["metadata"]["attempt"],
                 "exit_code": status.get("exitCode"),
                 "reason": status.get("reason", ""),
-                "message": status.get("message", "")[:_LINE_LENGTH],
+                "message": redact_text(status.get("message", ""))[:_LINE_LENGTH],
             }
         )
     return containers
@@ -171,9 +172,10 @@ def _problems(entries: list[tuple[float, str]]) -> list[tuple[float, str]]:
             if _PLUGIN.search(line) and key in distinct and logged - distinct[key][0] < 1:
                 continue
             distinct.pop(key, None)
-            distinct[key] = (logged, line[:_LINE_LENGTH])
+            distinct[key] = (logged, line)
     lines = list(distinct.values())
-    return lines[:_FIRST_LINES] + lines[_FIRST_LINES:][-_LAST_LINES:]
+    kept = lines[:_FIRST_LINES] + lines[_FIRST_LINES:][-_LAST_LINES:]
+    return [(logged, redact_text(line)[:_LINE_LENGTH]) for logged, line in kept]
 
 
 def _pod_log(pod: Path) -> list[tuple[float, str]]:

@@ -20,12 +20,14 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from labtool.node_scripts.config_redaction import redact_file
 from labtool.node_scripts.helpers import (
     command_line,
     find_processes,
     kubeconfig_values,
     pem_certificates,
 )
+from labtool.node_scripts.redaction import redact_arguments, redact_text, redact_variable
 from labtool.tls import client_context
 
 _COMPONENTS = ("etcd", "kube-apiserver", "kubelet")
@@ -57,11 +59,11 @@ def processes() -> dict[str, Any]:
                 variables = (v.partition("=") for v in text(f"{proc}/environ").split("\0"))
                 running[name] = {
                     "proc": str(proc),
-                    "arguments": command_line(pid)[1:],
+                    "arguments": redact_arguments(command_line(pid)[1:]),
                     "environment": {
-                        key: value
+                        key: redact_variable(key, value)
                         for key, _, value in variables
-                        if re.fullmatch(r"ETCD_(?!.*PASSWORD).*|ETCDCTL_(CERT|KEY)", key)
+                        if re.fullmatch(r"ETCD_.*|ETCDCTL_(CERT|KEY)", key)
                     },
                 }
     manifests = [n for n in _COMPONENTS if Path(f"/etc/kubernetes/manifests/{n}.yaml").exists()]
@@ -80,6 +82,11 @@ def batch(jobs: dict[str, list[str]]) -> dict[str, Any]:
 def text(path: str) -> str:
     """Read a file. Unlike `read_text`, raise OSError, so that the audit can report the failure."""
     return Path(path).read_text(encoding="utf-8", errors="replace")
+
+
+def configuration(path: str) -> str:
+    """Return a configuration file without its secrets."""
+    return redact_file(path, text(path))
 
 
 def directory(path: str) -> dict[str, Any]:
@@ -135,7 +142,7 @@ def api_endpoint(kubeconfig: str) -> dict[str, Any]:
     (url,) = set(kubeconfig_values(Path(kubeconfig), "server"))
     host = urlsplit(url).hostname or ""
     return {
-        "url": url,
+        "url": redact_text(url),
         "tls_name": next(iter(kubeconfig_values(Path(kubeconfig), "tls-server-name")), host),
         "addresses": sorted({str(row[4][0]) for row in socket.getaddrinfo(host, None)}),
     }

@@ -15,6 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from labtool.node_scripts.config_redaction import read_without_secrets
 from labtool.node_scripts.helpers import (
     concurrently,
     http_request,
@@ -24,6 +25,7 @@ from labtool.node_scripts.helpers import (
     pem_certificates,
     read_text,
 )
+from labtool.node_scripts.redaction import redact_text
 
 _KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
 _KUBELET_FLAG_FILES = (
@@ -71,25 +73,7 @@ _CONFIG_FLAG = re.compile(
 )
 # How long kubeadm keeps writing files after the kubelet has requested its first certificate.
 _JOIN_SECONDS = 20
-# What precedes a secret, and the secret: a setting, a variable, a URL's login or a private key.
-_SECRETS = (
-    (
-        r"""(?i)((?:password|(?<![\w-])auth|(?<!cluster-)token|secret|key-data)"""
-        r"""["']? ?[:=] *["']?)[^\s"'{\[|>][^\n"']*"""
-    ),
-    r"""(?i)(name: \S*(?:pass|token|secret|key|peers)\S*\s+value: ).+""",
-    r"(://)[^\s/]+(?=@)",
-    r"(-----BEGIN )[A-Z ]*PRIVATE KEY-----[^-]*-----END [A-Z ]*",
-)
 _PATH = re.compile(r"(?<![\w/.:-])/[\w./@+-]+")
-
-
-def read_without_secrets(path: str | Path) -> str:
-    """Return a configuration file, with a mark in place of each value that looks secret."""
-    text = read_text(path)
-    for pattern in _SECRETS:
-        text = re.sub(pattern, r"\1REDACTED", text)
-    return text
 
 
 def _configuration() -> dict[str, dict[str, Any]]:
@@ -98,15 +82,21 @@ def _configuration() -> dict[str, dict[str, Any]]:
     paths = [Path(path) for path in _CONFIG_FILES]
     for directory in dict.fromkeys([*_CONFIG_DIRECTORIES, *configured]):
         paths += sorted(Path(directory).glob("[!.]*"))[:_MAX_FILES]
-    manifests = " ".join(read_text(path) for path in paths if path.parent.name == "manifests")
-    paths += map(Path, _CONFIG_FLAG.findall(manifests))
+    files = _read_files(paths)
+    # Only the control plane's manifests still have flags, so no other program's file is read.
+    manifests = " ".join(file["text"] for path, file in files.items() if "/manifests/" in path)
+    return files | _read_files([Path(path) for path in _CONFIG_FLAG.findall(manifests)])
+
+
+def _read_files(paths: list[Path]) -> dict[str, dict[str, Any]]:
     files = {}
     for path in paths:
         # Environment files of units hold proxy credentials, and CNI kubeconfigs hold tokens.
         if path.name.endswith(("proxy.env", "kubeconfig")):
             continue
         with contextlib.suppress(OSError):
-            if path.is_file() and (stat := path.stat()).st_size <= _MAX_BYTES:
+            stat = path.stat()
+            if path.is_file() and stat.st_size <= _MAX_BYTES:
                 files[str(path)] = {"text": read_without_secrets(path), "modified": stat.st_mtime}
     return files
 
@@ -171,12 +161,12 @@ def _error_of(argv: list[str], timeout: float) -> str | None:
     except (OSError, subprocess.SubprocessError):
         return None
     lines = result.stderr.decode(errors="replace").strip().splitlines()
-    return "".join(lines[-1:])[:600] if result.returncode else ""
+    return redact_text("".join(lines[-1:]))[:600] if result.returncode else ""
 
 
 def _kubelet_flags_error(text: str, timeout: float) -> str | None:
     """Return the kubelet's error for the flags in an environment file, as `_error_of` does."""
-    variables = dict(re.findall(r"(?m)^\s*(KUBELET_\w+)=(.*)$", text))
+    variables = dict(re.findall(r"(?m)^\s*(KUBELET_\w*ARGS)=(.*)$", text))
     try:
         flags = [f for v in variables.values() for word in shlex.split(v) for f in word.split()]
     except ValueError:
@@ -204,7 +194,7 @@ def _kubeconfig(path: Path, request: dict[str, Any], *, detailed: bool) -> dict[
             error = _error_of([*argv, f"--raw={resource}"], timeout + 0.5)
     pems = [pem.decode() for pem in kubeconfig_credentials(path, "client-certificate") if pem]
     return {
-        "servers": servers,
+        "servers": [redact_text(url) for url in servers],
         "pem": pems,
         "error": error,
         "modified": modified,
@@ -240,7 +230,7 @@ def _connection_error(url: str, timeout: float) -> str:
     except (ValueError, socket.gaierror):
         return ""  # kubectl reports these at once
     except OSError as error:
-        return f"cannot connect to {url}: {error.strerror or 'timed out'}"
+        return f"cannot connect to {redact_text(url)}: {error.strerror or 'timed out'}"
     return ""
 
 
@@ -264,9 +254,9 @@ def _disks() -> dict[str, dict[str, Any]]:
 def collect(request: dict[str, Any]) -> dict[str, Any]:
     """Return the facts about the node's files. Only edited kubeconfigs are tested."""
     files = _configuration()
-    for file in (files[path] for path in _KUBELET_FLAG_FILES if path in files):
-        if file["modified"] > _last_deployed(request):
-            file["error"] = _kubelet_flags_error(file["text"], request["timeout"])
+    for path, file in files.items():
+        if path in _KUBELET_FLAG_FILES and file["modified"] > _last_deployed(request):
+            file["error"] = _kubelet_flags_error(read_text(path), request["timeout"])
     paths = {path for file in files.values() for path in _referenced_paths(file["text"])}
     paths |= {*request["kubeconfigs"], *request["paths"]}
     paths |= {*map(str, Path("/opt/cni/bin").glob("*"))}

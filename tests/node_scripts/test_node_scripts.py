@@ -16,6 +16,7 @@ import pytest
 from labtool import tls
 from labtool.node_scripts import (
     components,
+    config_redaction,
     drift_probe,
     etcd_probe,
     files,
@@ -24,10 +25,12 @@ from labtool.node_scripts import (
     network,
     node_agent,
     port_probe,
+    redaction,
     shaper,
+    unrecorded,
 )
 from labtool.node_scripts import probe as verify_probe
-from labtool.node_scripts.loader import command, program
+from labtool.node_scripts.loader import collector_command, command, program
 
 SCRIPTS = (
     *(components, drift_probe, etcd_probe, files, host_probe),
@@ -48,10 +51,20 @@ def test_node_script_loads_without_labtool(script):
     source = program(helpers.read_text, "/proc/self/comm", also=[script.__name__])
     assert json.loads(run_without_labtool(source)).startswith("python")
     # Over SSH, a whole command must fit in one argument of 128 KiB.
-    assert len(shlex.quote(source).encode()) < 40 << 10
+    assert len(shlex.quote(source).encode()) < 64 << 10
 
 
-@pytest.mark.parametrize("script", [etcd_probe, port_probe, helpers, tls], ids=lambda s: s.__name__)
+def test_scripts_of_a_survey_fit_in_one_argument_together():
+    scripts = (components, network, files, drift_probe, unrecorded)
+    argv = collector_command([script.collect for script in scripts], {})
+    assert len(shlex.quote(shlex.join(argv)).encode()) < 110 << 10  # the rest is for the request
+
+
+@pytest.mark.parametrize(
+    "script",
+    [etcd_probe, port_probe, helpers, redaction, config_redaction, tls],
+    ids=lambda s: s.__name__,
+)
 def test_etcd_audit_script_has_python_3_8_syntax(script):
     ast.parse(Path(script.__file__).read_text(), feature_version=(3, 8))
 

@@ -137,7 +137,7 @@ def collect(
             {"name": "default"} | etcd_flags.from_environment(etcd.environment) | etcd.flags
         )
     if config := etcd.path("config-file"):  # etcd then ignores flags and environment
-        content = _mapping(call(python, etcd_probe.text, config))
+        content = _mapping(call(python, etcd_probe.configuration, config))
         etcd.flags = {"name": "default"} | etcd_flags.from_config(content) if content else {}
     # Each job names a function of node_probe and its arguments. Jobs with an empty argument are
     # skipped.

@@ -531,3 +531,19 @@ def test_smaller_mtu_is_noted_only_for_its_node(lab):
 def test_shared_key_that_differs_is_blamed_on_the_minority(lab):
     lab.m2["digests"]["/etc/kubernetes/pki/sa.pub"] = "other"
     assert "sa.pub on m2 differs from that on m1 and m3" in lab.cause().what
+
+
+@pytest.mark.parametrize("other", [{}, {"env": []}, {"env": [{"name": "OWN", "value": "hunter3"}]}])
+def test_edit_of_a_variable_has_its_name_but_no_value(other):
+    container = {"env": [{"name": "OWN", "value": "hunter2"}]}
+    for old, new in ((other, container), (container, other)):
+        (edit,) = edits(old, new)
+        assert "OWN" in edit.describe("a file")
+        assert "hunter" not in edit.describe("a file")
+
+
+def test_note_about_a_deployed_file_has_no_value_of_a_variable(lab):
+    drop_in = "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf"
+    lab.edit(drop_in, "[Service]", "[Service]\nEnvironment=OWN=hunter2")
+    (note,) = lab.diagnose().notes
+    assert note.what.startswith("`Environment=OWN=REDACTED` was added")

@@ -386,3 +386,21 @@ def test_warning_event_without_a_time_is_dated_by_its_creation():
 
     facts = api_facts.collect(discover(host()), (), ["events"], 5, httpx2.MockTransport(respond))
     assert facts.events == [{"object": "kube-system_web", "age": 7, "message": ""}]
+
+
+def test_note_about_an_added_variable_has_only_its_name():
+    recording = load("healthy/hardened-audit")
+    file = recording.observation["nodes"]["m1"]["files"][API_SERVER]
+    variable = "    env:\n    - name: OTEL_EXPORTER_OTLP_HEADERS\n      value: x-team=hunter2\n"
+    file["text"] = file["text"].replace("    image:", f"{variable}    image:")
+    (note,) = status(recording).notes
+    assert note.what == f"the variable OTEL_EXPORTER_OTLP_HEADERS was added to {API_SERVER} on m1"
+
+
+def test_redacted_flag_is_not_compared_with_the_stored_configuration():
+    recording = load("healthy/hardened-audit")
+    stored = recording.observation["api"]["stored"]["cluster"]["apiServer"]
+    stored["extraArgs"].append({"name": "own-token", "value": "hunter2"})
+    file = recording.observation["nodes"]["m1"]["files"][API_SERVER]
+    file["text"] = file["text"].replace("    - --", "    - --own-token=REDACTED\n    - --", 1)
+    assert status(recording) == Diagnosis()

@@ -12,12 +12,20 @@ from typing import Any
 from labtool.diagnosis.root_cause import kubeadm_facts
 from labtool.diagnosis.root_cause.clues import changes, static_pods
 from labtool.diagnosis.root_cause.clues.node_view import KUBELET_CONFIG, NodeView
-from labtool.diagnosis.root_cause.clues.parsing import Edit, InvalidFileError, edits, mapping, parse
+from labtool.diagnosis.root_cause.clues.parsing import (
+    Edit,
+    InvalidFileError,
+    added_variable,
+    edits,
+    mapping,
+    parse,
+)
 from labtool.diagnosis.root_cause.model import API, CONTROLLER_MANAGER, SCHEDULER, Clue, Weight
 from labtool.diagnosis.root_cause.parts import certificates_dir
 from labtool.model import Json
 from labtool.model.flags import parse_flags
 from labtool.model.spec.networks import in_url
+from labtool.node_scripts.redaction import MARK
 
 _SECTIONS = {API: "apiServer", CONTROLLER_MANAGER: "controllerManager", SCHEDULER: "scheduler"}
 # kubeadm chooses these for each node.
@@ -92,6 +100,11 @@ def _as_if_on(view: NodeView, peer: NodeView, path: str) -> str:
 
 
 def _from_kubeadm(view: NodeView, path: str) -> list[Edit]:
+    """Return how a file differs from kubeadm's. A value that stayed on the node is not compared."""
+    return [edit for edit in _differences(view, path) if not (edit.old and MARK in edit.new)]
+
+
+def _differences(view: NodeView, path: str) -> list[Edit]:
     with suppress(*_MALFORMED):
         if path == KUBELET_CONFIG and (stored := view.stored.get("kubelet")):
             current = parse(path, view.facts.text(path))
@@ -127,7 +140,7 @@ def _manifest(view: NodeView, name: str, path: str) -> Iterator[Edit]:
         # kubeadm copies the proxy variables of its own environment.
         is_copied = variable["name"].lower().endswith("_proxy") and not view.is_new(path)
         if not (is_copied or variable["name"] in str(section.get("extraEnvs"))):
-            yield Edit("", "", f"the variable {variable['name']}={variable.get('value', '')}")
+            yield added_variable(variable)
     # kubeadm mounts each of its volumes at the same path as on the node.
     mounts = {mount["name"]: mount["mountPath"] for mount in container["volumeMounts"]}
     for volume in pod["spec"]["volumes"]:

@@ -17,6 +17,8 @@ from labtool.diagnosis.root_cause.upstream_errors import readable
 from labtool.model import Json
 from labtool.model.plan.components import RunsAs
 from labtool.model.plan.runtimes import CRI_O
+from labtool.node_scripts.config_redaction import redact_file
+from labtool.node_scripts.redaction import MARK
 
 _MAX_EDITS = 200
 _RUNTIME_DROP_INS = ("/etc/containerd/conf.d/", "/etc/crio/crio.conf.d/")
@@ -90,7 +92,7 @@ def _deployed_file(view: NodeView, row: Json) -> Iterator[Clue]:
         yield replaced(view, path, affects)
     else:
         try:
-            changed = list(edits(parse(path, row["content"]), parse(path, row["current"])))
+            changed = _redacted_edits(path, row["content"], row["current"])
         except InvalidFileError as error:
             if not is_manifest:
                 yield view.clue(
@@ -100,6 +102,14 @@ def _deployed_file(view: NodeView, row: Json) -> Iterator[Clue]:
         # `labtool etcd restore` changes the token.
         changed = [edit for edit in changed if edit.name != "--initial-cluster-token"]
         yield from edit_clues(view, path, affects, changed)
+
+
+def _redacted_edits(path: str, deployed: str, current: str) -> list[Edit]:
+    """Return the edits of a deployed file, without the values that may be secret."""
+    if not any(edits(parse(path, deployed), parse(path, current))):
+        return []
+    old, new = (parse(path, redact_file(path, text)) for text in (deployed, current))
+    return list(edits(old, new)) or [Edit("a redacted value", MARK, MARK)]
 
 
 def replaced(view: NodeView, path: str, affects: list[str | Part]) -> Clue:

@@ -17,6 +17,8 @@ import yaml
 
 from labtool.diagnosis.drift.objects import changed_fields
 from labtool.model.merge import ABSENT
+from labtool.node_scripts.object_redaction import redact_object
+from labtool.node_scripts.redaction import MARK, redact_variable
 
 _MAX_VALUE, _CONTEXT = 110, 40
 # The length of names such as `version`, which appear in unrelated errors.
@@ -36,6 +38,7 @@ _EFFECTS = {
 _LONG_PREFIX = re.compile(
     r"^spec\.(template\.spec\.)?(containers\.[^.]+\.)?|^plugins\.io\.containerd\.\w+\.v\d\.\w+\."
 )
+_NAMED_VALUE = re.compile(r"\b(?P<list>env|httpHeaders)(\.(?P<name>.+?))?(?P<value>\.value)?$")
 _CRI_O_TOML = re.compile(r"/etc/(crio|containers)/.*\.conf")
 # A value does not include the separator that `_hunk` puts between lines.
 _FLAG = re.compile(r"--[\w-]+(?:=(?:(?!; )[^\s\"'])*)?")
@@ -96,6 +99,8 @@ class Edit:
         # Skip a long common beginning, so that the difference is not cut off.
         start = common - _CONTEXT if common > _MAX_VALUE - _CONTEXT else 0
         old, new = (_excerpt(value, start) for value in (self.old, self.new))
+        if old == new == MARK:
+            return f"{self.name} in {where} was changed"
         if old and new:
             return f"{self.name or 'a line'} in {where} was changed from {old} to {new}"
         setting = f"{self.name}: {old or new}" if self.name else old or new
@@ -118,7 +123,7 @@ class Edit:
         ]
         names = [n for n in self.name.split(".")[-4:] if new or len(n) > _PLAIN_WORD]
         return (
-            *(word.rpartition("://")[2] for word in (*names, *words)),
+            *(word.rpartition("://")[2] for word in (*names, *words) if word != MARK),
             *itertools.chain(*effects),
         )
 
@@ -130,7 +135,8 @@ def _excerpt(value: str, start: int) -> str:
 
 def edits(old: Any, new: Any, prefix: str = "") -> Iterator[Edit]:
     """Yield the differences between two parsed files or fields."""
-    for path, before, after in changed_fields(_whole_lists(old), _whole_lists(new), prefix):
+    for path, raw_before, raw_after in changed_fields(_whole_lists(old), _whole_lists(new), prefix):
+        before, after = _redacted(path, raw_before), _redacted(path, raw_after)
         values = [None if value is ABSENT else value for value in (before, after)]
         texts = [value for value in values if isinstance(value, str)]
         if any("\n" in text for text in texts):
@@ -142,12 +148,29 @@ def edits(old: Any, new: Any, prefix: str = "") -> Iterator[Edit]:
         elif all(isinstance(value, list) for value in values) and before and after:
             yield from _list_edits(before, after, path)
         elif before is ABSENT and isinstance(after, dict) and after.keys() == {"name", "value"}:
-            yield Edit("", "", f"the variable {after['name']}={after['value']}")
+            yield added_variable(after)
         elif before is ABSENT and isinstance(after, dict) and after and "volume" not in path:
             yield from edits({}, after, path)
         elif any(values) or False in values or values == [None, ""]:
             name = _LONG_PREFIX.sub("", path)
             yield Edit(name, *map(_show, values))
+
+
+def added_variable(variable: dict[str, Any]) -> Edit:
+    """Return the edit that adds a variable to a container. Only a harmless value is shown."""
+    name = str(variable["name"])
+    value = redact_variable(name, str(variable.get("value", "")))
+    return Edit("", "", f"the variable {name}" if value == MARK else f"the variable {name}={value}")
+
+
+def _redacted(path: str, value: Any) -> Any:
+    """Return a changed field without the values of the variables and headers in it."""
+    field = _NAMED_VALUE.search(path)
+    if not field or value is ABSENT or value is None:
+        return redact_object(value)
+    if field["value"]:
+        return redact_object({"name": field["name"], "value": value}, field["list"])["value"]
+    return redact_object(value, field["list"])
 
 
 def _list_edits(old: list[Any], new: list[Any], path: str) -> Iterator[Edit]:

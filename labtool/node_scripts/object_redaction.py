@@ -1,0 +1,61 @@
+"""Applies the rules of redaction.py to the objects of the Kubernetes API."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from labtool.node_scripts.config_redaction import redact_file
+from labtool.node_scripts.redaction import (
+    redact_arguments,
+    redact_header,
+    redact_setting,
+    redact_variable,
+)
+
+_LIST_RULES = {"env": redact_variable, "httpHeaders": redact_header}
+# A diagnosis reads the values of only these ConfigMaps.
+_COMPONENT_CONFIG = re.compile(
+    r"kube-system/(kubeadm-config|kubelet-config|kube-proxy|coredns)"
+    r"|[\w-]+/(kube-flannel-cfg|calico-config|cilium-config)"
+)
+# kubectl and other clients keep a copy of the whole object in such an annotation.
+_COPY = re.compile(r"last-applied|/(applied|original)$")
+
+
+def redact_object(value: Any, key: str = "") -> Any:
+    """Return what may be sent of an object, or of its field with this key."""
+    if isinstance(value, list):
+        if key in {"command", "args"} and all(isinstance(item, str) for item in value):
+            return redact_arguments(value)
+        return [redact_object(item, key) for item in value]
+    # managedFields is large, and has no values.
+    if not isinstance(value, dict) or key == "managedFields":
+        return value
+    if key in _LIST_RULES and "value" in value:
+        return {**value, "value": _LIST_RULES[key](str(value.get("name")), str(value["value"]))}
+    if key == "annotations":
+        return {name: text for name, text in value.items() if not _COPY.search(str(name))}
+    return {name: redact_object(child, name) for name, child in value.items()}
+
+
+def redact_response(body: dict[str, Any]) -> dict[str, Any]:
+    """Return what may be sent of an object or a list. Secrets and ConfigMaps keep their keys."""
+    redacted: dict[str, Any] = redact_object(body)
+    kind = body.get("kind")
+    for obj in redacted.get("items") or [redacted]:
+        if kind in {"Secret", "SecretList"}:
+            obj["data"] = dict.fromkeys(obj.get("data", ()), "")
+            obj["metadata"].pop("annotations", None)
+        elif kind in {"ConfigMap", "ConfigMapList"}:
+            _redact_config_map(obj)
+    return redacted
+
+
+def _redact_config_map(obj: dict[str, Any]) -> None:
+    name = f"{obj['metadata'].get('namespace')}/{obj['metadata'].get('name')}"
+    is_needed = _COMPONENT_CONFIG.fullmatch(name)
+    for key, text in obj.get("data", {}).items():
+        obj["data"][key] = redact_setting(key, redact_file(key, text)) if is_needed else ""
+    for key in obj.get("binaryData", ()):
+        obj["binaryData"][key] = ""
