@@ -6,7 +6,8 @@ A script that keeps a TLS connection open while it uses another must also import
 loader.py       sends a script to a node, and calls one of its functions
 helpers.py      the functions that several scripts share
 redaction.py    which values may leave a node; config_redaction.py and object_redaction.py apply it
-components.py   units, processes, containers, health endpoints and logs, for a diagnosis
+units.py        the state and start conditions of systemd units, for a diagnosis
+components.py   processes, containers, health endpoints and logs, for a diagnosis
 files.py        manifests, certificates and kubeconfigs, for a diagnosis
 network.py      routes, firewall rules and connections, for a diagnosis
 drift_probe.py  differences from what the roles deployed

@@ -23,9 +23,9 @@ from labtool.node_scripts.helpers import (
     unverified_context,
 )
 from labtool.node_scripts.redaction import redact_arguments, redact_text
+from labtool.node_scripts.units import read_units
 
 _POD_LOGS = Path("/var/log/pods")
-_UNIT_FIELDS = "LoadState,ActiveState,UnitFileState,ExecMainStatus"
 _PLUGIN = re.compile(r" id=io\.containerd\.\S+ type=\S+$")
 # The informational lines of klog, zap, logrus and CoreDNS, and indented usage text or stack traces.
 _INFO = re.compile(r'^(I\d{4} |\[INFO\]|\s|$)|level"?[:=]"?(info|debug)|\[INFO\]')
@@ -73,12 +73,6 @@ def _etcd(client: list[str], timeout: float) -> dict[str, Any]:
             return {**view, "error": response["text"]}
         view[key] = json.loads(response["text"])
     return view
-
-
-def _units(names: list[str], timeout: float) -> dict[str, dict[str, str]] | None:
-    output = command_output("systemctl", "show", "-p", _UNIT_FIELDS, *names, timeout=timeout)
-    blocks = [dict(re.findall(r"(?m)^(\w+)=(.*)$", block)) for block in output.split("\n\n")]
-    return dict(zip(names, blocks)) if output else None  # noqa: B905 - Python 3.9
 
 
 def _processes(names: set[str]) -> list[dict[str, Any]]:
@@ -245,7 +239,7 @@ def collect(request: dict[str, Any], *, detailed: bool = False) -> dict[str, Any
     has_pods = any(c["pods"] or c["name"] == "kubelet" for c in components)
     units, listed, members, *instances = concurrently(
         [
-            partial(_units, [c["name"] for c in components if not c["pods"]], timeout),
+            partial(read_units, [c["name"] for c in components if not c["pods"]], timeout),
             partial(_list_containers, timeout) if has_pods else dict,
             partial(query_members, request),
             *(partial(_instance, c, processes, timeout, detailed=detailed) for c in components),

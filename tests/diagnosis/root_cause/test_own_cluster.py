@@ -404,3 +404,32 @@ def test_redacted_flag_is_not_compared_with_the_stored_configuration():
     file = recording.observation["nodes"]["m1"]["files"][API_SERVER]
     file["text"] = file["text"].replace("    - --", "    - --own-token=REDACTED\n    - --", 1)
     assert status(recording) == Diagnosis()
+
+
+def with_stopped_kubelet(**unit):
+    recording = load("healthy/hardened-audit")
+    kubelet = recording.observation["nodes"]["m1"]["components"]["kubelet"]
+    kubelet["unit"] |= {"ActiveState": "inactive", **unit}
+    kubelet.update(process=None, health={"url": "", "status": 0, "text": "Connection refused"})
+    return recording
+
+
+@pytest.mark.parametrize(
+    ("unit", "reason", "advice"),
+    [
+        ({"unmet": [f"ConditionPathExists={KUBELET}"]}, "config.yaml is missing", "get configmap"),
+        ({"unmet": ["AssertPathIsMountPoint=/a"]}, "AssertPathIsMountPoint=/a", "meet that"),
+        ({"LoadState": "masked", "UnitFileState": "masked"}, "masked", "unmask kubelet &&"),
+        ({"LoadState": "masked", "UnitFileState": "masked-runtime"}, "masked", "unmask --runtime"),
+    ],
+)
+def test_advice_for_a_unit_first_removes_what_keeps_it_from_starting(unit, reason, advice):
+    (cause,) = status(with_stopped_kubelet(**unit)).causes
+    assert cause.what.endswith(reason)
+    assert advice in cause.next_step
+
+
+def test_advice_for_a_missing_kubelet_configuration_needs_no_api_that_is_unavailable():
+    recording = with_stopped_kubelet(unmet=[f"ConditionPathExists={KUBELET}"])
+    recording.observation["api"] = {"error": "connection refused"}
+    assert status(recording).causes[0].next_step.startswith("copy it from a backup")

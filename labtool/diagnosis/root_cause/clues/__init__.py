@@ -5,7 +5,8 @@ No module here decides that a clue is the cause of a symptom; attribution.py doe
 etcd.py         separate clusters, alarms, lost data and membership
 credentials.py  certificates, keys and kubeconfigs
 static_pods.py  manifests that cannot work
-host.py         units, processes, host names, disks and ports
+units.py        stopped units and frozen processes
+host.py         host names, disks and ports
 network.py      addresses, routes, firewall rules and the CNI configuration
 datastore.py    the CNI plugin's custom resources, node addresses and token
 cluster.py      Nodes, API services and edited objects
@@ -27,6 +28,7 @@ from labtool.diagnosis.root_cause.clues import (
     host,
     network,
     static_pods,
+    units,
 )
 from labtool.diagnosis.root_cause.clues.node_view import NodeView
 from labtool.diagnosis.root_cause.model import Clue, Weight
@@ -51,7 +53,7 @@ def _find(topology: Topology, observation: Observation) -> list[Clue]:
     ]
     shared = list(credentials.shared(views)) or consistency.keys(views)
     clues = [*etcd.clues(topology, observation), *shared]
-    for module in (host, credentials, static_pods, network, consistency, changes):
+    for module in (units, host, credentials, static_pods, network, consistency, changes):
         clues += [clue for view in views for clue in module.clues(view)]
     clues += [*network.small_mtus(views), *network.missing_pod_routes(views)]
     if not topology.configures_cluster:

@@ -1,4 +1,4 @@
-"""Clues from a node's units, processes, host name, disks and listening ports."""
+"""Clues from a node's host name, disks and listening ports."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from labtool.diagnosis import commands
 from labtool.diagnosis.root_cause.clues.node_view import NodeView
 from labtool.diagnosis.root_cause.model import API, ETCD, KUBELET, NODE, Clue, Weight
-from labtool.diagnosis.root_cause.upstream_errors import crash
 from labtool.model.plan.components import Bind
 from labtool.model.plan.runtimes import RUNTIMES
 from labtool.model.spec.networks import is_loopback
@@ -19,7 +18,6 @@ _WRITERS = {"/var/lib/etcd": ETCD, "/var/lib/kubelet": KUBELET}
 
 def clues(view: NodeView) -> Iterator[Clue]:
     """Yield the clues about the node itself."""
-    yield from _units(view)
     yield from _host_name(view)
     yield from _disks(view)
     yield from _ports(view)
@@ -28,39 +26,6 @@ def clues(view: NodeView) -> Iterator[Clue]:
         what = f"some facts about {view.name} are unknown, because a probe failed: {error}"
         command = commands.further_checks(view.topology)
         yield Clue(Weight.CHANGE, what, (), view.name, command, loaded=False)
-
-
-def _units(view: NodeView) -> Iterator[Clue]:
-    for name, instance in view.facts.components.items():
-        unit, process = instance.unit, instance.process
-        if process and process["frozen"]:
-            what = (
-                f"{name} on {view.name} is frozen: process {process['pid']} was stopped by a signal"
-            )
-            fix = view.shell(f"kill -CONT {process['pid']}")
-            command = f"grep State /proc/{process['pid']}/status"
-            yield view.clue(Weight.FAULT, what, [name], command, fix=fix, down=True)
-        if not unit:
-            continue
-        service, command = f"{name}.service on {view.name}", f"systemctl status {name}"
-        # A unit also fails if `systemctl stop` has to kill it, or if it then exits with an error.
-        was_stopped = unit["ActiveState"] == "failed" and not crash(instance, view.facts.time)
-        if not process and (unit["ActiveState"] == "inactive" or was_stopped):
-            states = {"masked": " and masked", "not-found": ", and has no unit file", "loaded": ""}
-            reason = states.get(unit["LoadState"], ", and its unit file is invalid")
-            disabled = unit["UnitFileState"] == "disabled"
-            what = f"{service} is inactive{reason or (' and disabled' if disabled else '')}"
-            fix = (
-                ""
-                if reason
-                else view.shell(f"systemctl {'enable --now' if disabled else 'start'} {name}")
-            )
-            yield view.clue(Weight.FAULT, what, [name], command, fix=fix, down=True)
-        elif unit["UnitFileState"] in {"disabled", "masked"}:
-            outlook = "it does not start when the node restarts"
-            yield view.clue(
-                Weight.DEFECT, f"{service} is {unit['UnitFileState']}", [], command, outlook=outlook
-            )
 
 
 def _host_name(view: NodeView) -> Iterator[Clue]:
