@@ -22,7 +22,7 @@ _DISTRIBUTIONS = {
     "MicroK8s": "/var/snap/microk8s",
     "OpenShift": "/etc/machine-config-daemon",
 }
-_UNITS = ("etcd", "haproxy", "crio")
+_UNITS = ("etcd", "haproxy", "crio", "cri-docker")
 _OK = 200
 
 
@@ -42,13 +42,14 @@ def describe() -> dict[str, Any]:
             p.stem: read_without_secrets(p) for p in _KUBERNETES.glob("manifests/*.yaml")
         },
         "kubelet": read_without_secrets("/var/lib/kubelet/config.yaml"),
+        "kubelet_flags": read_without_secrets("/var/lib/kubelet/kubeadm-flags.env"),
         "etcd_config": "".join(
             map(read_without_secrets, re.findall(r"-config-file[= ](\S+)", etcd))
         ),
         "units": [
             unit
             for unit in _UNITS
-            if any(Path("/etc/systemd/system").glob(f"*.wants/{unit}.service"))
+            if any(Path("/etc/systemd/system").glob(f"*.wants/{unit}.*"))
             or command_output("systemctl", "is-active", unit).strip() == "active"
         ],
         "cni": sorted(path.name for path in Path("/etc/cni/net.d").glob("*.conf*")),

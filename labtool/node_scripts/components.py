@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import re
 import socket
 import time
@@ -29,6 +30,10 @@ _POD_LOGS = Path("/var/log/pods")
 _PLUGIN = re.compile(r" id=io\.containerd\.\S+ type=\S+$")
 # The informational lines of klog, zap, logrus and CoreDNS, and indented usage text or stack traces.
 _INFO = re.compile(r'^(I\d{4} |\[INFO\]|\s|$)|level"?[:=]"?(info|debug)|\[INFO\]')
+# An RFC 3339 time's seconds and zone. In the CRI's format, the stream, a tag and the text follow.
+_TIME = r"(\d{4}-\S{14})\S*?(Z|[+-]\d\d:\d\d)"
+_CRI_LOG_LINE = re.compile(rf"(?m)^{_TIME} \w+ \w (.*)$")
+_DOCKER_LOG_LINE = re.compile(rf'(?m)^{{"log":("(?:[^"\\\n]|\\.)*"),.*"time":"{_TIME}"')
 _FIRST_LINES, _LAST_LINES, _LINE_LENGTH, _TAIL_BYTES = 5, 30, 900, 1 << 18
 _NEW_SECONDS = 60
 _OK = 200
@@ -180,11 +185,15 @@ def _pod_log(pod: Path) -> list[tuple[float, str]]:
             with path.open("rb") as log:
                 log.seek(max(path.stat().st_size - _TAIL_BYTES, 0))
                 text = log.read().decode(errors="replace")
-            # The CRI log format: an RFC 3339 time, the stream, a tag and the line.
-            pattern = r"(?m)^(\d{4}-\S{14})\S*?(Z|[+-]\d\d:\d\d) \w+ \w (.*)$"
-            entries += re.findall(pattern, text)
+            entries += _CRI_LOG_LINE.findall(text) or _docker_log_lines(text)
     kept = _problems([(i, line) for i, (_, _, line) in enumerate(entries)])
     return [(_epoch(*entries[int(index)][:2]), line) for index, line in kept]
+
+
+def _docker_log_lines(text: str) -> list[tuple[str, str, str]]:
+    """Return the seconds, zone and text of each line in Docker's format, as with cri-dockerd."""
+    lines = _DOCKER_LOG_LINE.findall(text)
+    return [(seconds, zone, json.loads(line).rstrip()) for line, seconds, zone in lines]
 
 
 def _epoch(seconds: str, zone: str) -> float:
@@ -199,16 +208,27 @@ def _journal(unit: str, timeout: float) -> list[tuple[float, str]]:
     return _problems([(float(logged), line) for logged, line in lines])
 
 
+def _own_process(
+    processes: list[dict[str, Any]], names: list[str], uid: str
+) -> dict[str, Any] | None:
+    """Return a component's process. A second scheduler has the same name, but another pod."""
+    for process in processes:
+        if process["pod"]:
+            is_own = process["pod"] == uid and process["name"] in names
+        else:
+            is_own = process["name"] == names[0]
+        if is_own:
+            return process
+    return None
+
+
 def _instance(
     component: dict[str, Any], processes: list[dict[str, Any]], timeout: float, *, detailed: bool
 ) -> dict[str, Any]:
     """Return the facts about one component, except for its unit and containers."""
     pod = _newest_pod(component["pods"]) if component["pods"] else None
     name, _, uid = pod.name.rpartition("_") if pod else ("", "", "")
-    # A second scheduler, for example, has the same process name but belongs to another pod.
-    process = next(
-        (p for p in processes if p["name"] == component["process"] and p["pod"] in {uid, ""}), None
-    )
+    process = _own_process(processes, component["processes"], uid)
     facts: dict[str, Any] = {"process": process, "pod": name.replace("_", "/"), "uid": uid}
     if url := component["health"]:
         facts["health"] = _health(url, process["pid"] if process else "", timeout)
@@ -235,7 +255,9 @@ def query_members(request: dict[str, Any]) -> dict[str, Any]:
 def collect(request: dict[str, Any], *, detailed: bool = False) -> dict[str, Any]:
     """Return the facts about the components in the request."""
     components, timeout = request["components"], request["timeout"]
-    processes = _processes({component["process"] for component in components})
+    if request["cri_endpoint"]:  # crictl would otherwise find the containerd that Docker uses
+        os.environ["CONTAINER_RUNTIME_ENDPOINT"] = request["cri_endpoint"]
+    processes = _processes({name for component in components for name in component["processes"]})
     has_pods = any(c["pods"] or c["name"] == "kubelet" for c in components)
     units, listed, members, *instances = concurrently(
         [

@@ -61,6 +61,7 @@ _DISKS = (
     "/var/lib/kubelet",
     "/var/lib/containerd",
     "/var/lib/containers",
+    "/var/lib/docker",
     "/var/lib/etcd",
     "/var/log",
     "/run",

@@ -203,6 +203,15 @@ def pod_uid_of(pid: str) -> str:
     return match[1].replace("_", "-") if match else ""
 
 
+def pod_of(pid: str) -> str | None:
+    """Return a process's pod as `namespace/name`: "" outside pods, and None if it is unknown."""
+    uid = pod_uid_of(pid)
+    if not uid:
+        return ""
+    logs = Path("/var/log/pods").glob(f"*_{uid}")
+    return next(("/".join(path.name.split("_")[:2]) for path in logs), None)
+
+
 def pem_certificates(pem: str) -> list[str]:
     """Return only the certificates in PEM text, which may also contain a private key."""
     return re.findall(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----", pem)

@@ -15,6 +15,7 @@ from labtool.node_scripts.helpers import (
     concurrently,
     dns_query,
     http_request,
+    pod_of,
     read_text,
 )
 
@@ -76,7 +77,14 @@ def _listeners() -> list[dict[str, Any]]:
     pattern = r'(?m)^(\w+) +\S+ +\d+ +\d+ +(\S+):(\d+) +\S+ +users:\(\("([^"]+)",pid=(\d+)'
     rows = re.findall(pattern, command_output("ss", "-Hlntup"))
     return [
-        {"protocol": protocol, "address": address, "port": int(port), "process": name, "pid": pid}
+        {
+            "protocol": protocol,
+            "address": address,
+            "port": int(port),
+            "process": name,
+            "pid": pid,
+            "pod": pod_of(pid),
+        }
         for protocol, address, port, name, pid in rows
     ]
 

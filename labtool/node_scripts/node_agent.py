@@ -33,7 +33,7 @@ from labtool.node_scripts.helpers import (
     kubeconfig_values,
     load_client_certificate,
     pem_certificates,
-    pod_uid_of,
+    pod_of,
     read_text,
     ticks_to_epoch,
     unverified_context,
@@ -80,12 +80,10 @@ def _socket_inodes(pid: str) -> Iterator[str]:
 @functools.lru_cache(maxsize=256)
 def _describe(pid: str, ticks: int) -> dict[str, Any]:
     """Return the fixed properties of a process. Its start time distinguishes reused PIDs."""
-    uid = pod_uid_of(pid)
-    logs = Path("/var/log/pods").glob(f"*_{uid}") if uid else ()
     # Find the flags that name a certificate file, such as --etcd-certfile=/path.
     flags = re.findall(r"--([\w-]*cert[\w-]*)=(/[^\0]+)", read_text(f"/proc/{pid}/cmdline"))
     return {
-        "pod": next(("/".join(path.name.split("_")[:2]) for path in logs), ""),
+        "pod": pod_of(pid) or "",
         "started": ticks_to_epoch(ticks),
         "network": Path(f"/proc/{pid}/ns/net").stat().st_ino,
         "certificate_flags": dict(flags),

@@ -45,7 +45,7 @@ _REQUEST_PATH = {
     "kube-proxy": (POD_NETWORK, KERNEL),
     POD_NETWORK: (KERNEL,),
     POLICY_ENFORCER: (POD_NETWORK,),
-    KUBELET: runtimes.UNITS,
+    KUBELET: runtimes.LAB_UNITS,
     API: (POD_NETWORK,),
 }
 # The parts that every node has, and that are never cluster-wide.

@@ -126,3 +126,16 @@ def test_tunnel_test_connects_only_to_the_gateways_on_the_tunnel_device(monkeypa
     with socket.create_server(("127.0.0.1", 0)) as server:
         request["tunnel"] = {"devices": ["flannel.1"], "port": server.getsockname()[1]}
         assert network.collect(request)["tunnels"] == {"127.0.0.1": ""}
+
+
+def test_renamed_process_is_found_only_in_the_components_pod():
+    processes = [{"name": "calico", "pod": pod} for pod in ("", "controllers", "node")]
+    assert components._own_process(processes, ["calico-node", "calico"], "node") is processes[2]
+    assert components._own_process(processes, ["calico-node", "calico"], "") is None
+
+
+def test_pod_log_is_read_in_the_format_of_docker(tmp_path):
+    entry = {"log": 'Error: "a"\n', "stream": "stderr", "time": "2026-12-26T04:00:00.123Z"}
+    (tmp_path / "etcd").mkdir()
+    (tmp_path / "etcd/0.log").write_text(json.dumps(entry, separators=(",", ":")))
+    assert components._pod_log(tmp_path) == [(1798257600.0, 'Error: "a"')]

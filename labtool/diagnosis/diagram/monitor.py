@@ -28,6 +28,7 @@ from labtool.diagnosis.diagram.survey import (
     survey,
 )
 from labtool.diagnosis.root_cause import summary
+from labtool.diagnosis.root_cause.parts import process_names
 from labtool.errors import LabtoolError, ProviderError
 from labtool.model.pki import x509_info
 from labtool.model.plan.node import Node
@@ -82,7 +83,7 @@ def observe(topology: Topology, provider: NodeAccess) -> Snapshot:
 
 
 def _pulse(topology: Topology, agent: Agent, previous: Sample) -> Sample:
-    names = [component.process for component in observable(topology, agent.node)]
+    names = [name for c in observable(topology, agent.node) for name in process_names(c)]
     pulse = agent.call("pulse", names)
     member = Status.read(pulse["etcd"]) if pulse["etcd"] else None
     backends = summary.parse_backends(pulse["haproxy"])

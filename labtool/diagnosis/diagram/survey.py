@@ -22,6 +22,7 @@ from labtool.diagnosis.diagram.snapshot import (
 from labtool.diagnosis.logs import pod_prefix
 from labtool.diagnosis.root_cause.clues.etcd import separate_members
 from labtool.diagnosis.root_cause.observation import NodeFacts, Observation
+from labtool.diagnosis.root_cause.parts import process_names
 from labtool.diagnosis.root_cause.summary import NO_LEADER
 from labtool.model import Json
 from labtool.model.plan import runtimes
@@ -121,7 +122,8 @@ def _etcd_roles(topology: Topology, samples: Mapping[str, Sample]) -> dict[str, 
 
 
 def _is_process_of(process: Json, component: Component) -> bool:
-    if process["name"] != component.process:
+    names = process_names(component) if process["pod"] else [component.process]
+    if process["name"] not in names:
         return False
     if component.runs_as is RunsAs.SYSTEMD_UNIT:
         return not process["pod"]

@@ -17,6 +17,7 @@ from labtool.model.flags import parse_flags
 from labtool.model.plan.components import CONTROL_PLANE, Role
 from labtool.model.plan.listeners import WILDCARDS
 from labtool.model.plan.node import API_PORT, Node
+from labtool.model.plan.runtimes import CONTAINERD, CRI_DOCKERD, CRI_O, Runtime
 from labtool.model.spec.component_config import KUBELET_FLAGS
 from labtool.model.spec.networks import host_port, is_loopback
 
@@ -57,6 +58,21 @@ class ClusterHost:
     def _owns(self, value: str) -> bool:
         own = {*self.facts["addresses"], *WILDCARDS}
         return all(host in own or is_loopback(host) for host in url_hosts(value) or [value])
+
+    @property
+    def runtime(self) -> Runtime:
+        """The kubelet's container runtime. Others may be installed too, as after a migration."""
+        installed = [runtime for runtime in (CRI_O, CRI_DOCKERD) if self.runs(runtime.unit)]
+        installed.append(CONTAINERD)
+        endpoint = self._runtime_endpoint()
+        # /var/run is a link to /run.
+        return next((r for r in installed if endpoint.endswith(r.socket)), installed[0])
+
+    def _runtime_endpoint(self) -> str:
+        stored = parse_flags(re.split(r"[\s\"']+", self.facts.get("kubelet_flags", "")))
+        flag = (stored | self.flags[KUBELET]).get("container-runtime-endpoint")
+        config = mapping(self.facts.get("kubelet", ""))
+        return str(flag or config.get("containerRuntimeEndpoint", ""))
 
     @property
     def api_server(self) -> str:

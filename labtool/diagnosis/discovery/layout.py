@@ -49,7 +49,7 @@ def build(inventory: str, hosts: dict[Node, ClusterHost], objects: Objects) -> D
             "cni": cni,
             "workloads": _workloads(cni, objects),
             "etcd_members": _etcd_members(hosts),
-            "nodes": {n.name: {"runtime": "cri-o"} for n, h in hosts.items() if h.runs("crio")},
+            "nodes": {node.name: {"runtime": host.runtime.name} for node, host in hosts.items()},
             "units": {node.name: _units(node, host) for node, host in hosts.items()},
             "flags": {node.name: host.flags for node, host in hosts.items()},
         },

@@ -49,6 +49,8 @@ LAYERS = (
 NEEDED_BY_PODS = {NODE, *runtimes.UNITS, KUBELET}
 # `labtool verify` creates its test objects in namespaces that start with this name.
 TEST_NAMESPACE = "labtool-verify"
+# Calico 3.33 has one binary for all components. Outside their pods, that is the CNI plugin.
+_RENAMED_PROCESSES = {"calico-node": ("calico",), "calico-kube-controllers": ("calico",)}
 _IN_PODS = {RunsAs.STATIC_POD, RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT}
 
 
@@ -70,6 +72,11 @@ def pod_pattern(component: Component, node: Node) -> str:
     return f"{namespace}_{name}{'-[a-z0-9]{6,10}' if kind == 'deployment' else ''}-[a-z0-9]{{5}}"
 
 
+def process_names(component: Component) -> list[str]:
+    """Return the names that a component's process has in different versions, labtool's first."""
+    return [component.process, *_RENAMED_PROCESSES.get(component.name, ())]
+
+
 def address_of(topology: Topology, node: Node, name: str, default: int = 0) -> tuple[str, int]:
     """Return where other nodes reach a component's first port, or the one with this default."""
     ports = [p for c in topology.components(node) if c.name == name for p in c.ports]
@@ -83,6 +90,14 @@ def namespaces(topology: Topology) -> list[str]:
     components = (c for node in topology.cluster_nodes for c in topology.components(node))
     workloads = (c for c in components if c.runs_as in {RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT})
     return sorted({"kube-system", *(c.where.partition("/")[0] for c in workloads)})
+
+
+def tests_dns(topology: Topology, node: Node) -> bool:
+    """Return whether a node itself should be able to query the DNS Service."""
+    names = {component.name for component in topology.components(node)}
+    # If Cilium or Calico replaces kube-proxy, it also serves the node's own requests.
+    replaces_proxy = topology.pod_network in names and not topology.is_lab
+    return DNS in names and (PROXY in names or replaces_proxy)
 
 
 def certificates_dir(topology: Topology, node: Node) -> str:

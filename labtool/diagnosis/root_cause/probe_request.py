@@ -13,10 +13,13 @@ from labtool.diagnosis.root_cause.parts import (
     certificates_dir,
     kubeconfigs,
     pod_pattern,
+    process_names,
+    tests_dns,
 )
 from labtool.model import Json
 from labtool.model.plan.components import CLUSTER, KUBELET_PORT, Role, RunsAs
 from labtool.model.plan.node import CLIENT_PORT, PEER_PORT, Node
+from labtool.model.plan.runtimes import CRI_DOCKERD
 from labtool.model.plan.topology import Topology
 from labtool.model.spec.networks import IPV4, host_port
 
@@ -28,6 +31,7 @@ def for_node(topology: Topology, node: Node, timeout: float, peers: Container[st
     """Return the argument of the probes. The node tests its connections only to `peers`."""
     installed = {c.name: c for c in topology.components(node) if c.runs_as is not RunsAs.ENGINE}
     has_services = node in topology.expected_nodes and topology.has_pod_network
+    runtime = topology.runtime(node.name)
     leftovers = topology.cni.leftovers
     name = f"kubernetes.default.svc.{topology.domain}"
     return {
@@ -39,7 +43,7 @@ def for_node(topology: Topology, node: Node, timeout: float, peers: Container[st
         "components": [
             {
                 "name": component.name,
-                "process": component.process,
+                "processes": process_names(component),
                 "pods": pod_pattern(component, node),
                 "health": health
                 if (health := topology.health(component, node)).startswith("http")
@@ -52,6 +56,7 @@ def for_node(topology: Topology, node: Node, timeout: float, peers: Container[st
         "kubeconfigs": {
             path: config.resource for path, config in kubeconfigs(topology, node).items()
         },
+        "cri_endpoint": runtime.endpoint if runtime is CRI_DOCKERD else "",
         "certificates_dir": certificates_dir(topology, node),
         "paths": [HOME_CERTIFICATE],
         "image_files": list(installed_files(topology, node)) if topology.is_lab else [],
@@ -68,7 +73,7 @@ def for_node(topology: Topology, node: Node, timeout: float, peers: Container[st
         if has_services and topology.cni.tunnel
         else None,
         "resolve": [{"component": DNS, "node": "", "host": topology.dns_address, "name": name}]
-        if has_services and {PROXY, DNS} <= installed.keys()
+        if has_services and tests_dns(topology, node)
         else [],
     }
 

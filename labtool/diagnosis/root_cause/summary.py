@@ -11,10 +11,11 @@ from labtool.clients.etcd.responses import Status
 from labtool.console import summarize
 from labtool.diagnosis.root_cause.model import API, ENDPOINT, Part
 from labtool.diagnosis.root_cause.observation import ApiFacts, NodeFacts, Observation
-from labtool.diagnosis.root_cause.parts import certificates_dir
+from labtool.diagnosis.root_cause.parts import certificates_dir, tests_dns
 from labtool.model import Json
 from labtool.model.plan.components import CONTROL_PLANE
 from labtool.model.plan.node import Node
+from labtool.model.plan.runtimes import CRI_DOCKERD
 from labtool.model.plan.topology import Topology
 
 NO_RESPONSE, NO_LEADER = "no answer", "no leader"
@@ -146,8 +147,7 @@ def not_observed(topology: Topology, observation: Observation) -> Iterator[str]:
     if api.nodes is None or None in queried or not topology.spec["workloads"]:
         reason = ", because an SSH connection was lost" * (api.nodes is None and not api.error)
         yield f"{'the' if api.nodes is None else 'some'} API objects{reason}"
-    if any(only_pods for *_, only_pods in api.policies or ()):
-        yield "DNS, because a NetworkPolicy admits only pods to CoreDNS"
+    yield from _untested_services(topology, api)
     if unlisted := [name for name, facts in nodes.items() if facts.cri_timed_out]:
         yield f"the containers of {summarize(unlisted)}, because crictl is missing or slow"
     masters = {n.name: certificates_dir(topology, n) for n in topology.masters if n.name in nodes}
@@ -160,6 +160,15 @@ def not_observed(topology: Topology, observation: Observation) -> Iterator[str]:
     if topology.masters[1:]:
         yield "the load balancer's health checks"
     yield "new pods and their traffic, because nothing is created"
+
+
+def _untested_services(topology: Topology, api: ApiFacts) -> Iterator[str]:
+    if any(only_pods for *_, only_pods in api.policies or ()):
+        yield "DNS, because a NetworkPolicy admits only pods to CoreDNS"
+    elif not tests_dns(topology, topology.masters[0]):
+        yield "DNS, because labtool did not find both CoreDNS and a Service proxy that it knows"
+    if any(topology.runtime(node.name) is CRI_DOCKERD for node in topology.cluster_nodes):
+        yield "the Docker daemon behind cri-dockerd"
 
 
 def failing_for(observation: Observation, part: Part) -> float | None:

@@ -244,7 +244,9 @@ def _queries(topology: Topology, node: Node, observation: Observation) -> Iterat
     ]
     for query in (q for q in observation.nodes[node.name].queries if q["error"] not in expected):
         what = f"{node.name} cannot resolve {query['name']}"
-        path = [*(Part(name, node.name) for name in (PROXY, topology.pod_network)), *unreachable]
+        has_proxy = any(component.name == PROXY for component in topology.components(node))
+        carriers = (PROXY, topology.pod_network) if has_proxy else (topology.pod_network,)
+        path = [*(Part(name, node.name) for name in carriers), *unreachable]
         responded = query["error"].isupper()  # a DNS response code
         kind = Kind.REJECTED if responded else error_kind(query["error"], Kind.REFUSED)
         yield _symptom(

@@ -162,7 +162,7 @@ COMPONENTS: tuple[Component, ...] = (
             ),
             Port(10248, "health", Bind.LOOPBACK, tls=False),
         ),
-        calls=("kube-apiserver", "haproxy", *runtimes.UNITS),
+        calls=("kube-apiserver", "haproxy", *runtimes.LAB_UNITS),
         health="http://{loopback}:10248/healthz",
     ),
     *(runtime.component for runtime in runtimes.RUNTIMES.values()),
@@ -184,7 +184,7 @@ COMPONENTS: tuple[Component, ...] = (
         process="netpol",
         where="kube-system/daemonset/kube-network-policies",
         ports=(Port(9080, "metrics", Bind.LOOPBACK, tls=False),),
-        calls=("kube-apiserver", "haproxy", *runtimes.UNITS),
+        calls=("kube-apiserver", "haproxy", *runtimes.LAB_UNITS),
     ),
     workload(
         name="coredns",

@@ -71,7 +71,8 @@ class DiscoveredTopology(Topology):
             port = replace(haproxy.ports[0], number=urlsplit(self.published_api).port or 443)
             yield replace(haproxy, ports=(port,), health="")
         if node.role in CLUSTER:
-            yield named("kubelet", node.role)
+            kubelet = named("kubelet", node.role)
+            yield replace(kubelet, calls=(*kubelet.calls, runtimes.CRI_DOCKERD.unit))
             yield replace(self.runtime(node.name).component, ports=())
             for name, where in self.spec["workloads"].items():
                 component = named(name, node.role)

@@ -1,12 +1,13 @@
 """Defines the container runtimes, and everything in which they differ.
 
-Each has a role of the same name, which writes its configuration and registry mirrors. It runs as
-the systemd unit `unit`, whose journal is its log.
+Those of labs have a role of the same name, which writes their configuration and mirrors. Each runs
+as the systemd unit `unit`, whose journal is its log.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from pathlib import PurePosixPath
 
 from labtool.model.plan.component_types import CLUSTER, Bind, Component, Port, RunsAs
 
@@ -44,7 +45,7 @@ class Runtime:
             name=self.unit,
             roles=CLUSTER,
             runs_as=RunsAs.SYSTEMD_UNIT,
-            process=self.unit,
+            process=PurePosixPath(self.socket).stem,
             where=self.config,
             ports=(streams,),
             health=self.endpoint,
@@ -67,5 +68,17 @@ CRI_O = Runtime(
     data="/var/lib/containers",
     import_argv=("crio-images", "import"),
 )
+CRI_DOCKERD = Runtime(
+    name="docker",
+    unit="cri-docker",
+    socket="/run/cri-dockerd.sock",
+    config="/etc/docker/daemon.json",
+    data="/var/lib/docker",
+    import_argv=(),
+)
+# The runtimes that a lab can have.
 RUNTIMES = {runtime.name: runtime for runtime in (CONTAINERD, CRI_O)}
-UNITS = tuple(runtime.unit for runtime in RUNTIMES.values())
+LAB_UNITS = tuple(runtime.unit for runtime in RUNTIMES.values())
+# Those that labtool recognizes in a user's own cluster.
+KNOWN = {**RUNTIMES, CRI_DOCKERD.name: CRI_DOCKERD}
+UNITS = tuple(runtime.unit for runtime in KNOWN.values())

@@ -187,10 +187,10 @@ class Topology:
 
     def runtime(self, node: str) -> Runtime:
         """Return the container runtime of the node with this name."""
-        from labtool.model.plan.runtimes import CONTAINERD, RUNTIMES
+        from labtool.model.plan.runtimes import CONTAINERD, KNOWN
 
         own = self.spec.get("nodes", {}).get(node, {}).get("runtime")
-        return RUNTIMES[own or self.spec.get("runtime", CONTAINERD.name)]
+        return KNOWN[own or self.spec.get("runtime", CONTAINERD.name)]
 
     def flags(self, node: Node, component: str) -> dict[str, str]:
         """Return the discovered flags of a component. A lab has none."""

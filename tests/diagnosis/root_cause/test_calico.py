@@ -46,3 +46,16 @@ def test_separate_pod_network_is_not_blamed_for_a_blocked_port():
     for event in api["events"]:
         event["message"] = event["message"].replace("172.30.", "10.9.")
     assert "ause: a firewall rule on w1" in status(recording).causes[0].what
+
+
+@pytest.mark.parametrize(
+    ("pod", "conflicts"),
+    [("kube-system/calico-node-fl4kq", 0), (None, 0), ("shop/calico-node-fl4kq", 1), ("", 1)],
+)
+def test_listener_with_another_name_is_a_conflict_only_outside_the_components_pod(pod, conflicts):
+    recording = load("calico/healthy")
+    for listener in recording.observation["nodes"]["w1"]["listeners"]:
+        if listener["process"] == "calico-node":
+            listener.update(process="calico", pod=pod)
+    causes = status(recording).causes
+    assert ["uses port 9099 on w1" in cause.what for cause in causes] == [True] * conflicts

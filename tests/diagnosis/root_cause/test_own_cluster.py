@@ -2,6 +2,7 @@
 
 import copy
 import json
+import re
 import sys
 from contextlib import closing
 from dataclasses import asdict
@@ -433,3 +434,53 @@ def test_advice_for_a_missing_kubelet_configuration_needs_no_api_that_is_unavail
     recording = with_stopped_kubelet(unmet=[f"ConditionPathExists={KUBELET}"])
     recording.observation["api"] = {"error": "connection refused"}
     assert status(recording).causes[0].next_step.startswith("copy it from a backup")
+
+
+@pytest.mark.parametrize(("plugin", "is_tested"), [("cilium", True), ("kube-router", False)])
+def test_dns_without_kube_proxy_is_tested_or_listed_as_not_observed(plugin, is_tested):
+    workload = {"metadata": {"namespace": "kube-system"}, "status": {}}
+    objects = {"daemonsets": {plugin: workload}, "deployments": {"coredns": workload}}
+    topology = discover(host(), objects=objects | {"configmaps": {}})
+    assert bool(probe_request.for_node(topology, topology.nodes[0], 1, [])["resolve"]) == is_tested
+    unobserved = summary.not_observed(topology, Observation({}))
+    assert any(gap.startswith("DNS") for gap in unobserved) != is_tested
+
+
+def test_dns_failure_does_not_blame_a_kube_proxy_that_is_not_installed():
+    recording = load("calico/healthy")
+    del recording.topology["spec"]["workloads"]["kube-proxy"]
+    recording.observation["nodes"]["w1"]["queries"][0]["error"] = "timed out"
+    (cause,) = status(recording).causes
+    assert "w1 cannot resolve" in cause.what
+    assert cause.component != "kube-proxy"
+
+
+@pytest.mark.parametrize(
+    ("endpoint", "process"),
+    [
+        ("unix:///var/run/cri-dockerd.sock", "cri-dockerd"),
+        ("unix:///run/crio/crio.sock", "crio"),
+        ("unix:///var/run/containerd/containerd.sock", "containerd"),
+    ],
+)
+def test_runtime_is_the_one_that_the_kubelet_uses(endpoint, process):
+    flag = f"--container-runtime-endpoint={endpoint}"
+    for facts in (
+        {"running": {"kubelet": {"arguments": [flag]}}},
+        {"kubelet_flags": f'KUBELET_KUBEADM_ARGS="{flag}"'},
+        {"kubelet": f"containerRuntimeEndpoint: {endpoint}"},
+    ):
+        topology = discover(host(units=["crio", "cri-docker"], **facts))
+        *_, kubelet, runtime = topology.components(topology.nodes[0])
+        assert runtime.process == process
+        assert kubelet.calls[2:] == (runtime.name,)
+
+
+@pytest.mark.parametrize(("key_matches", "notes"), [(None, 0), (True, 2)])
+def test_empty_signing_flags_are_edits_unless_the_ca_is_external(key_matches, notes):
+    recording = load("healthy/hardened-audit")
+    node = recording.observation["nodes"]["m1"]
+    node["certificates"]["/etc/kubernetes/pki/ca.crt"]["key_matches"] = key_matches
+    file = node["files"]["/etc/kubernetes/manifests/kube-controller-manager.yaml"]
+    file["text"] = re.sub(r"(--cluster-signing-\w+-file=).*", r"\1", file["text"])
+    assert len(status(recording).notes) == notes

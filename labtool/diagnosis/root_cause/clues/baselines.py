@@ -32,6 +32,7 @@ _SECTIONS = {API: "apiServer", CONTROLLER_MANAGER: "controllerManager", SCHEDULE
 _PER_NODE = re.compile(r"--initial-cluster|kubeadm\.kubernetes\.io/|creationTimestamp")
 # These are written again whenever the node or the CNI plugin starts.
 _REWRITTEN = ("/etc/resolv.conf", "/etc/kubernetes/resolv.conf", "/etc/cni/")
+_SIGNING_FLAGS = ("cluster-signing-cert-file", "cluster-signing-key-file")
 _DETECTED = ("containerRuntimeEndpoint", "resolvConf")
 # A manifest or a stored configuration that was edited by hand can have any structure.
 _MALFORMED = (InvalidFileError, LookupError, TypeError, AttributeError)
@@ -127,6 +128,9 @@ def _manifest(view: NodeView, name: str, path: str) -> Iterator[Edit]:
     }
     for pattern, flags in kubeadm_facts.defaults()["flags_by_image"].items():
         expected |= flags if re.search(pattern, container["image"]) else {}
+    if _has_external_ca(view, values["pki"]):
+        # kubeadm leaves these empty. If one names the missing key, static_pods.py reports that.
+        expected |= {flag: "" for flag in _SIGNING_FLAGS if actual.get(flag) == ""}
     extra = _extra_args(section.get("extraArgs", {}))
     if "authorization-config" in extra:
         del expected["authorization-mode"]
@@ -148,6 +152,12 @@ def _manifest(view: NodeView, name: str, path: str) -> Iterator[Edit]:
             yield from edits(
                 mounts[key], volume["hostPath"]["path"], f"volumes.{key}.hostPath.path"
             )
+
+
+def _has_external_ca(view: NodeView, pki: str) -> bool:
+    """Return whether the node has the CA's certificate without its key."""
+    ca = view.facts.certificates.get(f"{pki}/ca.crt")
+    return ca is not None and ca["key_matches"] is None
 
 
 def _extra_args(arguments: Any) -> dict[str, str]:

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
+from http import HTTPStatus
 
 from labtool.diagnosis import commands
 from labtool.diagnosis.root_cause.clues.node_view import NodeView
 from labtool.diagnosis.root_cause.model import API, ETCD, KUBELET, NODE, Clue, Weight
-from labtool.model.plan.components import Bind
-from labtool.model.plan.runtimes import RUNTIMES
+from labtool.diagnosis.root_cause.observation import Instance
+from labtool.diagnosis.root_cause.parts import pod_pattern
+from labtool.model import Json
+from labtool.model.plan.components import Bind, Component
+from labtool.model.plan.runtimes import KNOWN
 from labtool.model.spec.networks import is_loopback
 
 _MIN_FREE_BYTES = 1 << 20
@@ -45,7 +50,7 @@ def _host_name(view: NodeView) -> Iterator[Clue]:
 def _disks(view: NodeView) -> Iterator[Clue]:
     runtime = view.topology.runtime(view.name)
     writers = _WRITERS | {runtime.data: runtime.unit}
-    unused = {other.data for other in RUNTIMES.values()} - {runtime.data}
+    unused = {other.data for other in KNOWN.values()} - {runtime.data}
     for path, disk in (item for item in view.facts.disks.items() if item[0] not in unused):
         problems = (
             ("is read-only", disk["read_only"] and (path != "/" or view.topology.is_lab)),
@@ -71,7 +76,7 @@ def _ports(view: NodeView) -> Iterator[Clue]:
         for port in component.ports:
             number = (port.protocol, port.number)
             listeners = [s for s in view.facts.listeners if (s["protocol"], s["port"]) == number]
-            own = [s for s in listeners if s["process"] == component.process]
+            own = [s for s in listeners if _listens_for(view, component, s)]
             command, where = (
                 f"ss -lntup sport = :{port.number}",
                 f"port {port.number} on {view.name}",
@@ -91,6 +96,19 @@ def _ports(view: NodeView) -> Iterator[Clue]:
                 address = exposed[0].replace("*", "all addresses")
                 what = f"{name} listens on {address}, so other hosts and pods can reach {where}"
                 yield view.clue(Weight.CHANGE, what, [], command)
+
+
+def _listens_for(view: NodeView, component: Component, listener: Json) -> bool:
+    """Return whether a socket is a component's own. Its process's name depends on its version."""
+    if listener["process"] == component.process:
+        return True
+    pods = pod_pattern(component, view.node)
+    if not pods:
+        return False
+    if listener.get("pod") is None:  # unknown, which is no evidence against a healthy component
+        health = view.facts.components.get(component.name, Instance()).health
+        return bool(health and health["status"] == HTTPStatus.OK)
+    return bool(re.fullmatch(pods, listener["pod"].replace("/", "_")))
 
 
 def _anonymous_requests(view: NodeView) -> Iterator[Clue]:
