@@ -17,12 +17,12 @@ from labtool.node_scripts.helpers import (
     command_line,
     command_output,
     concurrently,
-    find_processes,
     http_request,
     pod_uid_of,
     ticks_to_epoch,
     unverified_context,
 )
+from labtool.node_scripts.main_etcd import find_components
 from labtool.node_scripts.redaction import redact_arguments, redact_text
 from labtool.node_scripts.units import read_units
 
@@ -82,7 +82,7 @@ def _etcd(client: list[str], timeout: float) -> dict[str, Any]:
 
 def _processes(names: set[str]) -> list[dict[str, Any]]:
     processes = []
-    for pid, name, state, ticks in find_processes(names):
+    for pid, name, state, ticks in find_components(names):
         with contextlib.suppress(OSError):
             if argv := command_line(pid):
                 processes.append(

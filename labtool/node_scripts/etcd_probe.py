@@ -23,10 +23,10 @@ from urllib.parse import urlsplit
 from labtool.node_scripts.config_redaction import redact_file
 from labtool.node_scripts.helpers import (
     command_line,
-    find_processes,
     kubeconfig_values,
     pem_certificates,
 )
+from labtool.node_scripts.main_etcd import find_components
 from labtool.node_scripts.redaction import redact_arguments, redact_text, redact_variable
 from labtool.tls import client_context
 
@@ -51,7 +51,7 @@ def processes() -> dict[str, Any]:
     """Find the running components, and those that have a static pod manifest."""
     running = {}
     network = Path("/proc/self/ns/net").stat().st_ino
-    for pid, name, _, _ in find_processes(_COMPONENTS):
+    for pid, name, _, _ in find_components(_COMPONENTS):
         proc = Path("/proc", pid)
         with suppress(OSError):
             # An etcd in another network namespace is a user's workload.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labtool.diagnosis.root_cause.clues.etcd import voter_count
+from labtool.diagnosis.root_cause import etcd_clusters
 from labtool.diagnosis.root_cause.diagnose import diagnose
 from labtool.diagnosis.root_cause.model import (
     HOST,
@@ -130,7 +130,7 @@ def still_working(
             else "the API is reachable"
         )
     member_health = [r.passed for r in results if r.name == "ETCD-HEALTH"]
-    voters = voter_count(topology, observation)
+    voters = len(etcd_clusters.find(topology, observation).main.voters or topology.etcd_members)
     healthy = min(sum(member_health), voters)
     tolerated_failures = healthy - quorum_size(voters)
     if len(member_health) == len(topology.etcd_members) and tolerated_failures >= 0:

@@ -134,8 +134,10 @@ def _reject_unknown(unknown: Iterable[str]) -> None:
 
 
 def _change(console: Console, topology: Topology, **changes: Any) -> None:
+    from labtool.clients.etcd import quorum
     from labtool.operations.addons import addon_change
 
+    quorum.reject_if_lost(topology)
     started, provider = time.monotonic(), lookup.provider_for(topology)
     updated, changed = addon_change.change(topology, provider, console, **changes)
     installed = ", ".join(updated.addon_names) or "none"

@@ -43,16 +43,22 @@ def command(console: Console, name: str | None, *, as_json: bool) -> None:
         result = {"lab": topology.name, "differences": rows, "unchecked": drift.unchecked}
         console.data({**result, **asdict(diagnosis)})
     else:
+        has_quorum = not any(cause.quorum_loss for cause in diagnosis.causes)
+        if not has_quorum:
+            _causes.show(console, topology, diagnosis.causes)
         for difference in drift.differences:
             console.show(_text(difference))
         for reason in drift.unchecked:
             console.warn(reason)
-        _causes.show(console, topology, diagnosis.causes)
+        if has_quorum:
+            _causes.show(console, topology, diagnosis.causes)
         # The notes repeat the differences, unless they are about what diff does not compare.
         notes = [n for n in diagnosis.notes if n.level == "warning" or not drift.differences]
         for line in display.note_lines(topology.name, notes):
             console.progress_line(line)
-        if repairable:
+        # Without a quorum, `create` cannot rejoin a member.
+        needs_rejoin = any(difference.kind == "etcd" for difference in drift.differences)
+        if repairable and (has_quorum or not needs_rejoin):
             action = "repair the lab" if diagnosis.causes else "undo these changes"
             console.info(f"To {action}, run the labtool create command that created the lab.")
         elif not drift.differences and not drift.unchecked:

@@ -111,6 +111,7 @@ def command(  # noqa: PLR0913 - one per option
         namespace = default_namespace(lab.kubeconfig(topology), topology.context, console.warn)
     target = chain.ObjectTarget(kind, namespace or "default", name, client or "")
     with (
+        _causes.reporting_quorum_loss(topology, provider),
         console.step("Follow the links", summary=False),
         closing(Api(topology, nodes=provider)) as api,
     ):

@@ -10,6 +10,7 @@ from rich.table import Column
 from rich.text import Text
 
 from labtool.cli.commands import _causes, _labs
+from labtool.clients.etcd import quorum
 from labtool.console import Console, table
 from labtool.diagnosis.trace import manifest
 from labtool.diagnosis.trace.run import WATCH_SECONDS, Request, Trace, trace
@@ -75,6 +76,7 @@ def command(  # noqa: PLR0913 - one per option
     objects = objects or manifest.example(topology, deployment=deployment)
     namespace = namespace or default_namespace(kubeconfig(topology), topology.context, console.warn)
     request = Request(objects, namespace, timeout, WATCH_SECONDS if file else 0, connect=bool(file))
+    quorum.reject_if_lost(topology)
     result = trace(topology, provider, request, console)
     causes = _causes.diagnosis(topology, provider).causes if result.stuck_at else ()
     if as_json:

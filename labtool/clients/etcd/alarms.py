@@ -6,6 +6,7 @@ disarmed (etcd, server/etcdserver/apply/capped.go and corrupt.go).
 
 from __future__ import annotations
 
+from labtool.clients.etcd import quorum
 from labtool.clients.etcd.client import Client
 from labtool.clients.etcd.credentials import ClientTLS
 from labtool.errors import LabtoolError
@@ -25,7 +26,8 @@ FIXES = {
     "NOSPACE": "run {defrag} to reclaim space, then {disarm}, then delete unneeded objects. If "
     "there is still no space, raise --quota-backend-bytes or delete ConfigMaps, "
     "Secrets and Events, which works during the alarm",
-    "CORRUPT": "find the corrupt member with {check}, replace it, then run {disarm} --corrupt",
+    "CORRUPT": "find the corrupt member with {check}, follow its advice, then run "
+    "{disarm} --corrupt",
 }
 
 
@@ -53,15 +55,16 @@ def describe_alarms(topology: Topology) -> list[str]:
 
 
 def require_writes(topology: Topology, operation: str) -> None:
-    """Require that no alarm blocks writes, before an operation that needs them.
+    """Require that etcd accepts writes, before an operation that needs them.
 
     Args:
         topology: the lab.
         operation: the operation, as the subject of a sentence, such as `an upgrade`.
 
     Raises:
-        LabtoolError: an alarm is active.
+        LabtoolError: the quorum is lost, or an alarm is active.
     """
+    quorum.reject_if_lost(topology)
     if kinds := active_alarms(topology):
         raise LabtoolError(
             f"{operation} must write to the API of lab {topology.name}, but etcd rejects writes",

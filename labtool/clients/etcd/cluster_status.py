@@ -224,9 +224,10 @@ class ClusterStatus:
                 f"responds but cannot reach a quorum ({isolated.linear.error}); check its peer port"
             )
         if unstarted := next((m for m in self.members if str(m) == name and not m.name), None):
-            return (
-                f"was added and counts toward quorum; start it, or run: {unstarted.remove_command}"
-            )
+            removal = f", or run: {unstarted.remove_command}" if self.with_quorum else ""
+            return f"was added and counts toward quorum; start it{removal}"
+        if self.target.nodes and name in self.target.nodes.stopped:
+            return "etcd is not running"
         return "does not respond"
 
 

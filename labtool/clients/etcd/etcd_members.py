@@ -12,7 +12,7 @@ from contextlib import suppress
 from http import HTTPStatus
 from typing import Any
 
-from labtool.clients.etcd import error_messages
+from labtool.clients.etcd import advice, error_messages
 from labtool.clients.etcd.responses import Member, Status, members_of
 from labtool.clients.nodes.probe_client import run_probe_jobs
 from labtool.clients.nodes.probe_job import ETCD_CLIENT, ETCD_PKI, etcdctl, web
@@ -61,13 +61,14 @@ class Etcd:
                 f"etcd in lab {name} has no quorum: {quorum_size(count)} of {count} "
                 "members must respond",
                 cause=result["err"],
-                next_step=f"labtool start {name}   or   labtool verify {name} ETCD",
+                next_step=f"labtool status {name}; if the members' data is lost: "
+                f"{advice.last_resort(self._topology)}",
             )
         return list(members_of(json.loads(result["out"])))
 
     def find_member(self, node: Node) -> Member | None:
         """Return the member that has a node's peer URL, if there is one."""
-        return next((m for m in self.members() if m.peer == peer_url(node)), None)
+        return next((m for m in self.members() if peer_url(node) in m.peer_urls), None)
 
     def alive(self, members: Sequence[Member]) -> list[str]:
         """Return the names of the members that are ready, ignoring alarms.

@@ -5,12 +5,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass
 
-from labtool.clients.etcd.cluster_status import ClusterStatus
+from labtool.clients.etcd import advice
+from labtool.clients.etcd.cluster_status import ClusterStatus, inspect_cluster
+from labtool.clients.etcd.target import of_lab
 from labtool.errors import LabtoolError
-from labtool.model.spec.quorum import quorum_size
-from labtool.provision.providers import start_hint
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.quorum import failure_tolerance, quorum_size
+from labtool.provision.providers import join_names, start_hint
+
+_REFUSED = "Connection refused"
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +71,8 @@ def quorum(cluster: ClusterStatus) -> Quorum:
     established = serves_reads and 2 * len(voters) >= len(lab_members)
     if not voters or (serves_reads and not established):
         # There is no complete member list, so count the endpoints as the voters.
-        voters = {name: name for name in lab_members or cluster.target.urls}
+        hosts = cluster.target.nodes.members if cluster.target.nodes else ()
+        voters = {name: name for name in lab_members or hosts or cluster.target.urls}
     # A member that is isolated from its peers still reports its own status.
     available = cluster.with_quorum if established else cluster.in_cluster
     # `voters` is keyed either by ID or by name, so collect both.
@@ -97,16 +104,19 @@ def _inconclusive(cluster: ClusterStatus, voters: int) -> bool:
         return not isolated and any(
             s.responded or (s.status and not s.learner) for s in cluster.endpoints
         )
+    nodes = cluster.target.nodes
+    if nodes and len(nodes.stopped) > failure_tolerance(max(voters, len(cluster.endpoints))):
+        return False
     # This host may be on the minority side of a partition, so only a refused connection proves that
     # a member is down.
-    silent = sum(bool(s.error) and "Connection refused" not in s.error for s in cluster.endpoints)
+    silent = sum(bool(s.error) and _REFUSED not in s.error for s in cluster.endpoints)
     return not isolated or silent >= quorum_size(voters)
 
 
 def describe(cluster: ClusterStatus, *, advise: bool = True) -> list[str]:
     """Describe the quorum: one line if it is healthy, otherwise the details and a next step.
 
-    Without `advise`, a lost quorum has only a last resort, because the caller knows a better step.
+    Without `advise`, a lost quorum or a data mismatch has no next step.
     """
     state = quorum(cluster)
     if state.unknown:
@@ -121,7 +131,10 @@ def describe(cluster: ClusterStatus, *, advise: bool = True) -> list[str]:
         summary = [f"quorum: {count} available, {state.needed} required; {tolerance}", *details]
         if any(s.name in state.missing for s in cluster.unobserved):
             summary[0] = f"quorum: available; only {count} can be observed from here"
-        return _describe_divergence(cluster, state, summary) if state.diverged else summary
+        if not state.diverged:
+            return summary
+        steps = [f"next: {repair(cluster, state.diverged)}"] if advise else []
+        return [_describe_divergence(cluster, state), *summary, *steps]
     lines = [f"quorum is LOST: {count} available, {state.needed} required"]
     lines += [f"  {name}: {cluster.explain(name)}" for name in state.missing]
     if not state.missing:
@@ -135,7 +148,7 @@ def describe(cluster: ClusterStatus, *, advise: bool = True) -> list[str]:
             "  writes fail; serializable reads and snapshots still work on "
             f"{', '.join(state.available)}"
         )
-    return [*lines, *(_recovery_advice(cluster, state) if advise else _last_resort(cluster))]
+    return [*lines, *(_recovery_advice(cluster, state) if advise else ())]
 
 
 def _describe_unknown(cluster: ClusterStatus) -> list[str]:
@@ -151,57 +164,84 @@ def _describe_unknown(cluster: ClusterStatus) -> list[str]:
     elif target.topology or target.nodes:
         step = "run etcdctl endpoint status --cluster on an etcd node"
     elif any(s.isolated for s in cluster.in_cluster):
-        step = "check the other members; if they are lost, see docs/etcd/recovery.md"
+        step = f"check the other members; if they are lost, {advice.last_resort(None)}"
     else:
         step = "check --endpoints (a running, voting member), --cacert, --cert, --key and --user"
     return [*lines, f"next: {step}"]
 
 
-def _describe_divergence(cluster: ClusterStatus, state: Quorum, summary: list[str]) -> list[str]:
+def _describe_divergence(cluster: ClusterStatus, state: Quorum) -> str:
     """Describe a cluster in which some responding members have a diverged history."""
-    newest, topology = cluster.most_recent, cluster.target.topology
+    newest = cluster.most_recent
     revision = newest.status.revision if newest and newest.status else 0
     headline = (
         f"DATA MISMATCH on {', '.join(state.diverged)}: missing writes that "
         f"{newest.name if newest else 'another member'} had applied by revision {revision}"
     )
-    if not state.lost_data:
-        fixes = [cluster.target.command("check")]
-        fixes += dict.fromkeys(
-            cluster.target.rebuild_command(n) for n in state.diverged if topology
-        )
-        return [headline, *summary, "next: " + "; ".join(fixes)]
-    fix = (
-        f"labtool etcd recover {topology.name} (discards later writes)"
-        if topology
-        else "stop those members, then see docs/etcd/recovery.md"
+    if state.lost_data:
+        headline += ": they started empty, and a recovery discards their later writes"
+    return headline
+
+
+def repair(cluster: ClusterStatus, bad: Collection[str]) -> str:
+    """Return the next step for members whose hash, history or error shows bad data."""
+    without_data = {str(member) for member in cluster.members if not member.name}
+    voters = [name for name in quorum(cluster).voters if name not in without_data]
+    good = [s for s in cluster.in_cluster if s.name in voters and s.name not in bad]
+    good_names = tuple(member.name for member in good)
+    evidence = advice.DataEvidence(
+        voters=len(voters) if cluster.members else 0,
+        bad=tuple(bad),
+        good=good_names,
+        has_quorum=all(member.linear.succeeded for member in good),
+        unknown=tuple(name for name in voters if name not in (*bad, *good_names)),
     )
-    return [f"{headline}: they started empty", *summary, f"next: {fix}"]
-
-
-def _last_resort(cluster: ClusterStatus) -> list[str]:
-    lab = cluster.target.topology
-    return [f"  if the members' data is lost: labtool etcd recover {lab.name}"] if lab else []
+    return advice.for_bad_data(cluster.target.topology, evidence) or advice.KEEP_DATA
 
 
 def _recovery_advice(cluster: ClusterStatus, state: Quorum) -> list[str]:
     topology = cluster.target.topology
-    if topology is None:
-        return [
-            "next: restart the unavailable members with their existing data.",
-            "      If the data is lost, see docs/etcd/recovery.md",
-        ]
-    name = topology.name
+    recovery = advice.last_resort(topology)
     if not state.missing:
-        return [f"next: labtool etcd check {name}"]
-    if all(s.status for s in cluster.endpoints):
-        return [f"next: labtool etcd recover {name}"]
-    start_command = start_hint(topology, state.missing)
-    stopped = " if nodes are stopped" if topology.has_containers else ""
-    return [
-        f"next: {start_command}{stopped} (no data is lost).",
-        f"      If their data is lost: labtool etcd recover {name}",
-    ]
+        step = f"labtool status {topology.name}" if topology else "check the members' peer ports"
+        return [f"next: {step}", f"      If they cannot be reconnected: {recovery}"]
+    if topology is None:
+        step = "restart the unavailable members with their existing data"
+        if state.available:
+            step = f"take a snapshot of {join_names(state.available)}, then {step}"
+    elif all(s.status for s in cluster.endpoints):
+        return [f"next: {recovery}"]
+    elif any(_REFUSED in s.error for s in cluster.endpoints):  # so that node is running
+        step = f"labtool status {topology.name} shows why they are down"
+    else:
+        stopped = " if nodes are stopped" if topology.has_containers else ""
+        step = f"{start_hint(topology, state.missing)}{stopped} (no data is lost)"
+    return [f"next: {step}.", f"      If their data is lost: {recovery}"]
+
+
+def next_step(cluster: ClusterStatus) -> str:
+    """Return the advice for a lost quorum as one line."""
+    lines = _recovery_advice(cluster, quorum(cluster))
+    return " ".join(line.strip() for line in lines).removeprefix("next: ")
+
+
+def reject_if_lost(topology: Topology) -> None:
+    """Stop a command that needs a lab's API or etcd if the quorum is known to be lost.
+
+    Raises:
+        LabtoolError: the quorum is lost. The error names the recovery.
+    """
+    if len(topology.etcd_members) <= 1 or not topology.is_lab:
+        return
+    try:
+        cluster = inspect_cluster(of_lab(topology))
+    except LabtoolError:
+        return  # the lab has no usable client certificate
+    is_running = any(s.status or _REFUSED in s.error for s in cluster.endpoints)
+    # On a busy host, reads can time out although there is a leader.
+    has_leader = any(status.has_leader for status in cluster.statuses)
+    if is_running and not has_leader and quorum(cluster).lost:
+        require(cluster)
 
 
 def require(cluster: ClusterStatus, *, all_members: bool = False) -> None:

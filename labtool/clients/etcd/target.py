@@ -27,7 +27,15 @@ from labtool.provision.providers.remote import tunnel
 
 
 class NodeRelay(httpx2.BaseTransport, ABC):
-    """Sends requests to etcd from its nodes, instead of from this host."""
+    """Sends requests to etcd from its nodes, instead of from this host.
+
+    Attributes:
+        members: the nodes that should run a member.
+        stopped: those of them that were inspected, and have no etcd process.
+    """
+
+    members: tuple[str, ...] = ()
+    stopped: tuple[str, ...] = ()
 
     @abstractmethod
     def inspect(self, url: str) -> PortProbe:
@@ -103,17 +111,6 @@ class Target:
         urls = shlex.quote(",".join(self.urls))
         return " ".join([f"labtool etcd {subcommand} --endpoints {urls}", *files])
 
-    def rebuild_command(self, name: str, *, whole_node: bool = False) -> str:
-        """Return the command that rebuilds a lab's member, or its whole node, with good data.
-
-        If nodes cannot be replaced, the command restores a snapshot on all members instead.
-        """
-        if self.topology and not self.topology.supports("node changes"):
-            return f"{self.command('snapshot FILE')}; {self.command('restore FILE')}"
-        if self.topology and whole_node:
-            return f"labtool node replace {self.topology.name} {name}"
-        return self.command(f"replace {name}")
-
     def single_endpoint(self, url: str) -> Target:
         """Return a target for a single endpoint, detached from any lab."""
         return replace(self, name=url, urls=(url,), topology=None, provider=None)
@@ -124,7 +121,7 @@ class Target:
         return next((n for n in members if n.name == name), None)
 
 
-def of_lab(topology: Topology, provider: Provider) -> Target:
+def of_lab(topology: Topology, provider: Provider | None = None) -> Target:
     """Return the target for a lab's etcd, whose members have fixed addresses.
 
     Raises:

@@ -20,7 +20,7 @@ from labtool.diagnosis.diagram.snapshot import (
     Snapshot,
 )
 from labtool.diagnosis.logs import pod_prefix
-from labtool.diagnosis.root_cause.clues.etcd import separate_members
+from labtool.diagnosis.root_cause import etcd_clusters
 from labtool.diagnosis.root_cause.observation import NodeFacts, Observation
 from labtool.diagnosis.root_cause.parts import process_names
 from labtool.diagnosis.root_cause.summary import NO_LEADER
@@ -109,16 +109,15 @@ def _etcd_roles(topology: Topology, samples: Mapping[str, Sample]) -> dict[str, 
         for node, sample in samples.items()
         if sample.etcd_cluster
     }
-    separate = separate_members(topology, Observation({}, nodes=views))
-    main = {node: sample for node, sample in samples.items() if node not in separate}
-    term = max(sample.etcd_term for sample in main.values())
-    # An isolated leader does not know at once that another has been elected.
-    return dict.fromkeys(separate, _SEPARATE) | {
-        node: NO_LEADER
-        if sample.etcd_role == LEADER and sample.etcd_term < term
-        else sample.etcd_role
-        for node, sample in main.items()
-    }
+    clusters = etcd_clusters.find(topology, Observation({}, nodes=views))
+    roles = {node: sample.etcd_role for node, sample in samples.items()}
+    for cluster in (clusters.main, *clusters.others):
+        terms = {node: samples[node].etcd_term for node in cluster.statuses}
+        for node, term in terms.items():
+            # An isolated leader does not know at once that another has been elected.
+            if roles[node] == LEADER and term < max(terms.values()):
+                roles[node] = NO_LEADER
+    return roles | dict.fromkeys(clusters.separate, _SEPARATE)
 
 
 def _is_process_of(process: Json, component: Component) -> bool:
@@ -235,6 +234,7 @@ class _Connections:
         self, topology: Topology, samples: Mapping[str, Sample], instances: _Instances
     ) -> None:
         self._samples, self._instances = samples, instances
+        self._main_etcd = {node.name for node in topology.etcd_members}
         # The endpoint of a user's cluster may be a load balancer that labtool cannot see.
         self._is_lab, self._endpoint_port = topology.is_lab, topology.endpoint.rpartition(":")[2]
         self._nodes = {ip: node.name for node in topology.nodes for ip in node.addresses}
@@ -347,6 +347,9 @@ class _Connections:
         reached_components = {target for target, _ in reached}
         for target in (call for call in calls if call in components):
             nodes = [instance.node for instance in self._instances.of_component(target)]
+            if name == target == ETCD:  # a second cluster, such as for Events, has its own peers
+                is_main = source.node in self._main_etcd
+                nodes = [node for node in nodes if (node in self._main_etcd) == is_main]
             local_node = source.node if source.node in nodes else ""
             ports = components[target].ports
             if name == BALANCER or (target == name and ports and ports[0].protocol == "tcp"):

@@ -15,8 +15,7 @@ from labtool.clients.etcd.etcd_members import Etcd
 from labtool.diagnosis.drift import objects
 from labtool.diagnosis.drift.managed_objects import managed_objects
 from labtool.diagnosis.drift.reports import Report, installed_files, probe
-from labtool.diagnosis.root_cause import collect, summary
-from labtool.diagnosis.root_cause.clues import etcd
+from labtool.diagnosis.root_cause import collect, etcd_clusters, summary
 from labtool.diagnosis.root_cause.observation import Observation
 from labtool.errors import LabtoolError
 from labtool.model import merge, render
@@ -186,7 +185,7 @@ def _etcd_members(
     with_data = _with_etcd_data(topology, reports)
     if not with_data:
         return
-    separate = etcd.separate_members(topology, members)
+    separate = etcd_clusters.find(topology, members).separate
     for name, status in separate.items():
         detail = f"it runs a separate cluster with the ID {status.cluster}"
         yield Difference(name, "etcd", "member", "missing", detail)
@@ -199,7 +198,9 @@ def _etcd_members(
             yield Difference(node.name, "etcd", PEER_URL, "modified", f"{peer_url(node)} -> {peer}")
         return
     for node in topology.etcd_members:
-        member = listed.pop(peer_url(node), None)
+        # A peer URL that the user changed is reported below.
+        with_name = (member for member in listed.values() if member.name == node.name)
+        member = listed.pop(peer_url(node), None) or next(with_name, None)
         if node.name not in separate and (not member or member.learner):
             yield Difference(node.name, "etcd", "member", "learner" if member else "missing")
     yield from (Difference("", "etcd", peer, "added", kept=True) for peer in listed)

@@ -10,6 +10,9 @@ probe_request.py    what the probes need to know about a node
 collect.py          runs the probes and the API queries, with deadlines
 follow_up.py        decides what to observe a second time, and merges the results
 summary.py          the state of each component, for tables
+etcd_clusters.py    which etcd member belongs to which cluster and node
+etcd_data.py        whose etcd data is known to be bad or good
+quorum_loss.py      detects a lost quorum, and puts it first
 upstream_errors.py  finds and classifies errors in logs and responses
 symptoms.py         what does not work
 clues/              what could break something

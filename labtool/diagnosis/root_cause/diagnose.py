@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labtool.diagnosis.root_cause import clues, messages, symptoms, upstream_errors
+from labtool.diagnosis.root_cause import clues, messages, quorum_loss, symptoms, upstream_errors
 from labtool.diagnosis.root_cause.attribution import Attribution, Explanation, Fit, overlaps
 from labtool.diagnosis.root_cause.localization import BrokenPart, localize
 from labtool.diagnosis.root_cause.model import (
@@ -52,7 +52,10 @@ def diagnose(
         unused = [clue for clue in unused if clue.pattern not in patterns]
     notes = map(messages.to_note, messages.merged(clue for clue in unused if clue.is_note))
     unobserved = [messages.unobserved(topology, *item) for item in observation.unobserved.items()]
-    return Diagnosis(messages.to_causes(topology, explanations, facts), (*unobserved, *notes))
+    causes = messages.to_causes(topology, explanations, facts)
+    if not has_passed:
+        causes = quorum_loss.put_first(topology, observation, causes)
+    return Diagnosis(causes, (*unobserved, *notes))
 
 
 def _include_twins(explanation: Explanation, all_clues: Sequence[Clue]) -> set[str]:

@@ -27,8 +27,9 @@ def cause_lines(lab: str, cause: Cause) -> list[Text]:
     """Format a cause with its evidence."""
     first, *rest = headline(lab, cause)
     evidence = [*cause.evidence, *([f"to see it: {cause.command}"] if cause.command else [])]
+    headlines = [f"✗ {lab}: {cause.quorum_loss}", first] if cause.quorum_loss else [first]
     return [
-        Text(first, style="bold red"),
+        *(Text(line, style="bold red") for line in headlines),
         *map(Text, rest),
         *(Text(f"     {line}", style="dim") for line in evidence),
     ]

@@ -64,6 +64,7 @@ def redacted(topology: Topology, diagnosis: Diagnosis) -> Diagnosis:
             replace(
                 c,
                 what=clean(c.what),
+                quorum_loss=clean(c.quorum_loss),
                 next_step=clean(c.next_step),
                 command=clean(c.command),
                 evidence=tuple(map(clean, c.evidence)),

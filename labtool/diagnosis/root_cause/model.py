@@ -152,6 +152,7 @@ class Cause:
         follow: IDs of the other checks that failed as a result.
         evidence: lines that support it, such as the component's own error.
         command: a command that shows the evidence without labtool's diagnosis.
+        quorum_loss: in the first cause, a sentence that says that etcd has no quorum, if so.
     """
 
     component: str
@@ -164,6 +165,7 @@ class Cause:
     confidence: Confidence = Confidence.CONFIRMED
     evidence: tuple[str, ...] = ()
     command: str = ""
+    quorum_loss: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -201,5 +201,7 @@ class Dependencies:
 
     def _is_unavailable(self, component: str, broken: frozenset[Part]) -> bool:
         instances = self.instances(component)
+        if component == ETCD:  # without the members of a second cluster, such as for Events
+            instances = tuple(Part(ETCD, node.name) for node in self._topology.etcd_members)
         working = sum(self.needs(part).isdisjoint(broken) for part in instances)
         return working < (quorum_size(len(instances)) if component == ETCD else 1)

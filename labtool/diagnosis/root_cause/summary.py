@@ -9,6 +9,7 @@ from http import HTTPStatus
 
 from labtool.clients.etcd.responses import Status
 from labtool.console import summarize
+from labtool.diagnosis.root_cause import etcd_clusters
 from labtool.diagnosis.root_cause.model import API, ENDPOINT, Part
 from labtool.diagnosis.root_cause.observation import ApiFacts, NodeFacts, Observation
 from labtool.diagnosis.root_cause.parts import certificates_dir, tests_dns
@@ -63,14 +64,9 @@ def members(topology: Topology, observation: Observation) -> dict[str, Json]:
     }
 
 
-def etcd_status(facts: NodeFacts) -> Status | None:
-    """Return the status of a node's etcd member, or None if it did not respond."""
-    return Status.read(facts.etcd["status"]) if facts.etcd and "status" in facts.etcd else None
-
-
 def member(facts: NodeFacts) -> Json:
     """Return the role and statistics of a node's etcd member."""
-    status = etcd_status(facts)
+    status = etcd_clusters.status_of(facts)
     if status is None:
         return {"role": NO_RESPONSE}
     return {
@@ -116,17 +112,15 @@ def control_plane_failures(topology: Topology, observation: Observation) -> Iter
         if (state := _state(observation, node, API)) != "ready":
             failure = "did not respond" if state == NO_RESPONSE else f"is {state}"
             yield f"{API} on {node.name} {failure}"
-    clusters = set()
     for node in topology.etcd_members:
-        status = etcd_status(observation.nodes.get(node.name, NodeFacts()))
+        status = etcd_clusters.status_of(observation.nodes.get(node.name, NodeFacts()))
         if status is None:
             yield f"etcd on {node.name} did not report its status"
             continue
-        clusters.add(status.cluster)
         if role(status) == NO_LEADER:
             yield f"etcd on {node.name} has no leader"
-    if len(clusters) > 1:
-        yield "the etcd members report different cluster IDs"
+    if etcd_clusters.find(topology, observation).separate:
+        yield "the etcd members belong to different clusters"
 
 
 def endpoint_error(observation: Observation) -> str:

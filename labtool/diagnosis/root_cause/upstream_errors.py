@@ -97,11 +97,24 @@ CNI_ERROR = re.compile(
     r"failed to (setup network|create pod network)(?!.*(failed to find plugin|fork/exec))"
 )
 # How etcd reports that its write-ahead log or its database is missing or damaged.
-DAMAGED_DATA = re.compile(
+_DAMAGED_DATA = re.compile(
     r"tocommit\(|already been bootstrapped|crc mismatch|invalid database|freepages|checksum error"
     r"|failed to (find database snapshot|open (database|WAL)|read WAL|recover v3 backend)"
     r"|(?i:page (expected to be|\d+ already freed|.* has unexpected type)|invalid page type)"
 )
+# etcd also fails to open intact data, for these reasons.
+_UNAVAILABLE_DATA = re.compile(
+    r"permission denied|not permitted|no space left|quota exceeded|read-only file system|timeout"
+    r"|already locked|too many open files|cannot allocate memory|temporarily unavailable"
+)
+# A member without data exits with these errors if it cannot join its peers.
+CANNOT_JOIN = re.compile(r"error validating peerURLs|cannot fetch cluster info")
+REMOVED_MEMBER = "the member has been permanently removed from the cluster"
+
+
+def is_damaged_data(error: str) -> bool:
+    """Return whether the error with which etcd exits shows that its data is damaged or missing."""
+    return bool(_DAMAGED_DATA.search(error)) and not _UNAVAILABLE_DATA.search(error)
 
 
 def classify(text: str) -> Kind | None:

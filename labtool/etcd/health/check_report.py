@@ -10,16 +10,17 @@ import json
 import math
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from labtool import junit
-from labtool.clients.etcd.quorum import quorum
+from labtool.clients.etcd import advice
+from labtool.clients.etcd.quorum import describe, next_step, quorum
 from labtool.console import counted
 from labtool.etcd import reporting
 from labtool.etcd.health import problems, space
-from labtool.etcd.health.checks import REHEARSAL
+from labtool.etcd.health.checks import REHEARSAL, VOTERS
 from labtool.etcd.health.evidence import Evidence
 from labtool.etcd.health.finding import HealthCheck, HealthFinding, Impact, Level
 
@@ -60,9 +61,15 @@ class Report:
     @classmethod
     def of(cls, evidence: Evidence, checks: Sequence[HealthCheck]) -> Report:
         """Run the checks."""
-        results = tuple(HealthResult(check, tuple(check.run(evidence))) for check in checks)
-        observed = bool(evidence.cluster.responding) and not quorum(evidence.cluster).unknown
-        return cls(evidence, results, observed)
+        state = quorum(evidence.cluster)
+        results = []
+        for check in checks:
+            findings = tuple(check.run(evidence))
+            if state.lost:
+                findings = tuple(replace(f, advice=advice.postponed(f.advice)) for f in findings)
+            results.append(HealthResult(check, findings))
+        observed = bool(evidence.cluster.responding) and not state.unknown
+        return cls(evidence, tuple(results), observed)
 
     @property
     def outcome(self) -> str:
@@ -90,8 +97,20 @@ class Report:
 
     @property
     def problems(self) -> list[HealthFinding]:
-        """The failures and warnings, most urgent first."""
-        return problems.by_urgency(f for result in self.results for f in result.findings)
+        """The failures and warnings, most urgent first. A lost quorum replaces its symptoms."""
+        cluster = self.evidence.cluster
+        findings = [finding for result in self.results for finding in result.findings]
+        if not quorum(cluster).lost:
+            return problems.by_urgency(findings)
+        loss = HealthFinding(
+            Level.FAILED,
+            "\n".join(line.strip() for line in describe(cluster, advise=False)),
+            advice=next_step(cluster),
+            check=VOTERS.id,
+            source=VOTERS.source,
+            impact=Impact.OUTAGE,
+        )
+        return [loss, *problems.by_urgency(f for f in findings if not f.is_symptom)]
 
     @property
     def alert(self) -> str:

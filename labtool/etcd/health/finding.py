@@ -40,6 +40,7 @@ class HealthFinding:
         advice: the fix, preferably a command; empty if nothing is wrong.
         check, source: the check's ID and the source of its limit. `HealthCheck.run` fills them in.
         impact: by default the check's, or else OUTAGE for a failure and RISK for a warning.
+        is_symptom: whether it only shows that a member or an API server is unavailable.
     """
 
     level: Level
@@ -51,11 +52,14 @@ class HealthFinding:
     check: str = ""
     source: str = ""
     impact: Impact | None = None
+    is_symptom: bool = False
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain data for JSON."""
+        fields = asdict(self)
+        del fields["is_symptom"]
         # The released JSON key of `advice` is `cure`.
-        return {"cure" if key == "advice" else key: value for key, value in asdict(self).items()}
+        return {"cure" if key == "advice" else key: value for key, value in fields.items()}
 
 
 def finding_for(good: object, otherwise: Level, what: str, **fields: Any) -> HealthFinding:

@@ -22,6 +22,7 @@ from labtool.clients.nodes.remote_call import Python, call
 from labtool.etcd.health import node_facts
 from labtool.etcd.health.node_facts import ZONE_LABEL, NodeFacts
 from labtool.model.plan.components import Role
+from labtool.model.plan.etcd_urls import endpoints, is_only_override
 from labtool.node_scripts import etcd_probe, port_probe
 from labtool.provision.providers.remote.ansible_inventory import Host
 
@@ -35,6 +36,9 @@ class Nodes(NodeRelay):
     def __init__(self, machines: tuple[NodeFacts, ...], pythons: Mapping[str, Python]) -> None:
         self.machines = machines
         self._pythons = pythons
+        hosts = [node for node in machines if node.has_member]
+        self.members = tuple(node.name for node in hosts)
+        self.stopped = tuple(node.name for node in hosts if not (node.error or node.etcd))
         # `origins` maps each etcd URL to the node that sends requests to it: the member's own node
         # or, if no member was found, a node whose API server uses that URL.
         members = {m.client_urls[0]: m for m in machines if m.client_urls}
@@ -91,8 +95,25 @@ def connect(
             lambda n: node_facts.collect(pythons[n], known[n], audit=True, v2=v2)
         )
         machines = (facts.get(name) or replace(known[name], error=errors[name]) for name in known)
-        nodes = Nodes(tuple(machines), pythons)
+        nodes = Nodes(without_second_cluster(list(machines), warn), pythons)
         yield Target(str(path), tuple(nodes.origins), ClientTLS(), nodes=nodes)
+
+
+def without_second_cluster(
+    machines: list[NodeFacts], warn: Callable[[str], None]
+) -> tuple[NodeFacts, ...]:
+    """Leave out the etcd members that store only some resources, such as Events."""
+    servers = [node.apiserver for node in machines]
+    names = [m.name for m in machines if is_only_override(endpoints(*m.client_urls), servers)]
+    if names:
+        warn(
+            f"etcd on {', '.join(names)} is not checked, because it is a second cluster "
+            "(--etcd-servers-overrides); to check it, use an inventory with only those hosts"
+        )
+    return tuple(
+        replace(node, has_member=False, etcd={}, trusted=()) if node.name in names else node
+        for node in machines
+    )
 
 
 def read_hosts(

@@ -11,6 +11,7 @@ sockets.py           socket-activated services on nodes
 cni/                 one module per CNI plugin
 addons/              the add-ons, from their declarations
 urls.py              the addresses of a node's ports
+etcd_urls.py         matches etcd members to the API servers' flags
 haproxy.py           parses values of HAProxy's configuration
 host.py              what a plan needs to know about the host
 subnets.py           chooses free node subnets

@@ -15,6 +15,7 @@ from labtool.model.plan.components import (
     Role,
     named,
 )
+from labtool.model.plan.etcd_urls import is_only_override
 from labtool.model.plan.listeners import configured, section_of
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
@@ -41,8 +42,10 @@ class DiscoveredTopology(Topology):
 
     @property
     def etcd_members(self) -> tuple[Node, ...]:
-        """The nodes that run etcd. An inventory may omit those of an external etcd."""
-        return tuple(node for node in self.nodes if node.name in self.spec["etcd_members"])
+        """The nodes of the main etcd cluster. An inventory may omit those of an external one."""
+        servers = [self.flags(node, "kube-apiserver") for node in self.masters]
+        hosts = (node for node in self.nodes if node.name in self.spec["etcd_members"])
+        return tuple(n for n in hosts if not is_only_override(self.etcd_endpoints(n), servers))
 
     def default_taints(self, node: Node) -> tuple[str, ...]:
         """Return the taints that kubeadm sets."""

@@ -16,6 +16,7 @@ from labtool.errors import PreflightError, UsageError
 from labtool.model.plan import capabilities
 from labtool.model.plan.capabilities import Capabilities, Feature
 from labtool.model.plan.component_types import CLUSTER, Component, Role
+from labtool.model.plan.etcd_urls import Endpoint, endpoints, remote_endpoints
 from labtool.model.plan.host import in_controller
 from labtool.model.plan.node import (
     API_PORT,
@@ -408,6 +409,14 @@ class Topology:
         return component.health.format(
             address=node.url_host, loopback=networks.in_url(self.loopback)
         )
+
+    def etcd_endpoints(self, node: Node) -> set[Endpoint]:
+        """Return the hosts and ports at which other nodes may reach a node's etcd member."""
+        flags = self.flags(node, "etcd")
+        urls = flags.get("advertise-client-urls", ""), flags.get("listen-client-urls", "")
+        ports = {port for _, port in endpoints(*urls)} or {str(CLIENT_PORT)}
+        own = {(host, port) for host in (node.name, *node.addresses) for port in ports}
+        return own | remote_endpoints(urls[0])
 
     def etcd_client(self, node: Node) -> tuple[str, str, str]:
         """Return the URL, certificate and key with which a node queries its own etcd member."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import dataclasses
 
+from labtool.clients.etcd import quorum
 from labtool.clients.etcd.etcd_members import Etcd
 from labtool.errors import UsageError
 from labtool.model.plan.node import ETCD_DATA, Node, initial_cluster
@@ -21,11 +22,16 @@ from labtool.operations.nodes import retire, voter_change
 from labtool.operations.nodes.add import JoinState, join_state, prepare_etcd_for_join, promote
 from labtool.operations.nodes.change import ChangeContext, lock_lab, run_playbook, save_keys
 
-_DELETE_DATA = f"! pidof etcd || {{ echo 'etcd did not exit'; exit 1; }}; rm -rf {ETCD_DATA}/member"
+KEPT_DATA = f"{ETCD_DATA}/member-before-"
+_REQUIRE_EXIT = "! pidof etcd || { echo 'etcd did not exit'; exit 1; }"
+_DELETE_DATA = f"rm -rf {ETCD_DATA}/member"
+_MOVE_DATA_ASIDE = (
+    f"[ ! -e {ETCD_DATA}/member ] || mv -T {ETCD_DATA}/member {KEPT_DATA}$(date -u +%Y%m%dT%H%M%SZ)"
+)
 
 
-def replace(topology: Topology, work: ChangeContext, name: str) -> Node:
-    """Replace a member, or resume an interrupted replacement.
+def replace(topology: Topology, work: ChangeContext, name: str, *, keep: bool = False) -> Node:
+    """Replace a member, or resume an interrupted replacement. `keep` moves its data aside.
 
     Returns:
         The member's node.
@@ -36,15 +42,18 @@ def replace(topology: Topology, work: ChangeContext, name: str) -> Node:
         LabtoolError: a step failed. Rerunning the command resumes.
     """
     with lock_lab(topology, work.console, allowed=(OperationKind.MEMBER,)) as current:
+        quorum.reject_if_lost(current)
         node = _replaceable_node(current, work, name)
+        if interrupted := operations.find(current.name, OperationKind.MEMBER):
+            keep = keep or bool(interrupted.data.get("keep"))
         save_keys(work, current, node.role)
         prepare_etcd_for_join(work, current, node)
-        operations.record(current.name, OperationKind.MEMBER, {"member": name})
+        operations.record(current.name, OperationKind.MEMBER, {"member": name, "keep": keep})
         etcd = Etcd(work.provider, current, exclude=name)
         has_data = retire.has_data(work.provider, current, node)
         if join_state(etcd.find_member(node), data=has_data) is not JoinState.LEARNER:
-            with work.console.step(f"Remove etcd member {name} and its data"):
-                remove_member(work, current, node, etcd)
+            with work.console.step(f"Remove etcd member {name}"):
+                remove_member(work, current, node, etcd, keep=keep)
             etcd.add_learner(node)
         updated = with_current_initial_cluster(current, node)
         lab.save(updated)
@@ -79,8 +88,10 @@ def _replaceable_node(topology: Topology, work: ChangeContext, name: str) -> Nod
     return node
 
 
-def remove_member(work: ChangeContext, topology: Topology, node: Node, etcd: Etcd) -> None:
-    """Stop a member, remove it from the member list if it is listed, and delete its data.
+def remove_member(
+    work: ChangeContext, topology: Topology, node: Node, etcd: Etcd, *, keep: bool
+) -> None:
+    """Stop a member, remove it from the member list if it is listed, and delete or move its data.
 
     The API server on the same node uses only this member. It stops first, so that the load
     balancers take it out of rotation.
@@ -93,7 +104,8 @@ def remove_member(work: ChangeContext, topology: Topology, node: Node, etcd: Etc
         etcd.remove(member)
     if not stop_first:
         retire.stop_member(work.provider, topology, node)
-    RestoreSteps(topology, work.provider).run(node, _DELETE_DATA)
+    removal = _MOVE_DATA_ASIDE if keep else _DELETE_DATA
+    RestoreSteps(topology, work.provider).run(node, f"{_REQUIRE_EXIT}; {removal}")
 
 
 def with_current_initial_cluster(topology: Topology, node: Node) -> Topology:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import replace
 
+from labtool.clients.etcd import advice
 from labtool.clients.etcd.etcd_members import ELECTION_SECONDS, Etcd
 from labtool.diagnosis.drift.scan import ETCD_DATA, Scan
 from labtool.errors import LabtoolError
@@ -35,8 +36,8 @@ def rejoin(topology: Topology, context: ChangeContext, scan: Scan) -> Topology:
             joining.append(node)
         elif membership == "missing" and node in scan.reports:
             raise LabtoolError(
-                f"{node.name} is no longer an etcd member, and rejoining deletes its etcd data",
-                next_step=f"labtool etcd replace {topology.name} {node.name}",
+                f"{node.name} is no longer an etcd member, and rejoining replaces its etcd data",
+                next_step=advice.replace_command(topology, node.name),
             )
     if not joining:
         return topology
@@ -44,7 +45,7 @@ def rejoin(topology: Topology, context: ChangeContext, scan: Scan) -> Topology:
     # etcd accepts no new member while another one is unreachable.
     for node in joining:
         with context.console.step(f"Reset etcd member {node.name}"):
-            remove_member(context, topology, node, etcd)
+            remove_member(context, topology, node, etcd, keep=True)
     while joining:
         node = joining.pop(0)
         node = with_current_initial_cluster(_without(topology, joining), node).node(node.name)
@@ -69,11 +70,15 @@ def _remaining_members(topology: Topology, context: ChangeContext, joining: list
         with suppress(LabtoolError):
             if remaining_peers <= {member.peer for member in etcd.members()}:
                 return etcd
-    name = topology.name
+    missing = f"the etcd data on {', '.join(node.name for node in joining)} is missing"
+    if not remaining_peers:
+        raise LabtoolError(
+            f"{missing}, and no other member has a copy",
+            next_step=f"{advice.from_backup(topology)}; if you have a save: "
+            f"labtool load {topology.name}",
+        )
     raise LabtoolError(
-        f"the etcd data on {', '.join(node.name for node in joining)} is missing, and "
-        + ("the other members have no quorum" if remaining_peers else "no other member has a copy"),
-        next_step=f"fix the other members (labtool diff {name}), or run labtool etcd recover {name}"
-        if remaining_peers
-        else f"labtool etcd restore {name} SNAPSHOT, labtool load {name}, or labtool delete {name}",
+        f"etcd has no quorum, and {missing}",
+        next_step=f"fix the other members (labtool status {topology.name}), "
+        f"or run {advice.last_resort(topology)}",
     )

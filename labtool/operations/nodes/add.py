@@ -12,7 +12,7 @@ from dataclasses import replace
 from enum import Enum, auto
 from typing import Any
 
-from labtool.clients.etcd import alarms
+from labtool.clients.etcd import advice, alarms
 from labtool.clients.etcd.etcd_members import Etcd
 from labtool.clients.etcd.responses import Member
 from labtool.errors import LabtoolError
@@ -253,7 +253,7 @@ def prepare_etcd_for_join(context: ChangeContext, topology: Topology, node: Node
     ]:
         raise LabtoolError(
             f"{missing[0].name} belongs to lab {topology.name} but is not an etcd member",
-            next_step=f"labtool etcd replace {topology.name} {missing[0].name}",
+            next_step=advice.replace_command(topology, missing[0].name),
         )
     for learner in (m for m in other_members if m.learner and m.peer in expected):
         context.console.info(f"etcd member {learner.name} is still a learner; promoting it first.")

@@ -55,8 +55,7 @@ def test_lost_etcd_quorum_lists_missing_members_and_next_commands() -> None:
     assert "serializable reads and snapshots still work on m1" in lines[3]
     assert "labtool start lab" in lines[4]
     assert "labtool etcd recover lab" in lines[5]
-    last_resort = "  if the members' data is lost: labtool etcd recover lab"
-    assert quorum.describe(cluster, advise=False) == [*lines[:4], last_resort]
+    assert quorum.describe(cluster, advise=False) == lines[:4]
 
 
 def test_lost_etcd_quorum_over_ssh_asks_user_to_power_on_nodes() -> None:
@@ -182,7 +181,7 @@ def test_responding_etcd_members_without_leader_are_reported_as_partitioned() ->
     members = (member_status(i, linear=TIMED_OUT_READ, leader="0") for i in (1, 2, 3))
     lines = quorum.describe(cluster_status(*members))
     assert "cannot reach each other" in lines[1]
-    assert lines[-1] == "next: labtool etcd check lab"
+    assert lines[-2] == "next: labtool status lab"
 
 
 def test_isolated_etcd_member_does_not_count_toward_failure_tolerance() -> None:
@@ -387,7 +386,9 @@ def test_quorum_of_emptied_etcd_members_is_reported_as_data_mismatch() -> None:
         "DATA MISMATCH on m2, m3: missing writes that m1 had applied by revision 100"
     )
     assert "they started empty" in lines[0]
-    assert lines[-1].startswith("next: labtool etcd recover lab (discards later writes)")
+    assert lines[-1].startswith(
+        "next: labtool etcd snapshot lab && labtool etcd recover lab --keep"
+    )
     assert quorum.quorum(cluster).lost_data
     assert not overview.healthy(cluster)
     assert overview.as_dict(cluster)["quorum"]["behind"] == ("m2", "m3")
@@ -405,7 +406,8 @@ def test_etcd_status_suggests_replacing_a_member_that_diverged_from_the_quorum()
     )
     assert not quorum.quorum(cluster).lost_data
     assert (
-        quorum.describe(cluster)[-1] == "next: labtool etcd check lab; labtool etcd replace lab m1"
+        quorum.describe(cluster)[-1]
+        == "next: labtool etcd snapshot lab && labtool etcd replace lab m1 --keep"
     )
     remote = replace(etcd_fakes.LAB, spec={**etcd_fakes.LAB.spec, "provider": "ssh"})
     over_ssh = quorum.describe(replace(cluster, target=etcd_fakes.target(remote)))[-1]
@@ -469,7 +471,7 @@ def test_separately_restored_etcd_members_do_not_form_a_quorum(
     lines = quorum.describe(split)
     assert lines[0] == "quorum is LOST: 1 of 3 voting members available, 2 required"
     assert "m2: belongs to a" in lines[1]
-    assert lines[-1] == "next: labtool etcd recover lab"
+    assert lines[-1] == "next: labtool etcd recover lab --keep"
     assert not recover._has_usable_quorum(split)
 
 
@@ -483,7 +485,7 @@ def test_etcd_snapshot_rejects_ambiguous_endpoints_of_two_clusters() -> None:
     with pytest.raises(LabtoolError, match="belong to different etcd clusters") as error:
         snapshot._choose_source(cluster_status(*rows), Console(quiet=True))
     assert f"m3, {etcd_fakes.URLS[2]}: cluster c9, revision 1000000000" in error.value.cause
-    assert error.value.next_step.startswith("labtool etcd recover lab; or ")
+    assert error.value.next_step.startswith("labtool etcd recover lab --keep; or ")
     assert "snapshot FILE --endpoints URL --cacert ca.crt" in error.value.next_step
     named = replace(
         cluster_status(*rows), target=replace(etcd_fakes.target(None), urls=etcd_fakes.URLS[:1])

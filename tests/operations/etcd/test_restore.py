@@ -461,11 +461,11 @@ def test_etcd_recover_suggests_only_commands_that_the_lab_supports() -> None:
     foreign = member_status(3, revision=7, **SEPARATE_CLUSTER)
     members = (member_status(1, members=rows), member_status(2, members=rows), foreign)
     lines = recover._missing_member_advice(cluster_status(*members))
-    assert "  if this persists: labtool etcd replace lab m3" in lines
+    assert "  next: labtool etcd snapshot lab && labtool etcd replace lab m3 --keep" in lines
     assert not [line for line in lines if "replace lab 9" in line]
     remote = replace(etcd_fakes.LAB, spec={**etcd_fakes.LAB.spec, "provider": "ssh"})
-    fix = "labtool etcd snapshot lab FILE; labtool etcd restore lab FILE"
-    assert f"  if this persists: {fix}" in recover._missing_member_advice(
+    fix = "labtool etcd snapshot lab FILE && labtool etcd restore lab FILE --keep"
+    assert f"  next: {fix}" in recover._missing_member_advice(
         cluster_status(*members, topology=remote)
     )
 

@@ -543,7 +543,9 @@ def test_node_add_fails_if_an_existing_node_is_missing_from_etcd(world: World) -
         LabtoolError, match="m2 belongs to lab lab but is not an etcd member"
     ) as error:
         add.add(topology, change_context(world), Role.MASTER, 1)
-    assert error.value.next_step == "labtool etcd replace lab m2"
+    assert (
+        error.value.next_step == "labtool etcd snapshot lab && labtool etcd replace lab m2 --keep"
+    )
 
 
 M4 = Node("m4", Role.MASTER, "lab-m4", "172.30.0.14")

@@ -123,7 +123,7 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
         console.data(result.as_dict())
     else:
         console.show(Group(*_render(result, everything=options["everything"])))
-        if not quorum.quorum(evidence.cluster).established or evidence.cluster.diverged:
+        if quorum.quorum(evidence.cluster).unknown or evidence.cluster.diverged:
             console.show(Text("\n".join(quorum.describe(evidence.cluster)), style="red"))
     return 0 if result.passed else 1
 
@@ -186,6 +186,7 @@ def _sections(report: Report | validation.Validation) -> Iterator[Text]:
 
 def _findings(report: Report, findings: Iterable[HealthFinding]) -> Iterator[Text]:
     names = {result.check.id: result.check.name for result in report.results}
+    names[checks.VOTERS.id] = checks.VOTERS.name  # a lost quorum is reported with any selection
     for finding in findings:
         level, what = (finding.level, _STYLES[finding.level]), finding.what.replace("\n", "\n   ")
         text = Text.assemble(f"{names[finding.check]} ", level, f": {what}\n")
@@ -197,8 +198,9 @@ def _findings(report: Report, findings: Iterable[HealthFinding]) -> Iterator[Tex
 
 def _checks(report: Report, *, everything: bool) -> Iterator[RenderableType]:
     rows = []
+    listed_above = {problem.check for problem in report.problems}
     for result in report.results:
-        first, *more = ["see above"] if result.level in {"failed", "warning"} else result.worst
+        first, *more = ["see above"] if result.check.id in listed_above else result.worst
         level = Text(result.level, style=_STYLES[result.level])
         summary = f"{first} (+{len(more)})" if more else first
         rows.append((result.check.name, result.check.id, level, summary))

@@ -23,6 +23,7 @@ Examples:
 If the node is lost too, use: labtool node replace""",
 )
 @click.argument("args", metavar="[LAB] MEMBER", nargs=-1)
+@click.option("--keep", is_flag=True, help="Keep the old data on the node.")
 @click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option(
     "--timeout",
@@ -32,13 +33,15 @@ If the node is lost too, use: labtool node replace""",
     help="Wait this many seconds for the new member to catch up.",
 )
 @click.pass_obj
-def command(console: Console, /, args: tuple[str, ...], *, yes: bool, timeout: float) -> None:
+def command(
+    console: Console, /, args: tuple[str, ...], *, keep: bool, yes: bool, timeout: float
+) -> None:
     """Replace an etcd member with a new one on the same node.
 
     Removes the member and its data, adds a learner, and promotes it once it has caught up. All
     other members must be healthy. If interrupted, rerun the command to resume.
     """
-    from labtool.operations.etcd.replace import replace  # noqa: PLC0415 - slow to import
+    from labtool.operations.etcd.replace import KEPT_DATA, replace  # noqa: PLC0415 - slow to import
     from labtool.operations.nodes.change import ChangeContext  # noqa: PLC0415 - as above
 
     usage = "labtool etcd replace LAB MEMBER"
@@ -46,11 +49,14 @@ def command(console: Console, /, args: tuple[str, ...], *, yes: bool, timeout: f
     if len(rest) != 1:
         raise UsageError("expected exactly one MEMBER", next_step=usage)
     name = topology.node_name(rest[0])
-    question = f"Replace etcd member {name} in lab {topology.name}? Its data will be deleted."
+    outcome = "moved aside" if keep else "deleted"
+    question = f"Replace etcd member {name} in lab {topology.name}? Its data will be {outcome}."
     console.confirm(question, yes=yes)
     started = time.monotonic()
-    replace(topology, ChangeContext(provider, console, timeout), name)
+    replace(topology, ChangeContext(provider, console, timeout), name, keep=keep)
     console.info(
         f"Lab {topology.name}: replaced etcd member {name} ({time.monotonic() - started:.1f} s)."
     )
+    if keep:
+        console.info(f"Any old data is in {KEPT_DATA}* on {name}.")
     console.info(f"next: labtool etcd check {topology.name}")

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any
 
 import click
@@ -18,7 +19,7 @@ from labtool.clients.etcd import quorum
 from labtool.clients.etcd.cluster_status import ClusterStatus, inspect_cluster
 from labtool.clients.etcd.target import Target
 from labtool.console import Console, table
-from labtool.diagnosis.root_cause.model import ETCD, Confidence
+from labtool.diagnosis.root_cause.model import ETCD, Cause, Confidence
 from labtool.etcd.health import overview
 from labtool.operations import lookup
 
@@ -64,12 +65,20 @@ def _show_once(console: Console, cluster: Target, *, as_json: bool, explain: boo
     if as_json:
         console.data({**overview.as_dict(status), "causes": [asdict(cause) for cause in causes]})
     else:
-        # Starting nodes or recovering data does not help if, for example, a port is taken.
-        is_explained = any(c.component == ETCD and c.confidence in _SUPPORTED for c in causes[:1])
-        console.show(render(status, advise=not is_explained))
+        console.show(render(status, advise=not _has_better_advice(status, causes)))
         if lab:
-            _causes.show(console, lab, causes)
+            # The summary has already reported a lost quorum.
+            _causes.show(console, lab, [replace(cause, quorum_loss="") for cause in causes])
     return 0 if is_healthy else 1
+
+
+def _has_better_advice(status: ClusterStatus, causes: Sequence[Cause]) -> bool:
+    """Return whether the diagnosis knows why etcd is down, such as a port that is in use."""
+    if not causes or status.with_quorum:
+        return False
+    first = causes[0]
+    is_explained = first.component == ETCD and first.confidence in _SUPPORTED
+    return bool(first.quorum_loss) or (is_explained and len(status.endpoints) == 1)
 
 
 def _watch(console: Console, cluster: Target, *, as_json: bool) -> None:
@@ -95,9 +104,8 @@ def render(status: ClusterStatus, *, advise: bool = True) -> RenderableType:
     degraded = not quorum.quorum(status).established or status.diverged
     described = quorum.describe(status, advise=advise)
     lines = [Text(line, style="red" if degraded else "") for line in described]
-    return Group(
-        Text(overview.title(status)),
-        table(overview.COLUMNS, rows),
-        *lines,
-        *map(Text, overview.footnotes(status)),
-    )
+    members: list[RenderableType] = [Text(overview.title(status)), table(overview.COLUMNS, rows)]
+    footnotes = map(Text, overview.footnotes(status))
+    if quorum.quorum(status).lost:
+        return Group(*lines, *members, *footnotes)
+    return Group(*members, *lines, *footnotes)

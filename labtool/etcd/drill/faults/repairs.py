@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from labtool.clients.etcd import error_messages
+from labtool.clients.etcd import error_messages, quorum
 from labtool.clients.etcd.client import Client, encode, prefix_range
 from labtool.clients.etcd.cluster_status import READ_KEY, ClusterStatus, inspect_cluster
 from labtool.clients.etcd.etcd_errors import CompactedError, EtcdError, NoSpaceError
@@ -18,7 +18,7 @@ from labtool.clients.etcd.metrics import START_TIME
 from labtool.clients.etcd.responses import Member, revision_of
 from labtool.clients.etcd.target import Target
 from labtool.console import Console
-from labtool.diagnosis.root_cause.upstream_errors import DAMAGED_DATA
+from labtool.diagnosis.root_cause.upstream_errors import is_damaged_data
 from labtool.errors import LabtoolError, WaitTimeoutError
 from labtool.etcd.drill.failover import NoEffectError, followers_of
 from labtool.etcd.drill.injectors.injector import (
@@ -119,7 +119,7 @@ def replace_member(injector: FaultInjector, seconds: float) -> Iterator[float]:
     if learner == member.id:  # each request would count as already applied
         raise LabtoolError(
             f"etcd member {name} was not removed: it still has the ID {member.id}",
-            next_step=target.rebuild_command(name),
+            next_step=quorum.repair(cluster, [name]),
         )
     start_time, extra = time.monotonic(), transfer_seconds(max(s.size for s in cluster.statuses))
     _call_with_retries(target, "cluster/member/promote", {"ID": str(int(learner, 16))}, extra)
@@ -163,7 +163,7 @@ def corrupt_follower(injector: FaultInjector, seconds: float) -> Iterator[None]:
 
 
 def _reports_damage(log: str) -> bool:
-    return bool(DAMAGED_DATA.search(log)) or _BBOLT_FRAME in log
+    return bool(is_damaged_data(log)) or _BBOLT_FRAME in log
 
 
 def serves_reads(injector: FaultInjector, name: str) -> bool:

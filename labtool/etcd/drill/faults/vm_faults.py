@@ -7,9 +7,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 
+from labtool.clients.etcd import quorum
 from labtool.clients.etcd.cluster_status import inspect_cluster
 from labtool.clients.etcd.target import Target
-from labtool.diagnosis.root_cause.upstream_errors import DAMAGED_DATA
+from labtool.diagnosis.root_cause.upstream_errors import is_damaged_data
 from labtool.errors import LabtoolError, UsageError, WaitTimeoutError
 from labtool.etcd.drill.checkers.history import Operation
 from labtool.etcd.drill.failover import NoEffectError, OutageError, hold, leader_of, on_leader
@@ -187,14 +188,14 @@ def _wait_for_members(injector: FaultInjector) -> tuple[list[str], Mapping[str, 
 
 def _damage(log: str) -> str:
     """Return the last error about damaged data in a member's log, or ""."""
-    lines = (line for line in reversed(log.splitlines()) if DAMAGED_DATA.search(line))
+    lines = (line for line in reversed(log.splitlines()) if is_damaged_data(line))
     return next(lines, "").strip()[:_MAX_ERROR_LENGTH]
 
 
 def _recovery(target: Target, damaged: Sequence[str], *, has_quorum: bool) -> str:
     if not has_quorum:
-        return f"{target.command('recover')}, or add --from FILE to use a snapshot"
+        return f"{target.command('recover --keep')}, or add --from FILE to use a snapshot"
     if damaged:
-        return "; ".join(target.rebuild_command(name) for name in damaged)
+        return quorum.repair(inspect_cluster(target), damaged)
     # The API servers have cached revisions that no longer exist. A restore restarts them.
-    return f"{target.command('snapshot FILE')}; {target.command('restore FILE')}"
+    return f"{target.command('snapshot FILE')} && {target.command('restore FILE --keep')}"

@@ -40,11 +40,12 @@ _ENCRYPTION = "https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/
 _UPGRADES = "https://etcd.io/docs/v3.7/upgrades/"
 _CIS = "CIS Kubernetes Benchmark, sections 1.1 and 2"
 
+VOTERS = HealthCheck("S3", "voting-members", "voting members", f"{_ETCD}/faq/", members.voters)
 CHECKS = (
     HealthCheck("S1", "certificates", "endpoints and certificates", _KUBEADM,
                 certificates.served_certificates),
     HealthCheck("S2", "member-lists", "member lists match", _DIAGNOSIS, members.member_lists),
-    HealthCheck("S3", "voting-members", "voting members", f"{_ETCD}/faq/", members.voters),
+    VOTERS,
     HealthCheck("S4", "cluster-identity", "cluster ID, version and leader", _DIAGNOSIS,
                 members.one_cluster),
     HealthCheck("S5", "raft-progress", "raft term and progress", _DIAGNOSIS, members.progress),

@@ -43,7 +43,9 @@ def components(evidence: Evidence) -> Iterator[HealthFinding]:
             if not node.error:
                 message = f"{name} is {'running' if flags else 'not running'} on {node.name}"
                 fix = f"check its log on {node.name}, or correct the inventory's groups"
-                yield finding_for(flags, Level.FAILED, message, member=node.name, advice=fix)
+                yield finding_for(
+                    flags, Level.FAILED, message, member=node.name, advice=fix, is_symptom=True
+                )
         if len(expected) == 1:
             message = f"{expected[0][0].name} is the only {name} node in the inventory"
             yield HealthFinding(
@@ -61,7 +63,7 @@ def kubelets(evidence: Evidence) -> Iterator[HealthFinding]:
         yield skipped("requires a running kubelet and API server")
         return
     servers = [m for m in evidence.machines if m.has_api]
-    unknown = ", ".join(m.name for m in servers if "advertise-address" not in m.apiserver)
+    unknown = _servers_with_unknown_address(evidence)
     for node in nodes:
         pinned = _pinned_to(evidence, node)
         message = f"the kubelet on {node.name} uses {node.endpoint['url']}"
@@ -78,6 +80,11 @@ def kubelets(evidence: Evidence) -> Iterator[HealthFinding]:
 
 def _servers(evidence: Evidence) -> list[NodeFacts]:
     return [m for m in evidence.machines if m.apiserver]
+
+
+def _servers_with_unknown_address(evidence: Evidence) -> str:
+    servers = (m for m in evidence.machines if m.has_api)
+    return ", ".join(m.name for m in servers if "advertise-address" not in m.apiserver)
 
 
 def _pinned_to(evidence: Evidence, node: NodeFacts) -> NodeFacts | None:
@@ -174,13 +181,22 @@ def _keys_for(config: dict[str, list[Any]], resource: str) -> list[Any]:
 def serving_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
     """A5: each API server's certificate is valid for every name that can be routed to it."""
     routes = [(_pinned_to(evidence, m), m.endpoint) for m in evidence.machines if m.endpoint]
+    unknown = _servers_with_unknown_address(evidence)
     for server in _servers(evidence):
         if not server.serving:
             yield skipped(f"cannot read the API server certificate on {server.name}")
             continue
         required = {"kubernetes.default.svc"}
         if "tls-sni-cert-key" not in server.apiserver:  # other certificates may cover these
-            required |= {e["tls_name"] for to, e in routes if to is None or to is server}
+            required |= {e["tls_name"] for to, e in routes if to is server}
+            shared = {e["tls_name"] for to, e in routes if to is None}
+            uncertain = missing_names(server.serving[0], sorted(shared)) if unknown else []
+            required |= shared - {*uncertain}
+            if uncertain:
+                yield skipped(
+                    f"cannot tell whether {', '.join(uncertain)} can lead to {server.name}, "
+                    f"because the --advertise-address of {unknown} is unknown"
+                )
         # The `kubernetes` Service has the first address of the first Service CIDR.
         for cidr in settings.split(server.apiserver.get("service-cluster-ip-range", ""))[:1]:
             required.add(str(ipaddress.ip_network(cidr, strict=False)[1]))
@@ -211,7 +227,10 @@ def stale_members(evidence: Evidence) -> Iterator[HealthFinding]:
             yield skipped(f"{subject} runs on a node that was not inspected")
         elif candidates:
             yield HealthFinding(
-                Level.WARNING, f"{subject} is down or stale; check {candidates}", name
+                Level.WARNING,
+                f"{subject} is down or stale; check {candidates}",
+                name,
+                is_symptom=True,
             )
         else:
             message = (

@@ -38,6 +38,7 @@ def served_certificates(evidence: Evidence) -> Iterator[HealthFinding]:
                 f"{member.name} does not respond: {member.error}",
                 member.name,
                 advice=_diagnosis_advice(evidence, member.name),
+                is_symptom=True,
             )
     issuers = []
     for port, probes in (("client", evidence.clients), ("peer", evidence.peers)):
@@ -76,8 +77,10 @@ def _check_port(evidence: Evidence, name: str, port: str, probe: PortProbe) -> H
     if probe.error:
         message = f"the {port} port of {name}, {address}, is unreachable: {probe.error}"
         if not evidence.target.routable and not _is_down(evidence, name):
-            return HealthFinding(Level.WARNING, f"{message}; it cannot be observed from here", name)
-        return HealthFinding(Level.FAILED, message, name, advice=_diagnosis_advice(evidence, name))
+            message += "; it cannot be observed from here"
+            return HealthFinding(Level.WARNING, message, name, is_symptom=True)
+        fix = _diagnosis_advice(evidence, name)
+        return HealthFinding(Level.FAILED, message, name, advice=fix, is_symptom=True)
     if probe.certificate is None:
         message = f"{name} does not use TLS on its {port} port {address}"
         return HealthFinding(Level.WARNING, message, name, impact=Impact.SECURITY)

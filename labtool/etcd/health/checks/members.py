@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
+from labtool.clients.etcd.advice import KEEP_DATA
 from labtool.clients.etcd.alarms import MEANINGS
-from labtool.clients.etcd.quorum import describe, quorum
+from labtool.clients.etcd.quorum import describe, next_step, quorum, repair
 from labtool.clients.etcd.responses import NO_LEADER_ID, Hash, Member
 from labtool.etcd.health.evidence import TRIES, Evidence
 from labtool.etcd.health.finding import HealthFinding, Level, finding_for, skipped
@@ -36,8 +37,7 @@ def member_lists(evidence: Evidence) -> Iterator[HealthFinding]:
             f"{member.name} has a different member list: {_names(member.members)}, expected "
             f"{_names(most_common)}",
             member.name,
-            advice="it is lagging or belongs to another cluster (see the check cluster-identity); "
-            "replace it if this persists",
+            advice="it is lagging or belongs to another cluster (see the check cluster-identity)",
         )
 
 
@@ -65,7 +65,8 @@ def voters(evidence: Evidence) -> Iterator[HealthFinding]:
         f"{len(state.available)} of {count} available, {state.needed} required",
         value=str(len(state.available)),
         limit=f">= {state.needed}",
-        advice=evidence.target.command("status"),
+        advice=next_step(evidence.cluster) if state.lost else "",
+        is_symptom=True,
     )
     for member in members:
         if member.learner:
@@ -76,7 +77,7 @@ def voters(evidence: Evidence) -> Iterator[HealthFinding]:
             message = (
                 f"member {member.id} at {', '.join(member.peer_urls)} was added and never started"
             )
-            fix = f"start it, or run: {member.remove_command}"
+            fix = "start it" if state.lost else f"start it, or run: {member.remove_command}"
             yield HealthFinding(Level.FAILED, message, member.id, advice=fix)
     yield from _check_lab_members(evidence, members)
 
@@ -88,7 +89,7 @@ def _check_lab_members(evidence: Evidence, members: Iterable[Member]) -> Iterato
     expected = {n.name: peer_url(n) for n in topology.etcd_members}
     actual = {m.name: ",".join(m.peer_urls) for m in members}
     for name in sorted({*expected, *actual}):
-        if expected.get(name) != actual.get(name):
+        if expected.get(name) not in actual.get(name, "").split(","):
             yield HealthFinding(
                 Level.FAILED,
                 f"{name or 'an unnamed member'} has peer URL {actual.get(name, '(none)')}, but "
@@ -102,7 +103,7 @@ def one_cluster(evidence: Evidence) -> Iterator[HealthFinding]:
     """S4: all members report the same cluster ID, version and leader."""
     members = evidence.cluster.responding
     for label, fix in (
-        ("cluster", "replace the members that were restored or bootstrapped separately"),
+        ("cluster", KEEP_DATA),
         ("version", "finish the rolling upgrade"),
         ("leader", evidence.target.command("status")),
     ):
@@ -128,7 +129,12 @@ def _check_agreement(
     value = next(iter(display.values()))
     if label == "leader" and value == NO_LEADER_ID:
         return HealthFinding(
-            Level.FAILED, "no member has a leader", value="none", limit="one", advice=fix
+            Level.FAILED,
+            "no member has a leader",
+            value="none",
+            limit="one",
+            advice=fix,
+            is_symptom=True,
         )
     message = f"all responding members report {label} {value}"
     return HealthFinding(Level.OK, message, value=value, limit="one")
@@ -149,6 +155,7 @@ def progress(evidence: Evidence) -> Iterator[HealthFinding]:
         limit="one",
         advice="an election is in progress, or a member is partitioned: "
         + evidence.target.command("status"),
+        is_symptom=True,
     )
     committed = evidence.cluster.committed
     for name, lag in evidence.apply_lag.items():
@@ -199,8 +206,17 @@ def data_consistency(evidence: Evidence) -> Iterator[HealthFinding]:
         else f"the members have different data at the same revision: {per_member}",
         value=per_member,
         limit="one hash",
-        advice="replace the member whose hash differs (remove it, delete its data, add it again)",
+        advice=repair(evidence.cluster, _outvoted(evidence, reported)),
     )
+
+
+def _outvoted(evidence: Evidence, hashes: dict[str, Hash]) -> list[str]:
+    """Return the members whose hash differs from one that a quorum of their cluster shares."""
+    usual, count = Counter((h.compacted, h.value) for h in hashes.values()).most_common(1)[0]
+    if evidence.cluster.foreign or count < quorum(evidence.cluster).needed:
+        return []
+    compacted, value = usual
+    return [name for name, h in hashes.items() if h.compacted == compacted and h.value != value]
 
 
 def alarms(evidence: Evidence) -> Iterator[HealthFinding]:

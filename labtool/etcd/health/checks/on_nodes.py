@@ -36,7 +36,7 @@ def api_servers(evidence: Evidence) -> Iterator[HealthFinding]:
             if topology:
                 message = f"{node.name}: {node.error or 'kube-apiserver is not running'}"
                 fix = f"labtool logs {topology.name} {node.name} kube-apiserver"
-                yield HealthFinding(Level.FAILED, message, node.name, advice=fix)
+                yield HealthFinding(Level.FAILED, message, node.name, advice=fix, is_symptom=True)
             continue
         if topology:
             yield _check_planned_servers(topology, node)

@@ -108,6 +108,7 @@ def reads(evidence: Evidence) -> Iterator[HealthFinding]:
                     member.name,
                     took,
                     advice=evidence.target.command("status"),
+                    is_symptom=kind == "linearizable",
                 )
                 continue
             yield finding_for(

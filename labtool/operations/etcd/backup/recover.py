@@ -15,6 +15,7 @@ so does --force-new-cluster (etcd, server/etcdserver/bootstrap.go, bootstrapRaft
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -22,7 +23,7 @@ from labtool.clients.etcd import quorum, standalone, target
 from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
 from labtool.clients.etcd.target import Target
 from labtool.console import Console
-from labtool.errors import LabtoolError
+from labtool.errors import CommandError, LabtoolError
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.state import operations
@@ -86,9 +87,7 @@ def recover(
             return None
         if quorum.quorum(cluster).unknown:
             quorum.require(cluster)  # etcd may be serving other clients
-        # Describe the quorum loss, without the lines that suggest running a labtool command.
-        summary = [line for line in quorum.describe(cluster) if "labtool" not in line]
-        console.info("\n".join(summary))
+        console.info("\n".join(quorum.describe(cluster, advise=False)))
         # Without a snapshot file, recover from the member that has the newest data.
         survivor = _best_survivor(cluster)
         newest = survivor and f"the data of {survivor.name}"
@@ -96,9 +95,9 @@ def recover(
         options.confirm(source + _discarded_data_note(cluster))
         steps = RestoreSteps(topology, provider)
         file = options.file or _snapshot_survivor(steps, cluster, console)
-        plan = prepare(
-            topology, file, source, console, cluster, provider=provider, keep=options.keep
-        )
+        # Data that could not be replayed may be newer than the snapshot.
+        keep = options.keep or not (options.file or survivor)
+        plan = prepare(topology, file, source, console, cluster, provider=provider, keep=keep)
         return execute(etcd, steps, with_old_ids(plan, cluster), console)
 
 
@@ -161,31 +160,29 @@ def _split_brain_advice(etcd: Target, own_names: str, rival_names: str) -> str:
     """Return a next step with the commands that keep the data of either cluster."""
     topology = etcd.topology
     if topology and topology.supports("node changes") and "," not in own_names:
-        replace_command = etcd.command(f"replace {own_names}")
-        restore_command = etcd.command("restore FILE")
+        replace_command = etcd.command(f"replace {own_names} --keep")
+        restore_command = etcd.command("restore FILE --keep")
         return (
-            f"to keep the data of {rival_names}: {replace_command}; "
-            f"to keep the data of {own_names}, take a snapshot of it and run: {restore_command}"
+            f"take a snapshot of each cluster. Then, to keep the data of {rival_names}: "
+            f"{replace_command}; "
+            f"to keep the data of {own_names}: {restore_command}"
         )
     return (
         f"{etcd.single_endpoint('URL').command('snapshot FILE')} on a member with the correct "
-        f"data, then {etcd.command('restore FILE')}"
+        f"data, then {etcd.command('restore FILE --keep')}"
     )
 
 
 def _missing_member_advice(cluster: ClusterStatus) -> list[str]:
     """Return lines that list the members outside the quorum and how to fix each."""
     lines = []
-    for name in dict.fromkeys(
-        [*quorum.quorum(cluster).missing, *(s.name for s in cluster.foreign)]
-    ):
-        unreachable = any(s.name == name and s.error for s in cluster.endpoints)
+    separate = [member.name for member in cluster.foreign]
+    for name in dict.fromkeys([*quorum.quorum(cluster).missing, *separate]):
         lines.append(f"{name}: {cluster.explain(name)}")
-        if cluster.target.node(name):
-            condition = "if it does not return" if unreachable else "if this persists"
-            lines.append(
-                f"  {condition}: {cluster.target.rebuild_command(name, whole_node=unreachable)}"
-            )
+        if name in separate:
+            lines.append(f"  next: {quorum.repair(cluster, separate)}")
+        else:
+            lines.append(f"  to find the cause: {cluster.target.command('status')}")
     return lines
 
 
@@ -217,11 +214,11 @@ def _snapshot_survivor(steps: RestoreSteps, cluster: ClusterStatus, console: Con
         steps.stop_control_plane()
         steps.stop_etcd()
     with console.step("Replay a copy of each member's data") as step:
-        step.update(f"{_snapshot_newest_data(steps, file)} has the newest data")
+        step.update(f"{_snapshot_newest_data(steps, file, console)} has the newest data")
     return file
 
 
-def _snapshot_newest_data(steps: RestoreSteps, file: Path) -> str:
+def _snapshot_newest_data(steps: RestoreSteps, file: Path, console: Console) -> str:
     """Start a copy of each member's data standalone, and snapshot the most recent one.
 
     Returns:
@@ -230,23 +227,26 @@ def _snapshot_newest_data(steps: RestoreSteps, file: Path) -> str:
     binaries = executables.find(steps.topology)
     best: tuple[tuple[int, int], Node] | None = None
     for node in steps.topology.etcd_members:
-        with scratch.directory() as directory:
+        with scratch.directory() as directory, ExitStack() as running:
             if not steps.fetch_data(node, directory):
                 continue
-            with standalone.serving(
-                binaries.etcd, directory, directory, "--force-new-cluster"
-            ) as client:
-                status = client.status()
-                position = (status.term, status.applied)
-                if best is None or position > best[0]:
-                    best = (position, node)
-                    file.unlink(missing_ok=True)
-                    file.touch(mode=0o600)
-                    with file.open("wb") as stream:
-                        client.snapshot(stream)
+            member = standalone.serving(binaries.etcd, directory, directory, "--force-new-cluster")
+            try:
+                client = running.enter_context(member)
+            except CommandError:
+                console.warn(f"skipping {node.name}: etcd does not start with a copy of its data")
+                continue
+            status = client.status()
+            position = (status.term, status.applied)
+            if best is None or position > best[0]:
+                best = (position, node)
+                file.unlink(missing_ok=True)
+                file.touch(mode=0o600)
+                with file.open("wb") as stream:
+                    client.snapshot(stream)
     if best is None:
         raise LabtoolError(
-            f"no node of lab {steps.topology.name} has etcd data",
+            f"no node of lab {steps.topology.name} has etcd data that can be read",
             next_step=f"labtool etcd recover {steps.topology.name} --from SNAPSHOT",
         )
     return best[1].name

@@ -111,7 +111,7 @@ def _choose_source(cluster: ClusterStatus, console: Console) -> MemberStatus:
     member = snapshot_check.choose_source(cluster)
     if foreign and (member is None or len(cluster.foreign) >= len(cluster.in_cluster)):
         recover_hint = (
-            f"{cluster.target.command('recover')}; or " if cluster.target.topology else ""
+            f"{cluster.target.command('recover --keep')}; or " if cluster.target.topology else ""
         )
         raise LabtoolError(
             f"the endpoints of {cluster.target.name} belong to different etcd clusters",

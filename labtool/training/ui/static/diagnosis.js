@@ -50,11 +50,12 @@ function headline({ causes, error, no_cluster, time, running, outdated }) {
   return line("good", t("No problems found"));
 }
 
-function cause({ what, confidence, evidence, next_step, command }) {
+function cause({ what, confidence, evidence, next_step, command, quorum_loss }) {
   const doubt = { likely: t("likely cause"), unknown: t("cause unknown") }[confidence];
   const entry = (label, content) => [h("dt", label), h("dd", content)];
   return h(
     "article.item",
+    quorum_loss && h("p", h("strong.bad", quorum_loss)),
     h("p", h("strong.bad", what), " ", badge(doubt, "warn")),
     h(
       "dl",

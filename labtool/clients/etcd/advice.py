@@ -1,0 +1,112 @@
+"""Decides whether to advise replacing etcd's data, and words that advice for every command.
+
+Such advice needs direct evidence that the data is bad, and that a good copy exists. It starts with
+a backup, and moves the old data aside. A difference from what labtool expected is not evidence.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+from labtool.model.plan.topology import Topology
+from labtool.model.spec.quorum import failure_tolerance, quorum_size
+from labtool.provision.providers import join_names
+
+MANUAL = "docs/etcd/recovery.md"
+KEEP_DATA = f"keep every data directory until you know which has the right data: see {MANUAL}"
+_REPLACE_BY_HAND = f"{MANUAL}#replace-a-member-by-hand"
+_RECOVER_BY_HAND = f"{MANUAL}#recover-by-hand"
+_NEEDS_QUORUM = re.compile(
+    r"(?<![\w/-])kubectl |etcdctl member |labtool (etcd (alarm|defrag|replace)|node) "
+    r"|add or remove a member|delete the \S+ pod"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class DataEvidence:
+    """What was observed about the data of one cluster's members.
+
+    Attributes:
+        voters: the number of voting members in the member list, or 0 if that is unknown.
+        bad: the members whose own error, hash or history shows that their data is unusable.
+        good: the voting members that serve their data, and show no sign of damage.
+        has_quorum: whether the good members were seen to have a leader.
+        unknown: the other voting members. They may have the newest data.
+    """
+
+    voters: int
+    bad: tuple[str, ...]
+    good: tuple[str, ...]
+    has_quorum: bool
+    unknown: tuple[str, ...] = ()
+
+
+def for_bad_data(topology: Topology | None, evidence: DataEvidence) -> str:
+    """Return how to replace the bad members' data, or "" if the evidence does not justify that."""
+    if not (evidence.voters and evidence.bad and evidence.good) or evidence.unknown:
+        return ""
+    if evidence.has_quorum and len(evidence.good) >= quorum_size(evidence.voters):
+        return _replacement(topology, evidence)
+    if len(evidence.bad) > failure_tolerance(evidence.voters):
+        return _recovery(topology, evidence)
+    return ""
+
+
+def replace_command(lab: Topology, member: str) -> str:
+    """Return the commands for a member of a working cluster that was removed, or has bad data."""
+    if not lab.supports("node changes"):
+        return _restore_command(lab)
+    return f"labtool etcd snapshot {lab.name} && labtool etcd replace {lab.name} {member} --keep"
+
+
+def last_resort(topology: Topology | None) -> str:
+    """Return where a recovery from quorum loss starts. It first looks for the newest data."""
+    if lab := _managed_lab(topology):
+        return f"labtool etcd recover {lab.name} --keep"
+    return f"see {_RECOVER_BY_HAND}"
+
+
+def from_backup(topology: Topology | None) -> str:
+    """Return what to do if no member has usable data. A restore verifies the snapshot first."""
+    step = f"see {_RECOVER_BY_HAND}"
+    if lab := _managed_lab(topology):
+        step = f"labtool etcd restore {lab.name} SNAPSHOT --keep"
+    return f"keep every data directory; if you have a snapshot: {step}"
+
+
+def postponed(step: str) -> str:
+    """Mark a next step as being for later if it cannot work while the quorum is lost."""
+    return f"once etcd has a quorum: {step}" if _NEEDS_QUORUM.search(step) else step
+
+
+def _managed_lab(topology: Topology | None) -> Topology | None:
+    """Return the lab if labtool can replace its etcd data."""
+    return topology if topology and topology.configures_cluster else None
+
+
+def _replacement(topology: Topology | None, evidence: DataEvidence) -> str:
+    lab = _managed_lab(topology)
+    if lab is None:
+        return (
+            f"take a snapshot of {evidence.good[0]}; then replace {join_names(evidence.bad)}, "
+            f"and move the old data aside: see {_REPLACE_BY_HAND}"
+        )
+    if len(evidence.bad) > 1:
+        return _restore_command(lab)  # etcd accepts no new member while a second one is down
+    return replace_command(lab, evidence.bad[0])
+
+
+def _restore_command(lab: Topology) -> str:
+    return f"labtool etcd snapshot {lab.name} FILE && labtool etcd restore {lab.name} FILE --keep"
+
+
+def _recovery(topology: Topology | None, evidence: DataEvidence) -> str:
+    if lab := _managed_lab(topology):
+        return f"labtool etcd snapshot {lab.name} && {last_resort(lab)}"
+    # A member that restarts without a quorum serves no snapshot.
+    return (
+        f"take a snapshot of {join_names(evidence.good)} before etcd restarts there, because no "
+        f"other member has the data; then restore all members, and move the old data aside: "
+        f"{last_resort(topology)}"
+    )
