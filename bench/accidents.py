@@ -4,10 +4,10 @@
     python bench/accidents.py FILE DIR [ID ...] --over-ssh LAB SAVE INVENTORY
     python bench/accidents.py --replay DIR [ID ...]
 
-FILE lists accidents as in tests/diagnosis/root_cause/accidents.yaml. Each gets a new lab. DIR
+FILE lists accidents as in tests/unit/diagnosis/root_cause/accidents.yaml. Each gets a new lab. DIR
 receives the output of the commands as ID.txt, for judging, and the observation and failed checks as
-ID.json.xz, which tests/diagnosis replays. Accidents that are already recorded are skipped. --replay
-prints today's diagnosis of each recording.
+ID.json.xz, which tests/unit/diagnosis replays. Accidents that are already recorded are skipped.
+--replay prints today's diagnosis of each recording.
 
 With --over-ssh, the accidents are applied to one existing lab, which then returns to a save. The
 commands reach it only through the inventory, from an empty state directory.
@@ -28,9 +28,7 @@ from unittest import mock
 
 import yaml
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests"))
-from recordings import SUFFIX, Recording
-
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 from labtool.diagnosis.discovery import cluster
 from labtool.diagnosis.root_cause import collect, display, examine
 from labtool.diagnosis.root_cause.model import Diagnosis
@@ -39,6 +37,7 @@ from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
 from labtool.provision.providers.docker import DockerProvider
 from labtool.wait import poll
+from tests.helpers.recordings import SUFFIX, Recording
 
 CONFIRM_SECONDS = 150
 

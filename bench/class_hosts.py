@@ -34,8 +34,8 @@ from labtool.training.classroom import record
 from labtool.training.scenarios import library, progress
 from labtool.training.ui.security import path_prefix
 
-sys.path.append(str(Path(__file__).parents[1] / "tests"))
-import simulated_hosts
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from tests.fakes import simulated_hosts
 
 NAME = "bench"
 SERVE = [sys.executable, "-m", "labtool", "class", "serve", NAME, "--port=0"]

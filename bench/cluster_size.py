@@ -17,11 +17,10 @@ import tracemalloc
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests"))
-from recordings import DIRECTORY, SUFFIX, Recording
-
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 from labtool.diagnosis.root_cause import diagnose, follow_up, probe_request
 from labtool.diagnosis.root_cause.observation import Observation
+from tests.helpers.recordings import DIRECTORY, SUFFIX, Recording
 
 # The first is a fault of one control-plane node, and the others affect every worker.
 FAULTS = ("sa-key-differs", "coredns-role-outdated", "kube-proxy-old-api-address")

@@ -22,10 +22,9 @@ from typing import Any
 
 import usage
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests/e2e"))
-from status_faults import FAULTS, Fault
-
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 from labtool.wait import poll
+from tests.helpers.e2e.status_faults import FAULTS, Fault
 
 LABTOOL = [sys.executable, "-m", "labtool"]
 RUNS = 3

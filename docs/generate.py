@@ -4,7 +4,8 @@
 
 The tables come from the code. The role files come from the role's `meta/argument_specs.yml`, so
 change a role variable there. A page also gets a notice of its configurations that have no recorded
-pass, from the support matrix. tests/test_docs.py fails if a generated file is out of date.
+pass, from the support matrix. tests/unit/project/test_docs.py fails if a generated file is out of
+date.
 """
 
 from __future__ import annotations
@@ -349,9 +350,9 @@ _NOTICE = re.compile(rf"(?m)^{re.escape(_NOTICE_START)}.*\n\n?")
 
 
 def _test_module(name: str) -> ModuleType:
-    if (tests := str(_HERE.parent / "tests")) not in sys.path:
-        sys.path.append(tests)
-    return importlib.import_module(name)
+    if (root := str(_HERE.parent)) not in sys.path:
+        sys.path.append(root)
+    return importlib.import_module(f"tests.helpers.{name}")
 
 
 def supported_computers() -> str:
@@ -366,11 +367,10 @@ def support_matrix() -> str:
 
 def _incomplete_rows() -> dict[str, dict[str, list[str]]]:
     """Return the configurations that lack a complete pass, by area and status."""
-    results = _test_module("results")
-    record = results.read(results.FILE)
+    entries = _test_module("matrix").read()
     incomplete: dict[str, dict[str, list[str]]] = defaultdict(dict)
     for row in _test_module("support").rows():
-        if (status := row.status(record)) not in {"Real", "Simulated"}:
+        if (status := row.status(entries)) not in {"Real", "Simulated"}:
             incomplete[row.area].setdefault(status, []).append(row.configuration)
     return incomplete
 

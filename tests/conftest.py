@@ -12,14 +12,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
-import groups
 import pytest
-import results
-import results_plugin
-import scheduling
-import stacks
-import tiers
-from plans import plan
 
 from labtool import paths
 from labtool.cli import dispatch
@@ -30,6 +23,12 @@ from labtool.model.spec.lab_spec import LabSpec
 from labtool.preflight import host_setup
 from labtool.provision.host import endpoint, host_facts
 from labtool.provision.providers.docker import DockerProvider
+from tests.helpers import stacks
+from tests.helpers.plans import plan
+from tests.plugins import groups, recording, scheduling, shards, shared_labs, tiers
+
+# A failed assertion in these helpers shows its values, as in a test.
+pytest.register_assert_rewrite("tests.fakes", "tests.helpers.e2e", "tests.helpers.class_server")
 
 # Markers in run order. Linters go first, because they occupy a core for a minute and labs need both
 # cores.
@@ -47,6 +46,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="with `routine`, `release` or `stale`: start no test after this time",
     )
     parser.addoption(
+        "--shard",
+        type=shards.Shard.parse,
+        metavar="NUMBER/COUNT",
+        help="run one part of the selected tests, such as 1/4",
+    )
+    parser.addoption(
         "--host-setup",
         choices=("install", "check"),
         help="set by `./lab test`: start Docker if the tests need it, and install or report "
@@ -58,10 +63,12 @@ def pytest_configure(config: pytest.Config) -> None:
     """Separate tiers and groups from the paths among the arguments, and record the results."""
     for name, description in groups.TABLE.items():
         config.addinivalue_line("markers", f"{name}: {description}")
+    for name in shared_labs.SHARED_LABS:
+        config.addinivalue_line("markers", f"{name}: uses this shared lab; set from its fixture")
     selection = tiers.Selection.parse(config.args, config.option.markexpr)
     config.stash[tiers.SELECTION] = selection
     config.args = list(selection.paths) or config.getini("testpaths")
-    config.pluginmanager.register(results_plugin.Results(config, results.FILE, selection))
+    config.pluginmanager.register(recording.Recorder(config))
     config.pluginmanager.register(scheduling.Queues(config))
     # pytest-xdist sets COLUMNS in its workers. Subprocesses of tests must not inherit it.
     os.environ.pop("COLUMNS", None)
@@ -100,7 +107,10 @@ def pytest_sessionfinish(session: pytest.Session) -> Generator[None, None, None]
     controller = session.config.pluginmanager.get_plugin("dsession")
     is_interrupted = session.exitstatus == pytest.ExitCode.INTERRUPTED
     if controller and is_interrupted and session.config.stash[tiers.SELECTION].needs_docker:
-        provider, prefix = DockerProvider(), groups.lab_prefix(controller.nodemanager.testrunuid)
+        provider, prefix = (
+            DockerProvider(),
+            shared_labs.lab_prefix(controller.nodemanager.testrunuid),
+        )
         for name in (*provider.names(), *provider.other_users_labs()):
             if name.startswith(prefix):
                 provider.delete(name)
@@ -122,19 +132,19 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 @pytest.hookimpl(tryfirst=True)  # before pytest evaluates -m
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Deselect the tests that were not requested, and run tests that create labs last."""
-    for item in filter(groups.groups_of, items):
-        item.add_marker("long")
+    for item in filter(groups.is_live, items):
+        if groups.groups_of(item):
+            item.add_marker("long")
+        for lab in shared_labs.shared_labs_of(item):
+            item.add_marker(lab)
     config.stash[tiers.COLLECTED] = list(items)
     requested = config.stash[tiers.SELECTION].filter(items)
     config.hook.pytest_deselected(items=list(set(items) - set(requested)))
 
     def cost(item: pytest.Item) -> int:
-        # A worker takes a whole file, so quick tests in an e2e file would pull its labs forward.
-        if item.path.parent.name == "e2e":
-            return len(_RUN_ORDER)
         return max((i for i, m in enumerate(_RUN_ORDER) if item.get_closest_marker(m)), default=1)
 
-    items[:] = sorted(requested, key=cost)
+    items[:] = sorted(requested, key=lambda item: (shared_labs.position(item), cost(item)))
 
 
 def pytest_collection_finish() -> None:

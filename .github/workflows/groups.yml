@@ -82,9 +82,9 @@ jobs:
           trap 'sudo chown -R "$USER:" .' EXIT
           sudo chown -R root: . "$LABTOOL_CACHE"
           sudo --preserve-env=LABTOOL_CACHE env "PATH=$PATH" ./lab test ${{ matrix.group }} \
-            --ignore tests/e2e/test_real_first_solutions.py  # the self-tests include these
+            --ignore tests/e2e/training/scenarios/test_first_solutions.py  # the self-tests include these
       - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: results-${{ matrix.group }}
-          path: tests/results.tsv
+          path: reports/tests/

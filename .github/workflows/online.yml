@@ -115,7 +115,7 @@ jobs:
       - run: ./lab verify
       - run: ./lab delete --yes
       - uses: ./.github/actions/set-up-tests
-      - run: ./lab test tests/e2e/test_real_vm_guest.py tests/e2e/test_real_power_loss.py
+      - run: ./lab test tests/e2e/provision/providers/test_vm_guest.py tests/e2e/etcd/drill/test_power_loss.py
 
   # These runners cannot start a VM, so only the client is tested.
   macos:

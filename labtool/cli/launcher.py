@@ -109,7 +109,7 @@ def _requested_spec(positionals: list[str], args: list[str]) -> LabSpec | None:
 def _run_tests(args: list[str], *, install: bool) -> int:
     """Replace this process with the tests, which prepare the host only if they need Docker."""
     if any(arg.partition("=")[0] == "--stack" for arg in args):
-        arguments = ["tests/stacks.py", *([] if install else ["--no-install"]), *args]
+        arguments = ["tests/helpers/stacks.py", *([] if install else ["--no-install"]), *args]
     else:
         arguments = ["-m", "pytest", f"--host-setup={'install' if install else 'check'}", *args]
     os.chdir(_ROOT)

@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
+import tarfile
 import time
 from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-import groups
-import harness
-import kubeadm
 import pytest
-import results_plugin
-from harness import RELEASE, RETRIED_CHECKS, CommandLine, Lab, Labs, assert_no_trace, execute
-from headlamp import headlamp_image
 
 from labtool import paths
 from labtool.errors import LabtoolError
@@ -22,26 +17,23 @@ from labtool.model.plan.addons import ADD_ONS
 from labtool.model.plan.cni.calico import CALICO
 from labtool.operations.etcd import executables
 from labtool.operations.etcd.executables import Binaries
+from labtool.provision.artifacts import binary_path
 from labtool.provision.artifacts.container_images.imported_images import ImportedImage, for_lab
-
-_SHARED_LABS = (
-    *(
-        "small_lab",
-        "node_lab",
-        "worker_lab",
-        "etcd_lab",
-        "pair_lab",
-        "dual_lab",
-        "ipv6_lab",
-        "calico_lab",
-        "bgp_lab",
-        "cilium_lab",
-        "addons_lab",
-        "cloud_lab",
-        "kubeadm_lab",
-    ),
-    "ha_lab",  # last, because the Docker daemon restart test uses it
+from tests.helpers.e2e import harness, kubeadm
+from tests.helpers.e2e.harness import (
+    RELEASE,
+    RETRIED_CHECKS,
+    CommandLine,
+    Lab,
+    Labs,
+    assert_no_trace,
+    docker_cli,
+    execute,
 )
+from tests.helpers.e2e.headlamp import headlamp_image
+from tests.plugins import recording
+from tests.plugins.shared_labs import SHARED_LABS, lab_prefix, shared_labs_of
+
 # Environment variables that a user might have set, and that must not affect labtool.
 HOSTILE_ENV = {
     "http_proxy": "http://127.0.0.1:9",
@@ -67,41 +59,9 @@ become_user = nobody
 """
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    """Register the marker of the one test that must run alone."""
-    config.addinivalue_line(
-        "markers", "engine_restart: restarts the Docker daemon; runs last, and only if that is safe"
-    )
-
-
-def shared_labs_of(item: pytest.Item) -> list[str]:
-    """Return the shared labs that a test uses, in the order in which they are created."""
-    used = getattr(item, "fixturenames", ())
-    return [name for name in _SHARED_LABS if name in used]
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Group the tests by lab, and run the Docker daemon restart last.
-
-    Grouping matters because an idle lab takes CPU time from the lab under test. Drills on local
-    processes run just before the tests of `ha_lab`: the small labs that run in parallel are deleted
-    by then, and the drill's clients need both cores to expose a faulty etcd.
-    """
-
-    def sort_key(item: pytest.Item) -> tuple[bool, int, bool]:
-        labs, drill = shared_labs_of(item), item.path.name == "test_local_drill.py"
-        last = _SHARED_LABS.index(labs[-1] if labs else "ha_lab") if labs or drill else -1
-        return item.get_closest_marker("engine_restart") is not None, last, not drill
-
-    items.sort(key=sort_key)
-    for item in items:
-        if labs := shared_labs_of(item):
-            item.stash[results_plugin.LAB] = labs[-1]
-
-
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
-    """Count the creation of a test's own labs as setup time, and clean up if the test fails."""
+    """Remove a test's own labs and background commands if it fails."""
     harness.CREATED_LABS.clear()
     harness.STARTED_JOBS.clear()
     try:
@@ -109,9 +69,6 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     except (Exception, pytest.fail.Exception):
         harness.remove_leftovers()
         raise
-    finally:
-        if seconds := sum(seconds for *_, seconds in harness.CREATED_LABS):
-            item.user_properties.append((results_plugin.CREATING, seconds))
 
 
 @pytest.hookimpl(wrapper=True)
@@ -120,7 +77,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, Any]:
     report = yield
     if report.failed:
         arguments = getattr(item, "funcargs", {})
-        for lab in (arguments.get(name) for name in _SHARED_LABS):
+        for lab in (arguments.get(name) for name in SHARED_LABS):
             if isinstance(lab, Lab):
                 lab.needs_repair = True
     return report
@@ -152,7 +109,7 @@ def built(cli: CommandLine) -> float:
 @pytest.fixture(scope="session")
 def labs(cli: CommandLine, built: float, testrun_uid: str, worker_id: str) -> Iterator[Labs]:
     """A factory for labs, which are all deleted at the end of the session."""
-    session = Labs(cli, groups.lab_prefix(testrun_uid) + worker_id)
+    session = Labs(cli, lab_prefix(testrun_uid) + worker_id)
     yield session
     session.delete_all()
 
@@ -290,9 +247,7 @@ def pair_lab(labs: Labs) -> Lab:
 def pending_tests(request: pytest.FixtureRequest) -> dict[str, set[str]]:
     """The tests that have yet to run on each shared lab, excluding skipped tests."""
     selected = [item for item in request.session.items if not item.get_closest_marker("skip")]
-    return {
-        name: {i.nodeid for i in selected if name in shared_labs_of(i)} for name in _SHARED_LABS
-    }
+    return {name: {i.nodeid for i in selected if name in shared_labs_of(i)} for name in SHARED_LABS}
 
 
 @pytest.fixture(autouse=True)
@@ -315,7 +270,7 @@ def _manage_shared_labs(
         record_property("created", used["ha_lab"].created.seconds)
     yield
     while RETRIED_CHECKS:
-        record_property(results_plugin.RETRIED, RETRIED_CHECKS.pop(0))
+        record_property(recording.RETRIED, RETRIED_CHECKS.pop(0))
     for name, lab in used.items():
         pending_tests[name].discard(request.node.nodeid)
         if not pending_tests[name]:
@@ -329,3 +284,18 @@ def _manage_shared_labs(
 def log(tmp_path: Path) -> Path:
     """The file that receives the stderr of a background command."""
     return tmp_path / "stderr.log"
+
+
+# -- image load -----------------------------------------------------------------------
+
+
+@pytest.fixture
+def local_image(tmp_path: Path) -> Iterator[str]:
+    """An image that exists only in the local Docker daemon."""
+    tag = "labtool-test/own:1"
+    rootfs = tmp_path / "rootfs.tar"
+    with tarfile.open(rootfs, "w") as tar:
+        tar.add(binary_path(RELEASE, "pause", "pause"), "pause")
+    docker_cli("import", "--change", 'ENTRYPOINT ["/pause"]', str(rootfs), tag)
+    yield tag
+    docker_cli("rmi", "-f", tag)

@@ -1,7 +1,7 @@
 """Lists the components that read each PKI file, and whether they reload it when it changes.
 
 The reload behaviour comes from the source code of Kubernetes 1.37 and etcd 3.7. TLS handshakes in
-tests/e2e/test_real_certs.py confirm it, and docs/labs/certs.md shows it as a table.
+tests/e2e/operations/test_certs.py confirm it, and docs/labs/certs.md shows it as a table.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ argument_specs:
     description:
     - Enables the kubelet without starting it and writes a kubeadm configuration for the lab.
     options:
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

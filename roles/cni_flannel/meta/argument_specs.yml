@@ -14,7 +14,7 @@ argument_specs:
         default: 1500
         description: MTU of the node network. Used with IPv6, whose header needs 20 more bytes
           than Flannel reserves.
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

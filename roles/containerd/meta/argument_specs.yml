@@ -11,7 +11,7 @@ argument_specs:
         default: true
         description: Clamp OOM score adjustments. Required without CAP_SYS_RESOURCE, such as in
           a container.
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

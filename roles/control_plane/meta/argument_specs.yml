@@ -38,7 +38,7 @@ argument_specs:
         default: 100
         description: API requests per second for the controller manager. The upstream default
           of 20 slows its startup.
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

@@ -10,7 +10,7 @@ argument_specs:
         type: bool
         default: true
         description: Clamp OOM scores, and omit what else a node in a container cannot grant.
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

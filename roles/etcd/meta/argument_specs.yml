@@ -27,7 +27,7 @@ argument_specs:
         default: 2147483648
         description: Database size in bytes at which etcd raises the NOSPACE alarm and rejects
           writes.
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

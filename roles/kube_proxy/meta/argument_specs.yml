@@ -9,7 +9,7 @@ argument_specs:
         type: int
         default: 0
         description: OOM score adjustment. The upstream default of -999 requires CAP_SYS_RESOURCE.
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

@@ -6,7 +6,7 @@ argument_specs:
     - These are the RBAC rules for joining nodes, the kubeadm-config, kubelet-config and cluster-info
       ConfigMaps, the bootstrap token and the control-plane node labels.
     options:
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

@@ -6,7 +6,7 @@ argument_specs:
     - Control-plane nodes start with a client certificate; workers use TLS bootstrapping. The
       cluster CA signs the serving certificate, so the API server can verify it.
     options:
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

@@ -19,7 +19,7 @@ argument_specs:
         type: int
         default: 51
         description: VRRP router ID (1 to 255). Must be unique on the network.
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

@@ -54,7 +54,7 @@ argument_specs:
         type: bool
         default: true
         description: Keep packets for the pod and Service CIDRs off the default route.
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

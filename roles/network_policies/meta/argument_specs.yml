@@ -10,7 +10,7 @@ argument_specs:
         type: int
         default: 98
         description: Netfilter queue number for packets that await a verdict.
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

@@ -6,7 +6,7 @@ argument_specs:
     - SSH hosts receive the images as one archive. Container nodes already have them in the node
       image.
     options:
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

@@ -7,7 +7,7 @@ argument_specs:
       on the controller. A certificate is reissued only if its SANs or issuer change or it is
       about to expire.
     options:
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

@@ -5,7 +5,7 @@ argument_specs:
     description:
     - Runs kubeadm init on the first control-plane node, and kubeadm join on the other nodes.
     options:
-      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/test_roles.py
+      # BEGIN generated from docs/reference/inventory.md: LABTOOL_GOLDEN=write pytest tests/unit/roles/test_roles.py
       lab: &lab
         type: dict
         required: true

@@ -1,0 +1,1 @@
+"""Substitutes for nodes, hosts, clusters and upstream's servers."""

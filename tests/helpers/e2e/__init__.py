@@ -1,0 +1,1 @@
+"""Helpers that drive real labs, daemons, guests and browsers."""

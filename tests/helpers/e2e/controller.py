@@ -1,0 +1,26 @@
+"""Builds the image of the controller container."""
+
+from __future__ import annotations
+
+import pytest
+
+from labtool.console import Console
+from labtool.provision.artifacts import missing_parts
+from labtool.provision.artifacts.node import debian
+from labtool.provision.host import engine
+from labtool.provision.in_container import image
+from tests.helpers.e2e.harness import execute
+
+
+def controller_image():
+    """Build the controller image on the host's daemon, which can reach the package mirrors."""
+    if not engine.has_image(image.tag()):
+        base = "labtool/controller-base:test"
+        execute("docker", "import", str(missing_parts.rootfs_entry().path / debian.ROOTFS), base)
+        try:
+            with pytest.MonkeyPatch.context() as patch:
+                patch.setenv("LABTOOL_CONTROLLER_BASE", base)
+                image.ensure(Console())
+        finally:
+            execute("docker", "rmi", "--force", base)  # the build container may not be removed yet
+    return image.tag()

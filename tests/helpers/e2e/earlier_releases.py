@@ -1,0 +1,54 @@
+"""Installs earlier releases of labtool from the repository's history."""
+
+from __future__ import annotations
+
+import sys
+import sysconfig
+from pathlib import Path
+
+import pytest
+
+from labtool.provision.host.host_facts import free_port
+from tests import ROOT
+from tests.helpers.e2e.harness import CommandLine, Lab, execute
+
+# The packages that a release needs, and that the current one does not.
+_REQUIREMENTS = {"1b655f1": ["tenacity>=9"]}
+
+
+def install(commit: str, directory: Path) -> tuple[str, ...]:
+    """Install a release with the current dependencies, and return the command that runs it."""
+    archive, environment = directory / "source.tar", directory / "env"
+    if execute("git", "-C", str(ROOT), "archive", f"-o{archive}", commit, code=None).code:
+        pytest.fail(f"this clone has no commit {commit}; run: git fetch --unshallow")
+    execute("tar", "-xf", str(archive), cwd=directory)
+    execute(sys.executable, "-m", "venv", "--without-pip", str(environment))
+    (site,) = environment.glob("lib/python*/site-packages")
+    if packages := _REQUIREMENTS.get(commit):
+        execute(sys.executable, "-m", "pip", "install", "--quiet", f"--target={site}", *packages)
+    (site / "source.pth").write_text(f"{directory}\n{sysconfig.get_path('purelib')}\n")
+    # `python -m` imports labtool from the working directory first.
+    python = str(environment / "bin/python")
+    command = ("env", "-u", "PYTHONPATH", "-C", str(directory), python, "-m", "labtool")
+    execute(*command, "--version")
+    return command
+
+
+def offline_with_bundle(old_lab: Lab, cli: CommandLine, directory: Path) -> CommandLine:
+    """Bundle an earlier release's lab with its save `first`, and delete the lab.
+
+    Returns:
+        The current labtool with no network access, and with only that bundle in its cache.
+    """
+    bundle, save = str(directory / "bundle"), f"{old_lab.name}/first"
+    old_lab.cli.run("bundle", "create", bundle, "--save", save, timeout=1800)
+    cli.run("delete", old_lab.name, "--yes")
+    closed = f"http://127.0.0.1:{free_port()}"
+    proxies = (f"http_proxy={closed}", f"https_proxy={closed}", "no_proxy=", "GOPROXY=off")
+    offline = CommandLine(cli.home, directory / "cache", ("env", *proxies, *cli.command))
+    loaded = offline.run("bundle", "load", bundle, timeout=1800)
+    # Every bundle gets this one warning. Another would mean that it lacks artifacts.
+    assert "can run commands as you" in loaded.err, loaded
+    assert loaded.err.count("warning") == 1, loaded
+    Path(bundle).unlink()
+    return offline

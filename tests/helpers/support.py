@@ -1,0 +1,97 @@
+"""Computes the support matrix from the rows in support.yaml and the results in matrix.tsv."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+import yaml
+
+from tests import ROOT
+from tests.helpers import matrix
+from tests.helpers.matrix import Entry
+
+FILE = ROOT / "tests/support.yaml"
+_UNTESTED_HOSTS = "Ubuntu, Fedora, RHEL, ZFS; Windows (WSL 2)"
+# The lines of docs/support.md: a computer, the row that has its evidence, and a note.
+COMPUTERS = (
+    ("Debian 12 with Docker", "Debian 12", "Most tests run here, on amd64 with cgroup v1"),
+    (
+        "Debian 13 with Docker",
+        "Debian 13, cgroup v2, AppArmor, Docker 26",
+        "Tested in an emulated VM, with cgroup v2",
+    ),
+    ("Debian on arm64", "arm64", "Tested in an emulated VM, with a `1-node` lab"),
+    ("Debian with Podman", "Rootful Podman", "Requires [rootful Podman](engines.md#podman)"),
+    ("Ubuntu, Fedora or RHEL", _UNTESTED_HOSTS, "See [host setup](hosts.md#host-setup)"),
+    (
+        "A Mac with Apple silicon or Intel",
+        "macOS, also on Intel",
+        "Requires [Docker Desktop or Colima](engines.md#macos)",
+    ),
+    ("Windows", _UNTESTED_HOSTS, "Requires [WSL 2](engines.md#windows)"),
+)
+_ANSWERS = {
+    "Real": "Yes",
+    "Simulated": "It should, but was only simulated on Linux",
+    "Partial": "It should, but some tests have not run",
+    "Failing": "Some tests fail",
+    "Untested": "It should, but is untested",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """A configuration and its evidence. support.yaml describes the fields."""
+
+    area: str
+    configuration: str
+    feature: str = ""
+    unit: str = ""
+    substitute: str = ""
+    limits: str = ""
+    variant: bool = False
+
+    def status(self, entries: Mapping[str, Entry]) -> str:
+        working = "Simulated" if self.substitute else "Real"
+        if self.feature not in entries:
+            return working if self.unit else "Untested"
+        result = entries[self.feature].result.partition(",")[0]
+        return working if result == "passed" else result.capitalize()
+
+    def cells(self, entries: Mapping[str, Entry]) -> tuple[str, ...]:
+        """Return the row's cells after its area."""
+        entry = entries.get(self.feature, Entry(self.feature, stack="", commit="", result=""))
+        _, comma, flaky = entry.result.partition(",")
+        status = self.status(entries) + comma + flaky
+        return self.configuration, status, entry.commit, self.substitute, self.limits
+
+
+def rows() -> list[Row]:
+    areas = yaml.safe_load(FILE.read_text(encoding="utf-8"))
+    return [Row(area, name, **row) for area, named in areas.items() for name, row in named.items()]
+
+
+def summary() -> str:
+    """Return a Markdown table that states whether labtool works on each kind of computer."""
+    entries = matrix.read()
+    by_name = {row.configuration: row for row in rows()}
+    lines = ["| Computer | Does it work? | Notes |", "|--|--|--|"]
+    for computer, row, note in COMPUTERS:
+        status = by_name[row].status(entries).split()[0]
+        lines.append(f"| {computer} | {_ANSWERS[status]} | {note} |")
+    lines.append("| A rootless or remote daemon | No | See [container engines](engines.md) |")
+    return "\n".join(lines) + "\n"
+
+
+def table() -> str:
+    """Return the matrix in Markdown."""
+    entries, previous = matrix.read(), ""
+    lines = [
+        "| Area | Configuration | Status | Commit | Substitute | Limits |",
+        "|--|--|--|--|--|--|",
+    ]
+    for row in rows():
+        area, previous = row.area if row.area != previous else "", row.area
+        lines.append(f"| {' | '.join((area, *row.cells(entries)))} |")
+    return "\n".join(lines) + "\n"

@@ -1,0 +1,1 @@
+"""The pytest plugins that select, schedule and record tests."""

@@ -1,0 +1,83 @@
+"""Tests that this version still reads the files written by earlier releases.
+
+`tests/released/0.1-early/` (commit 1b655f1) contains files written by that commit: the topology and
+unfinished-operation records of a lab with three control-plane nodes and a worker, and the output of
+`labtool saves export`. Never regenerate them. A change that cannot read them breaks users' labs and
+saves.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from labtool.console import Console
+from labtool.errors import UsageError
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import lab_yaml, settings
+from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.versions import DEFAULT, RELEASES
+from labtool.model.state import lab
+from labtool.operations.lifecycle import target
+from labtool.operations.saves import archive, catalog
+from labtool.provision.artifacts import older_releases
+from tests import ROOT
+
+RELEASED_FILES = ROOT / "tests/released/0.1-early"
+QUIET = Console(quiet=True)
+
+
+@pytest.fixture
+def old_lab() -> Topology:
+    """The earlier release's lab, loaded from its state directory."""
+    state_dir = lab.paths.lab_dir("then")
+    (state_dir / "pki").mkdir(parents=True)
+    (state_dir / "pki" / "ca.key").touch()
+    shutil.copy(RELEASED_FILES / "topology.json", state_dir)
+    return lab.find("then")
+
+
+def test_topology_from_earlier_release_is_read_unchanged(old_lab: Topology) -> None:
+    """The label on the lab's network has the same text, and must identify the same lab."""
+    written = json.loads((RELEASED_FILES / "topology.json").read_text(encoding="utf-8"))
+    read = old_lab.as_dict()
+    for key in ("name", "subnet", "endpoint", "api_port", "etcd_initial_cluster", "spec"):
+        assert read[key] == written[key]
+    assert [n.name for n in old_lab.nodes] == ["lb1", "m1", "m2", "m3", "w1"]
+    assert old_lab.versions.kubernetes == "v1.37.2"
+    assert lab.current(old_lab) == old_lab
+
+
+@pytest.mark.parametrize("overrides", [{}, {"kubernetes": "v1.37.2"}, {"kubernetes": "1.37"}])
+def test_repeating_create_on_lab_from_earlier_release_changes_nothing(
+    old_lab: Topology, overrides: dict[str, Any]
+) -> None:
+    """The lab keeps its Kubernetes version, whatever the current default is."""
+    requested = lab_yaml.build({"topology": "3-master-1-worker", "name": "then", **overrides})
+    # Fields that were added since then take their defaults.
+    spec = settings.with_defaults(old_lab.spec, LabSpec().model_dump(mode="json"))
+    assert target.apply_changes(requested, old_lab, QUIET) == replace(old_lab, spec=spec)
+
+
+def test_create_with_newer_patch_on_old_lab_suggests_upgrade(old_lab: Topology) -> None:
+    """A patch version that is requested explicitly must not be ignored."""
+    requested = lab_yaml.build(
+        {"topology": "3-master-1-worker", "name": "then", "kubernetes": DEFAULT}
+    )
+    with pytest.raises(UsageError, match="differs in kubernetes") as raised:
+        target.apply_changes(requested, old_lab, QUIET)
+    assert f"labtool upgrade then --to {DEFAULT}" in raised.value.next_step
+
+
+def test_save_exported_by_earlier_release_is_imported() -> None:
+    save = archive.import_save(RELEASED_FILES / "kept-first.labtool", QUIET)
+    catalog.verify_checksums(save)
+    assert catalog.find("kept", "first") == save
+    assert save.images == {"m1": "labtool/node:v1.37.2-95c081c9fb1f"}
+    assert save.topology.versions.kubernetes == "v1.37.2"
+    # This holds for as long as the save's minor version is supported.
+    assert older_releases.replacement_release(save.topology.versions) in RELEASES.values()

@@ -1,0 +1,66 @@
+"""Tests that the documentation is consistent with the code."""
+
+from __future__ import annotations
+
+import importlib.util
+import re
+from types import ModuleType
+
+import click
+
+from labtool import cli
+from tests import ROOT
+from tests.helpers import support
+
+
+def _generator() -> ModuleType:
+    spec = importlib.util.spec_from_file_location("generate", ROOT / "docs" / "generate.py")
+    assert spec
+    assert spec.loader
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+def test_generated_docs_files_are_current() -> None:
+    """Reference pages come from the code. Role defaults and READMEs come from argument specs."""
+    files = _generator().files()
+    outdated = [p for p, text in files.items() if not p.exists() or p.read_text("utf-8") != text]
+    assert outdated == [], "run: python docs/generate.py"
+    assert {*(ROOT / "roles").glob("*/defaults/main.yml")} <= files.keys()
+
+
+def test_relative_docs_links_point_to_existing_files() -> None:
+    pages = [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")]
+    links = [
+        (page, target)
+        for page in pages
+        for target in re.findall(r"\]\(([^)#\s]+)", page.read_text(encoding="utf-8"))
+        if "://" not in target
+    ]
+    assert [f"{p.name}: {t}" for p, t in links if not (p.parent / t).exists()] == []
+
+
+def test_every_area_of_the_support_matrix_has_a_page() -> None:
+    assert _generator().AREA_PAGES.keys() == {row.area for row in support.rows()}
+
+
+def test_a_page_states_what_has_no_pass_until_it_has_one() -> None:
+    with_notice, page = _generator().with_notice, "# CNI\n\nIntroduction.\n\n## Calico\n"
+    noted = with_notice("labs/cni.md", page, {"Untested": ["BGP", "IPv6"]})
+    notice = "> [Test status](../support.md). **Untested:** BGP. IPv6.\n\n"
+    assert noted == page.replace("## Calico", f"{notice}## Calico")
+    assert with_notice("labs/cni.md", noted, {}) == page
+
+
+def test_command_reference_names_every_option_of_each_command() -> None:
+    """A shared option is described once, but each command that accepts it still names it."""
+    generator = _generator()
+    sections = generator.commands().split("\n## ")[1:]
+    contexts = generator.subcommands(click.Context(cli.root, info_name="labtool"))
+    for context, section in zip(contexts, sections, strict=True):
+        assert section.startswith(f"`{context.command_path}")
+        if "An alias of" not in section:
+            options = [p for p in context.command.params if isinstance(p, click.Option)]
+            named = set(re.findall(r"--[\w-]+", section))
+            assert [o.opts for o in options if not o.hidden and named.isdisjoint(o.opts)] == []

@@ -1,0 +1,110 @@
+"""Former scenario IDs keep working in commands, the web UI, stored state and users' directories."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from labtool import cli, paths
+from labtool.cli.commands import learn
+from labtool.console import Console
+from labtool.operations import lookup
+from labtool.training.scenarios import attempts, exam, library, progress, results
+from labtool.training.scenarios.aliases import RENAMED
+from labtool.training.scenarios.attempts import Attempt
+from labtool.training.scenarios.exam import Exam, TaskGrade
+from labtool.training.ui import actions, practice
+from labtool.training.ui.session import Parameters, UiSession
+from tests.helpers.plans import plan
+
+OLD, NEW = "ends-with-137", "container-exit-code-137"
+OLD_DIRECTORY = f"/usr/lib/labtool/scenarios/{OLD}"
+
+
+def copy_under_former_id(parent: Path) -> Path:
+    """Copy the built-in scenario into `parent`, under its former ID."""
+    return Path(shutil.copytree(paths.asset("scenarios") / NEW, parent / OLD))
+
+
+def solved_in_web_ui() -> list[str]:
+    catalog = practice.catalog(UiSession(plan(), None, "en", None), Parameters())
+    return [scenario["id"] for scenario in catalog["scenarios"] if scenario["solved"]]
+
+
+def test_every_former_scenario_id_resolves_to_the_renamed_scenario():
+    assert {old: library.find(old).id for old in RENAMED} == RENAMED
+    assert len(set(RENAMED.values())) == len(RENAMED)
+
+
+def test_scenario_list_shows_no_former_id(capsys):
+    assert cli.run(["scenario", "list", "--json"]) == 0
+    assert RENAMED.keys().isdisjoint(row["id"] for row in json.loads(capsys.readouterr().out))
+
+
+def test_sheet_command_accepts_a_former_scenario_id(tmp_path):
+    page = tmp_path / "tasks.html"
+    assert cli.run(["scenario", "sheet", OLD, "--lang", "en", "-o", str(page)]) == 0
+    assert library.find(NEW).title.en in page.read_text(encoding="utf-8")
+
+
+def test_web_ui_accepts_a_former_scenario_id():
+    given = Parameters(action="start", scenario=OLD)
+    command = actions.COMMANDS["practice"](UiSession(plan(), None, "en", None), given)
+    assert command == ["scenario", "start", "3-master", OLD]
+
+
+def test_user_scenario_with_a_former_id_keeps_it_and_overrides_the_built_in_one(
+    tmp_path, monkeypatch
+):
+    built_in = {scenario.id for scenario in library.all_scenarios()}
+    directory = copy_under_former_id(tmp_path / "mine")
+    monkeypatch.setenv(library.PATH_VARIABLE, str(directory.parent))
+    assert library.find(OLD).directory == library.find(NEW).directory == directory
+    assert {scenario.id for scenario in library.all_scenarios()} == built_in - {NEW} | {OLD}
+    progress.record(OLD, 60, hints=0)
+    assert solved_in_web_ui() == [OLD]
+
+
+def test_progress_stored_under_a_former_id_counts_for_the_renamed_scenario():
+    stored = {OLD: {"seconds": 62, "hints": 1, "at": "2026-12-25T04:06:27Z"}}
+    (paths.private_dir(paths.state_dir()) / "scenarios.json").write_text(json.dumps(stored))
+    assert solved_in_web_ui() == [NEW]
+    progress.record(NEW, 90, hints=0)
+    assert progress.solved() == {NEW: stored[OLD]}
+
+
+@pytest.mark.parametrize("has_lab_copy", [False, True])
+@pytest.mark.parametrize("requested", [OLD, NEW])
+def test_learn_resumes_a_scenario_started_under_a_former_id(
+    requested, has_lab_copy, tmp_path, monkeypatch, capsys
+):
+    lab, directory = plan(), copy_under_former_id(tmp_path / "previous-release")
+    paths.lab_dir(lab.name).mkdir(parents=True)
+    if has_lab_copy:
+        library.copy_to_lab(lab.name, directory)
+    shutil.rmtree(directory)
+    attempt = Attempt(str(directory), "shop", began=1).save(lab.name)
+    monkeypatch.setattr(lookup, "provider_for", lambda _: None)
+    learn._Practice(Console(), lab, (), "en").open(library.find(requested))
+    assert attempts.current(lab.name) == attempt
+    assert library.find(NEW).title.en in capsys.readouterr().out
+
+
+def test_exam_matches_a_task_stored_under_a_former_id_with_the_renamed_scenario():
+    renamed = str(library.find(NEW).directory)
+    result = TaskGrade(renamed, 1, 3, 60)
+    running = Exam(seed=1, minutes=10, tasks=(OLD_DIRECTORY,), results=(result,))
+    assert running.result(1) == result
+    assert running.is_current(Attempt(renamed, "shop"))
+    assert exam.overview(running, "en")["tasks"][0]["scenario"] == NEW
+
+
+def test_exam_table_merges_results_under_former_and_current_ids(tmp_path):
+    for scenario_id, reached in ((OLD, 3), (NEW, 0)):
+        task = {"scenario": scenario_id, "domain": "workloads", "points": 3, "reached": reached}
+        report = {"lab": "a", "per_cent": 0, "passed": False, "minutes": 1, "tasks": [task]}
+        (tmp_path / f"{scenario_id}.json").write_text(json.dumps(report))
+    assert results.solve_counts(results.read(sorted(tmp_path.glob("*.json")))) == [(NEW, 1, 2)]
