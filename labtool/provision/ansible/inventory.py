@@ -71,17 +71,10 @@ def lab_variable(topology: Topology, state: Path) -> dict[str, Any]:
         "node_proxy": topology.node_proxy,
         "schedulable": [n.name for n in topology.masters if n.schedulable],
         "cgroup_driver": topology.cgroup_driver,
-        "feature_gates": ",".join(
-            f"{name}={str(enabled).lower()}"
-            for name, enabled in topology.spec["feature_gates"].items()
-        ),
+        "feature_gates": _feature_gates(topology),
         "no_proxy": _no_proxy(topology),
         "patience": topology.patience,  # the timeout multiplier
-        "images": {
-            **versions.images(topology.versions),
-            **topology.cni.released_images(topology.versions),
-            **{name: image for addon in topology.addons for name, image in addon.images.items()},
-        },
+        "images": _images(topology),
         "etcd_external": topology.etcd_external,
         "families": list(topology.families),
         "service_addresses": list(topology.service_addresses),
@@ -98,19 +91,39 @@ def lab_variable(topology: Topology, state: Path) -> dict[str, Any]:
     }
 
 
+def _feature_gates(topology: Topology) -> str:
+    """Return the value of the --feature-gates flag."""
+    gates = topology.spec["feature_gates"]
+    return ",".join(f"{name}={str(enabled).lower()}" for name, enabled in gates.items())
+
+
+def _images(topology: Topology) -> dict[str, str]:
+    """Return the images of Kubernetes, the CNI plugin and the add-ons."""
+    images = dict(versions.images(topology.versions))
+    images.update(topology.cni.released_images(topology.versions))
+    for addon in topology.addons:
+        images.update(addon.images)
+    return images
+
+
 def _no_proxy(topology: Topology) -> list[str]:
     """Return the NO_PROXY entries: the lab's names and addresses, then the user's entries.
 
     Node addresses are listed as well as their subnets, because some clients cannot parse CIDRs.
     """
     cidrs = (topology.subnet, topology.pod_cidr, topology.service_cidr)
+    endpoint_host = topology.endpoint.rpartition(":")[0].strip("[]")
     lab_entries = [
-        "localhost", *(networks.LOOPBACK[f] for f in topology.families),
+        "localhost",
+        *(networks.LOOPBACK[family] for family in topology.families),
         *(part for cidr in cidrs for part in networks.parts(cidr)),
-        ".svc", f".{topology.domain}", topology.endpoint.rpartition(":")[0].strip("[]"),
-        *(n.name for n in topology.nodes), *(a for n in topology.nodes for a in n.addresses),
+        ".svc",
+        f".{topology.domain}",
+        endpoint_host,
+        *(node.name for node in topology.nodes),
+        *(address for node in topology.nodes for address in node.addresses),
         *topology.host_names,
-    ]  # fmt: skip
+    ]
     return list(dict.fromkeys([*lab_entries, *topology.spec["proxy"]["no_proxy"]]))
 
 

@@ -153,13 +153,13 @@ def facts(address: str | None = None, *, timeout: float = 10) -> EngineFacts:
         return EngineFacts(url=daemon_url, answer=PingResult.SILENT, detail=str(error))
     # A container's root file system is on the daemon's disk.
     root_dir = "/" if in_controller() else str(info.get("DockerRootDir", ""))
-    # Podman's compatible API may report these as false although they work.
     podman = is_podman(daemon_url)
-    limits = {"memory": "MemoryLimit", "cpus": "CpuCfsQuota", "processes": "PidsLimit"}
+    # Podman's compatible API may report limits as unsupported although they work.
+    unenforced = () if podman else _unenforced_limits(info)
     return EngineFacts(
         url=daemon_url,
         podman=podman,
-        unenforced=tuple(k for k, flag in limits.items() if not (podman or info.get(flag, True))),
+        unenforced=unenforced,
         answer=status,
         version=str(info.get("ServerVersion", "")),
         root_dir=root_dir,
@@ -168,11 +168,7 @@ def facts(address: str | None = None, *, timeout: float = 10) -> EngineFacts:
         memory_bytes=int(info.get("MemTotal", 0)),
         is_local=daemon_url.startswith("unix://") and _is_directory(root_dir),
         subnets=subnets(networks),
-        owners=tuple(
-            (name.removeprefix("/"), (c.get("Labels") or {}).get(LAB_LABEL, ""))
-            for c in containers
-            for name in c.get("Names") or ()
-        ),
+        owners=_owners(containers),
         stopped=_stopped_labs(containers),
         unsuited=suitability.rejection_reason(info, networks),
         limits_memory=bool(info.get("MemoryLimit", True)),
@@ -252,6 +248,21 @@ def has_image(tag: str) -> bool:
     except (OSError, http.client.HTTPException):
         return False
     return True
+
+
+def _unenforced_limits(info: Mapping[str, Any]) -> tuple[str, ...]:
+    limits = {"memory": "MemoryLimit", "cpus": "CpuCfsQuota", "processes": "PidsLimit"}
+    return tuple(limit for limit, flag in limits.items() if not info.get(flag, True))
+
+
+def _owners(containers: Iterable[Mapping[str, Any]]) -> tuple[tuple[str, str], ...]:
+    """Return each container's name with that of its lab, which is empty if it has none."""
+    pairs = []
+    for container in containers:
+        labels = container.get("Labels") or {}
+        names = container.get("Names") or ()
+        pairs += [(name.removeprefix("/"), labels.get(LAB_LABEL, "")) for name in names]
+    return tuple(pairs)
 
 
 def _stopped_labs(containers: list[dict[str, Any]]) -> tuple[str, ...]:

@@ -138,7 +138,9 @@ def _classify(
     )
     # A feature without any sign of being present counts as absent only if the build configuration
     # or the module list could be read. Otherwise it stays unknown.
-    return present, frozenset(features if config or listed else ()) - present
+    if not config and not listed:
+        return present, frozenset()
+    return present, frozenset(features) - present
 
 
 def major_minor(version: str) -> tuple[int, int]:

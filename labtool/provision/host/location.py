@@ -83,13 +83,22 @@ def is_local(info: Mapping[str, Any], networks: Iterable[Mapping[str, Any]]) -> 
         return False
     if "Docker Desktop" in str(info.get("OperatingSystem")):
         return False
-    gateways = [
-        pool.get("Gateway") or str(ipaddress.ip_network(pool["Subnet"], strict=False)[1])
-        for network in networks
-        if (network.get("Options") or {}).get("com.docker.network.bridge.default_bridge") == "true"
-        for pool in network["IPAM"].get("Config") or ()
-    ]
-    return any(map(has_address, gateways)) if gateways else info.get("Name") == socket.gethostname()
+    if gateways := _default_bridge_gateways(networks):
+        return any(map(has_address, gateways))
+    return info.get("Name") == socket.gethostname()
+
+
+def _default_bridge_gateways(networks: Iterable[Mapping[str, Any]]) -> list[str]:
+    gateways = []
+    for network in networks:
+        options = network.get("Options") or {}
+        if options.get("com.docker.network.bridge.default_bridge") != "true":
+            continue
+        for pool in network["IPAM"].get("Config") or ():
+            # Without a gateway of its own, a subnet uses its first address.
+            gateway = pool.get("Gateway") or ipaddress.ip_network(pool["Subnet"], strict=False)[1]
+            gateways.append(str(gateway))
+    return gateways
 
 
 def has_address(host: str | None) -> bool:

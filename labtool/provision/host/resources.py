@@ -77,12 +77,14 @@ def gather(engine: EngineFacts, *, api_port: int, image_present: bool) -> Resour
 
 def missing_packages() -> tuple[str, ...]:
     """Return the build packages that are not installed."""
-    return tuple(
-        package
-        for package, marker in BUILD_PACKAGES.items()
-        if not (Path(marker).exists() if marker.startswith("/") else shutil.which(marker))
-        and (package != "uidmap" or os.geteuid() != 0)
-    )
+    missing = []
+    for package, marker in BUILD_PACKAGES.items():
+        if package == "uidmap" and os.geteuid() == 0:
+            continue  # root needs no user namespace
+        is_installed = Path(marker).exists() if marker.startswith("/") else shutil.which(marker)
+        if not is_installed:
+            missing.append(package)
+    return tuple(missing)
 
 
 def needed_packages(*, compiles: bool, needs_mmdebstrap: bool) -> tuple[str, ...]:

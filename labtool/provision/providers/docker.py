@@ -213,13 +213,15 @@ class DockerProvider:
         # Containers of earlier releases lack the label, and have what the lab was created with.
         networks = self._api.networks(filters=filter_by_lab(topology.name))
         original = Topology.read(networks[0]["Labels"][LABEL_TOPOLOGY]) if networks else None
-        return {
-            node.name: HostAccess.read(labels[node.name][LABEL_ACCESS])
-            if LABEL_ACCESS in labels[node.name]
-            else HostAccess.planned(original or topology, node)
-            for node in topology.nodes
-            if node.name in labels
-        }
+        access = {}
+        for node in topology.nodes:
+            if node.name not in labels:
+                continue
+            if LABEL_ACCESS in labels[node.name]:
+                access[node.name] = HostAccess.read(labels[node.name][LABEL_ACCESS])
+            else:
+                access[node.name] = HostAccess.planned(original or topology, node)
+        return access
 
     def image_reference(self, node: Node) -> str:
         """Return the name of a container's image, or its ID if the name no longer refers to it."""

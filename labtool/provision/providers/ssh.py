@@ -292,20 +292,24 @@ def require_same_hosts(existing: Topology | None, addresses: Mapping[str, Collec
     Raises:
         UsageError: the hosts or their addresses differ.
     """
-    current = {node.machine: node.address for node in existing.nodes} if existing else {}
+    if not existing:
+        return
+    current = {node.machine: node.address for node in existing.nodes}
     moved = [
         name
         for name, address in current.items()
         if addresses.get(name) and address not in addresses[name]
     ]
-    if not existing or (current.keys() == addresses.keys() and not moved):
+    if current.keys() == addresses.keys() and not moved:
         return
     description = ", ".join(f"{host} ({address})" for host, address in current.items())
+    if moved:
+        cause = f"the address of {', '.join(moved)} has changed; the lab is on {description}"
+    else:
+        cause = f"the lab is on {description}; the inventory lists {', '.join(addresses)}"
     raise UsageError(
         f"lab {existing.name} already exists on different hosts",
-        cause=f"the address of {', '.join(moved)} has changed; the lab is on {description}"
-        if moved
-        else f"the lab is on {description}; the inventory lists {', '.join(addresses)}",
+        cause=cause,
         next_step=f"use --name ANOTHER for a second lab, or run labtool delete {existing.name} and "
         "retry",
     )

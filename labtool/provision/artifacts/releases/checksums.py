@@ -38,10 +38,11 @@ def verified_sources(part: ArtifactPart) -> tuple[Source, ...]:
     Raises:
         ArtifactError: the checksum files could not be downloaded.
     """
-    recorded = sources.released(part)
-    is_unpinned = bool(part.module) and not part.buildable
-    if recorded or not (is_unpinned or part.name in sources.WITH_CHECKSUM_FILES):
+    if recorded := sources.released(part):
         return recorded
+    is_unpinned = bool(part.module) and not part.buildable
+    if not is_unpinned and part.name not in sources.WITH_CHECKSUM_FILES:
+        return ()
     # Prefer plain files. An image has no checksum file, so its tag has to be trusted instead.
     options = sources.download_options(part, architecture())
     files = min(options, key=lambda option: any(source.is_image for source in option))
@@ -144,12 +145,13 @@ def _get(client: httpx2.Client, url: str, headers: dict[str, str]) -> tuple[int,
 
 def parse(content: bytes, name: str) -> str:
     """Return the only digest for a file in sha256sum's format, or "". The name is optional."""
-    rows = [line.split() for line in content.decode("utf-8-sig", "replace").splitlines()]
-    digests = {
-        row[0].lower()
-        for row in rows
-        if row
-        and _DIGEST.fullmatch(row[0].lower())
-        and (len(row) == 1 or row[-1].lstrip("*") == name)
-    }
+    digests = set()
+    for line in content.decode("utf-8-sig", "replace").splitlines():
+        if not line.strip():
+            continue
+        digest, *names = line.split()
+        if names and names[-1].lstrip("*") != name:
+            continue
+        if _DIGEST.fullmatch(digest.lower()):
+            digests.add(digest.lower())
     return digests.pop() if len(digests) == 1 else ""

@@ -195,7 +195,8 @@ def _first_known(part: ArtifactPart, known: Mapping[str, str]) -> tuple[Source, 
 
 def missing(part: ArtifactPart) -> list[str]:
     """Return the addresses in a part's last download option that have no recorded digest."""
-    known, options = digests(), download_options(part, architecture())
-    return (
-        [source.address for source in options[-1] if source.address not in known] if options else []
-    )
+    options = download_options(part, architecture())
+    if not options:
+        return []
+    known = digests()
+    return [source.address for source in options[-1] if source.address not in known]

@@ -156,6 +156,18 @@ class Groups:
             )
 
 
+def _likely_control_plane(
+    groups: Mapping[str, Sequence[str]], worker_groups: Sequence[Sequence[str]]
+) -> list[str]:
+    """Return the hosts of groups such as `servers`, unless those collect other hosts too."""
+    candidates = []
+    for hosts in _groups_matching(groups, _MAYBE_CONTROL_PLANE).values():
+        collects_workers = any(set(hosts) >= set(workers) for workers in worker_groups if workers)
+        if "localhost" not in hosts and not collects_workers:
+            candidates.append(hosts)
+    return _union(candidates)
+
+
 def _with_ambiguous_groups(members: Members, groups: Mapping[str, Sequence[str]]) -> Members:
     """Add groups such as `server` and `nodes`, unless they merely collect other groups."""
     masters = members[Role.MASTER]
@@ -165,15 +177,9 @@ def _with_ambiguous_groups(members: Members, groups: Mapping[str, Sequence[str]]
         for n, hosts in _groups_matching(groups, "node").items()
         if "server" not in n.lower()
     }
-    # A group such as `servers` is the control plane if the inventory looks like a cluster's, unless
-    # it contains localhost, all workers or a whole group of nodes.
-    if not masters and (workers or node_groups or re.search(_DISTRIBUTIONS, " ".join(groups))):
-        worker_lists = [hosts for hosts in (workers, *node_groups.values()) if hosts]
-        masters = _union(
-            hosts
-            for hosts in _groups_matching(groups, _MAYBE_CONTROL_PLANE).values()
-            if "localhost" not in hosts and not any(set(hosts) >= set(o) for o in worker_lists)
-        )
+    looks_like_cluster = workers or node_groups or re.search(_DISTRIBUTIONS, " ".join(groups))
+    if not masters and looks_like_cluster:
+        masters = _likely_control_plane(groups, [workers, *node_groups.values()])
     has_other_role = {*masters, *members[Role.ETCD], *members[Role.LOAD_BALANCER]}
     has_workers = bool(workers)
     for name, hosts in node_groups.items():

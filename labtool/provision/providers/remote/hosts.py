@@ -82,9 +82,13 @@ def for_spec(spec: LabSpec, *, restricted: bool = False) -> LabHosts:
     existing = next((t for t in lab.known() if t.name == spec.name and t.over_ssh), None)
     lab_hosts = read(path, spec.ssh.groups, existing, restricted=restricted)
     # A lab without a name is named after its topology, which only the inventory can tell.
-    if not spec.name and (existing := _named_after_topology(path, lab_hosts)):
-        lab_hosts = read(path, spec.ssh.groups, existing, restricted=restricted)
-    if not existing and (problems := _size_problems(lab_hosts.hosts)):
+    if not spec.name:
+        existing = _named_after_topology(path, lab_hosts)
+        if existing:
+            lab_hosts = read(path, spec.ssh.groups, existing, restricted=restricted)
+    if existing:
+        return lab_hosts
+    if problems := _size_problems(lab_hosts.hosts):
         raise ansible_inventory.inventory_error(path, problems)
     return lab_hosts
 

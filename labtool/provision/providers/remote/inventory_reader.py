@@ -152,6 +152,18 @@ def _candidates(
     return groups["all"]
 
 
+def _ssh_options(ssh: Any) -> list[tuple[str, str]]:
+    """Return the ssh_config options that Ansible's connection plugin would set."""
+    options = [
+        (keyword, str(ssh.get_option(setting)))
+        for setting, keyword in _SETTINGS.items()
+        if ssh.get_option(setting)
+    ]
+    if not ssh.get_option("host_key_checking"):
+        options.append(("StrictHostKeyChecking", "no"))
+    return options
+
+
 def _host(
     host: Any, host_vars: dict[str, Any], loader: DataLoader, known: Collection[str]
 ) -> dict[str, Any]:
@@ -167,25 +179,19 @@ def _host(
                 raise
     ssh = connection_loader.get("ssh", PlayContext(), "/dev/null")
     ssh.set_options(var_options=rendered)
-    options = [
-        (keyword, str(ssh.get_option(setting)))
-        for setting, keyword in _SETTINGS.items()
-        if ssh.get_option(setting)
-    ]
-    if not ssh.get_option("host_key_checking"):
-        options.append(("StrictHostKeyChecking", "no"))
     arguments = [
         argument for name in _ARGUMENTS for argument in shlex.split(ssh.get_option(name) or "")
     ]
     # A variable also takes effect through the templates of the ones that labtool reads.
-    templates = " ".join(text for key in keys if "{{" in (text := str(host_vars[key])))
+    values = [str(host_vars[key]) for key in keys]
+    templates = " ".join(value for value in values if "{{" in value)
     unread = host_vars.keys() - {*known, *re.findall(r"\w+", templates)}
     return {
         "name": str(host.name),
         "variables": {key: str(rendered[key]) for key in keys if rendered[key] is not None},
         "other_variables": [cluster_variables.label(str(key), host_vars[key]) for key in unread],
         "destination": str(ssh.get_option("host") or host.name),
-        "options": options,
+        "options": _ssh_options(ssh),
         "arguments": arguments,
     }
 

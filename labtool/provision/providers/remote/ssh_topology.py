@@ -100,14 +100,14 @@ def require_api_reachable(topology: Topology) -> None:
 def _reject_other_proxies(hosts: Sequence[InspectedHost]) -> None:
     """Reject a node on which the API proxy would replace the owner's HAProxy, or lacks a port."""
     ports = {f"tcp {port.number}" for port in NODE_PROXY.ports}
-    conflicts = [
-        f"{inspected.host.machine}: {item} is in use"
-        for inspected in hosts
-        if inspected.host.role in CLUSTER and not inspected.facts.lab
-        for item in (*inspected.facts.configured, *inspected.facts.listeners)
-        # `where` is the path of the proxy's haproxy.cfg.
-        if item == NODE_PROXY.where or item in ports
-    ]
+    needed = {NODE_PROXY.where, *ports}  # `where` is the path of the proxy's haproxy.cfg
+    conflicts = []
+    for inspected in hosts:
+        if inspected.host.role not in CLUSTER or inspected.facts.lab:
+            continue
+        name = inspected.host.machine
+        in_use = (*inspected.facts.configured, *inspected.facts.listeners)
+        conflicts += [f"{name}: {item} is in use" for item in in_use if item in needed]
     if conflicts:
         raise PreflightError(
             "without a load balancer host, every node must run HAProxy; nothing was created",
