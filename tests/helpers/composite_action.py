@@ -10,7 +10,7 @@ from pathlib import Path
 
 import yaml
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 ACTION = yaml.safe_load((ROOT / "action.yml").read_text())
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 from pathlib import Path
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 PACKAGE = ROOT / "labtool"
 MODULES = {

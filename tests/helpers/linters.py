@@ -12,7 +12,7 @@ from pathlib import Path
 
 import yaml
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 # Files that were written before these linters were added. Remove a file once it passes.
 EXEMPT = frozenset((ROOT / "tests/lint_exempt.txt").read_text("utf-8").splitlines())

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.plugins import groups, junit_files
 from tests.plugins.junit_files import FAILED, SKIPPED, Result
 

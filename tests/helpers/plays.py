@@ -9,7 +9,7 @@ from typing import Any
 
 import yaml
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 PLAYBOOKS = ROOT / "playbooks"
 

@@ -16,7 +16,7 @@ from labtool.model.plan.discovered import DiscoveredTopology
 from labtool.model.plan.topology import Topology
 from labtool.verify import causes, check_registry
 from labtool.verify.results import Failure, Result
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 SUFFIX = ".json.xz"
 DIRECTORY = ROOT / "tests/unit/diagnosis/root_cause/recordings"

@@ -7,7 +7,7 @@ import shutil
 import subprocess
 import sys
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.plugins import junit_files
 
 SUITE = """

@@ -32,7 +32,7 @@ from labtool.provision.artifacts.digests import digest
 from labtool.provision.artifacts.node import debian
 from labtool.provision.host import endpoint, engine
 from labtool.wait import poll
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 # Some tests run as another user, who cannot read root's home directory.
 HOME = Path("/var/cache/labtool-stacks")

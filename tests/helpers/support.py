@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 import yaml
 
-from tests import ROOT
 from tests.helpers import matrix
+from tests.helpers.checkout import ROOT
 from tests.helpers.matrix import Entry
 
 FILE = ROOT / "tests/support.yaml"

@@ -11,7 +11,7 @@ from functools import partial
 
 from labtool.diagnosis.workloads import chain
 from labtool.model.spec import versions
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 AGNHOST = versions.images(versions.RELEASES[versions.DEFAULT])["agnhost"]
 RECORDING = ROOT / "tests/unit/diagnosis/workloads.json.gz"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 import yaml
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 TABLE = yaml.safe_load((ROOT / "tests/groups.yaml").read_text(encoding="utf-8"))
 GROUPS = frozenset(TABLE)

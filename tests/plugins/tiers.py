@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.plugins import groups
 from tests.plugins.shared_labs import SHARED_LABS
 

@@ -11,7 +11,7 @@ import pytest
 
 from labtool.addons.gateway import objects as routes
 from labtool.verify.resources import webhook
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import AGNHOST, Lab, until
 from tests.helpers.e2e.variants import with_variants
 

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 import labtool
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import docker_resources, execute, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.ha, pytest.mark.feature("python-api")]

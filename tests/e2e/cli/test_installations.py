@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e import browsers
 from tests.helpers.e2e.harness import CommandLine, execute, until
 from tests.helpers.e2e.variants import VARIANT

@@ -15,7 +15,7 @@ import pytest
 
 from labtool import paths
 from labtool.etcd.drill.injectors import local
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import CommandLine, execute, until
 from tests.helpers.e2e.variants import VARIANT
 

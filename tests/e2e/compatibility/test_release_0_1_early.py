@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from labtool.model.spec import versions
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e import earlier_releases
 from tests.helpers.e2e.harness import CommandLine, Lab, Labs, docker_cli, execute, until
 

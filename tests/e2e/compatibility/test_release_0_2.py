@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e import earlier_releases
 from tests.helpers.e2e.harness import ETCDCTL, CommandLine, Lab, docker_cli, execute
 

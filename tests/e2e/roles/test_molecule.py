@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 from labtool import paths, process
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.variants import VARIANT
 
 SCENARIOS = sorted(p.parent.name for p in (ROOT / "molecule").glob("*/molecule.yml"))

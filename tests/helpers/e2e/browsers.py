@@ -10,8 +10,8 @@ import pytest
 from playwright.sync_api import expect, sync_playwright
 
 from labtool.provision.host import packages
-from tests import ROOT
 from tests.helpers import pace
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import execute, press_ctrl_c, until
 
 # Tries the API and a terminal of another link's page, with this page's token.

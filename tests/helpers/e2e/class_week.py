@@ -10,8 +10,8 @@ from contextlib import suppress
 from playwright.sync_api import expect
 
 from labtool.provision.host import host_facts, packages
-from tests import ROOT
 from tests.helpers import pace
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.browsers import CROSS_ACCESS, click, screenshot, type_command
 from tests.helpers.e2e.harness import execute, until
 

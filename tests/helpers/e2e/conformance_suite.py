@@ -22,7 +22,7 @@ from labtool.provision.artifacts.cache.store import Entry
 from labtool.provision.artifacts.container_images.images import STATIC, Image, Layer, images
 from labtool.provision.artifacts.container_images.oci import OciLayout, Rootfs
 from labtool.provision.artifacts.digests import digest, rootfs_entry, tree
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import RELEASE, execute
 
 MODULES = ROOT / "tests/e2e/verify/conformance"

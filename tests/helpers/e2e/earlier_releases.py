@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from labtool.provision.host.host_facts import free_port
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import CommandLine, Lab, execute
 
 # The packages that a release needs, and that the current one does not.

@@ -26,8 +26,8 @@ from labtool.provision.artifacts import digests
 from labtool.provision.artifacts.node import debian
 from labtool.provision.host.host_facts import free_port
 from labtool.wait import poll
-from tests import ROOT
 from tests.helpers import stacks
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e import second_engine
 
 CLONE = "/home/user/labtool"

@@ -25,8 +25,8 @@ from lightkube import Client, KubeConfig
 
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import versions
-from tests import ROOT
 from tests.helpers import pace
+from tests.helpers.checkout import ROOT
 
 RELEASE = versions.RELEASES[versions.DEFAULT]
 AGNHOST = versions.images(RELEASE)["agnhost"]

@@ -18,7 +18,7 @@ import docker
 
 from labtool import paths
 from labtool.preflight import host_setup
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 UID = 54321
 # Like a VM, the daemon has its own /run, /tmp and /var/lib. The default route leads nowhere.

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import docker
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 sys.path.insert(0, str(ROOT / "molecule" / "ssh"))
 import machines

@@ -33,8 +33,8 @@ from labtool.provision import artifacts
 from labtool.provision.artifacts.digests import rootfs_entry
 from labtool.provision.host import endpoint, engine, packages, resources
 from labtool.provision.host.engine import PingResult
-from tests import ROOT
 from tests.helpers import pace
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.second_engine import (  # noqa: F401 - fixtures
     daemon_arguments,
     isolated_dockerd,

@@ -25,7 +25,7 @@ from labtool.model.state import lab
 from labtool.operations.lifecycle import target
 from labtool.operations.saves import archive, catalog
 from labtool.provision.artifacts import older_releases
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 RELEASED_FILES = ROOT / "tests/released/0.1-early"
 QUIET = Console(quiet=True)

@@ -19,7 +19,7 @@ from labtool.diagnosis.drift import objects
 from labtool.etcd.drill.settings import sites
 from labtool.operations.lifecycle import standalone
 from labtool.process import ExecResult
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 sys.path.append(str(paths.collections_path()))
 _DEPLOYMENT = "ansible_collections.labtool.node.plugins.module_utils.deployment"

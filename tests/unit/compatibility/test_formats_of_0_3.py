@@ -27,7 +27,7 @@ from labtool.operations import timed_faults
 from labtool.operations.lifecycle import target
 from labtool.training.classroom import blueprint, record
 from labtool.training.courses import attempts, catalog, lab_config
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 FILES = ROOT / "tests/released/0.3"
 QUIET = Console(quiet=True)

@@ -29,7 +29,7 @@ from labtool.training.classroom import record, scores
 from labtool.training.courses import attempts as course_attempts
 from labtool.training.courses import lessons
 from labtool.training.scenarios import attempts, exam, failed_check, progress, score_history
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 FILES = ROOT / "tests/released/0.4"
 

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from labtool.model import merge
 from labtool.model.pki import encryption
 from labtool.model.pki.kubeconfigs import compose_kubeconfig
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 POD = """\
 kind: Pod

@@ -33,9 +33,9 @@ from labtool.model.render import NodeFile
 from labtool.model.spec import lab_yaml, networks, settings
 from labtool.model.spec.versions import DEFAULT, RELEASES, Versions, images
 from labtool.provision.ansible import inventory
-from tests import ROOT
 from tests.fakes.lab_secrets import SECRETS
 from tests.helpers import plays
+from tests.helpers.checkout import ROOT
 from tests.helpers.plans import HOST, plan
 
 GOLDEN = ROOT / "tests/golden"

@@ -9,8 +9,8 @@ from types import ModuleType
 import click
 
 from labtool import cli
-from tests import ROOT
 from tests.helpers import support
+from tests.helpers.checkout import ROOT
 
 
 def _generator() -> ModuleType:

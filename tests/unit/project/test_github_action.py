@@ -8,8 +8,8 @@ import sys
 import pytest
 import yaml
 
-from tests import ROOT
 from tests.helpers import composite_action
+from tests.helpers.checkout import ROOT
 from tests.helpers.composite_action import ACTION
 
 

@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.import_graph import MODULES, PACKAGE, imports
 
 # Each entry may import only itself and those before it (docs/contributing/architecture.md).

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests import ROOT
 from tests.helpers import linters
+from tests.helpers.checkout import ROOT
 
 pytestmark = pytest.mark.lint
 

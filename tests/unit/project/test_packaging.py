@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from labtool import __version__, process
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 ADD_ONS = ("labtool", "addons")
 ASSETS = ("roles", "playbooks", "templates", "inventory", "pins")

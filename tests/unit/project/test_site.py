@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 # These files describe earlier releases, whose pages had other paths.
 HISTORY = ("tests/released/", "CHANGELOG.md")

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 WRAPPER = ROOT / "tests/golden/3-master/m1/usr/local/sbin/kubeadm"
 FLAG = "--ignore-preflight-errors=SystemVerification"

@@ -24,8 +24,8 @@ from labtool import process
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import networks
 from labtool.provision.ansible import inventory
-from tests import ROOT
 from tests.helpers import pace, plays
+from tests.helpers.checkout import ROOT
 from tests.helpers.plans import plan
 
 ALL_ROLES = sorted(p.name for p in (ROOT / "roles").iterdir() if p.is_dir())

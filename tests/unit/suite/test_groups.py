@@ -12,7 +12,7 @@ from types import ModuleType
 import pytest
 import yaml
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.plugins import groups
 
 E2E_FILES = sorted([*ROOT.glob("tests/**/e2e/**/*.py"), ROOT / "tests/fakes/registry.py"])

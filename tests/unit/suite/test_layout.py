@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests import ROOT
 from tests.helpers import linters
+from tests.helpers.checkout import ROOT
 
 FILES = [Path(name) for name in linters.project_files(ROOT) if name.startswith("tests/")]
 MODULES = [file for file in FILES if file.suffix == ".py"]

@@ -9,8 +9,8 @@ import yaml
 
 from labtool.provision.host import engine
 from labtool.training.scenarios import library
-from tests import ROOT
 from tests.helpers import support
+from tests.helpers.checkout import ROOT
 from tests.plugins import groups, tiers
 from tests.plugins.tiers import Selection
 

@@ -27,7 +27,7 @@ from labtool.verify.suite import (
     test_scheduler,
 )
 from labtool.verify.suite.test_load_balancer import HAPROXY
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 MASTERS = ("m1", "m2", "m3")
 

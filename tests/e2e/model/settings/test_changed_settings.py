@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 import yaml
 
-from tests import ROOT
 from tests.fakes.registry import Image, certificate, serving
 from tests.helpers import pace
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import CommandResult, Lab, docker_cli, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.settings, pytest.mark.feature("changed-settings")]

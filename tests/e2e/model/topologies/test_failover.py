@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import Lab, execute
 
 pytestmark = [

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import AGNHOST, execute, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.drift, pytest.mark.feature("manual-changes")]

@@ -15,8 +15,8 @@ from labtool.provision.artifacts import binary_path, rootfs_entry
 from labtool.provision.artifacts.binaries.parts import parts
 from labtool.provision.artifacts.missing_parts import missing_parts
 from labtool.provision.artifacts.releases import sources
-from tests import ROOT
 from tests.fakes.loopback import Upstream, digest, record, serving
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import RELEASE, CommandLine, Labs, docker_cli
 from tests.helpers.pinned import DEFAULT_MINOR, PREVIOUS, PREVIOUS_MINOR
 

@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from labtool.model.spec.versions import DEFAULT, RELEASES
-from tests import ROOT
 from tests.helpers import pace
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import Lab, Labs, docker_cli, press_ctrl_c, until
 from tests.helpers.e2e.writer import Writer
 from tests.helpers.pinned import DEFAULT_MINOR, PREVIOUS, PREVIOUS_MINOR

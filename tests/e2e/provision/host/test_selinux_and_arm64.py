@@ -15,7 +15,7 @@ from labtool.console import Console
 from labtool.model.spec.versions import DEFAULT, RELEASES, images
 from labtool.provision import artifacts
 from labtool.training.courses.lessons import TOUR
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e import guest as guests
 from tests.helpers.e2e import second_engine
 

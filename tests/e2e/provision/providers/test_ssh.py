@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests import ROOT
 from tests.helpers import pace
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import AGNHOST, CommandLine, Labs, execute, until
 from tests.helpers.e2e.ssh_hosts import SshHosts
 

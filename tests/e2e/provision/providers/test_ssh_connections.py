@@ -22,7 +22,7 @@ from labtool.provision.providers.remote import (
     without_greeting,
 )
 from labtool.provision.providers.remote.connection import START_MARKER, SshConnection, ssh_command
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import Labs
 
 sys.path.insert(0, str(ROOT / "molecule" / "ssh"))

@@ -19,7 +19,7 @@ import yaml
 from labtool import paths
 from labtool.console import Console
 from labtool.preflight import host_setup
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import Lab, execute, until
 
 sys.path += [str(ROOT / "molecule" / name) for name in ("ssh", "vm")]

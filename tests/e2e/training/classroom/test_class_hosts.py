@@ -24,8 +24,8 @@ from labtool.provision.artifacts.binaries import builder
 from labtool.provision.artifacts.binaries.parts import parts
 from labtool.provision.artifacts.digests import rootfs_entry
 from labtool.provision.artifacts.releases import xterm
-from tests import ROOT
 from tests.helpers import pace, ssh_server
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e import class_week as steps
 from tests.helpers.e2e import isolated_daemon
 from tests.helpers.e2e.browsers import chromium, click, screenshot

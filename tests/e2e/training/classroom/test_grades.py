@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import Lab, one_creation_at_a_time, until
 
 pytestmark = [

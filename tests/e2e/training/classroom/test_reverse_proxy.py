@@ -14,8 +14,8 @@ from playwright.sync_api import expect, sync_playwright
 
 from labtool.provision.host.host_facts import free_port, port_is_free
 from labtool.training.ui import site
-from tests import ROOT
 from tests.helpers import pace
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.browsers import chromium, click, screenshot, type_command
 from tests.helpers.e2e.classes import new_class
 from tests.helpers.e2e.harness import execute, one_creation_at_a_time, press_ctrl_c, until

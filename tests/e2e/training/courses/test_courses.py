@@ -10,7 +10,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import Lab, docker_cli, one_creation_at_a_time, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.learn, pytest.mark.feature("courses")]

@@ -13,8 +13,8 @@ import shutil
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
-from tests import ROOT
 from tests.helpers import pace, ui_course
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.browsers import chromium, click, screenshot, type_command
 from tests.helpers.e2e.harness import press_ctrl_c, until
 from tests.helpers.e2e.variants import VARIANT

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e import browsers
 
 sys.path.insert(0, str(ROOT / "molecule" / "ssh"))

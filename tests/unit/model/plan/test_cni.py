@@ -11,7 +11,7 @@ import pytest
 from labtool import paths
 from labtool.model.plan.cni import NETWORKS
 from labtool.model.spec.versions import RELEASES
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 
 PACKAGE = ROOT / "labtool"
 # The modules that may name a CNI plugin, with the reason. Directories end in a slash.

@@ -12,8 +12,8 @@ from labtool.model.plan.topology import Topology
 from labtool.operations.etcd import start
 from labtool.process import ExecResult
 from labtool.provision.providers import Provider
-from tests import ROOT
 from tests.fakes.provider_fakes import FakeProvider
+from tests.helpers.checkout import ROOT
 
 GOLDEN = ROOT / "tests/golden/3-master/m1/usr/local/sbin/etcd-begin"
 

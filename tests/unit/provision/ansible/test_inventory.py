@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
 from labtool.provision.ansible import inventory
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.plans import plan
 
 EXAMPLE = ROOT / "inventory" / "docker-3-master"

@@ -39,7 +39,7 @@ from labtool.training.scenarios.grading import CheckResult, CheckState
 from labtool.training.scenarios.model import Scenario, read
 from labtool.training.ui import actions, practice
 from labtool.training.ui.session import Parameters, UiSession
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.plans import plan
 
 RELEASED = ROOT / "tests/released/0.1/training"

@@ -1,1 +1,0 @@
-"""Substitutes for nodes, hosts, clusters and upstream's servers."""

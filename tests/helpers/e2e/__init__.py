@@ -1,1 +1,0 @@
-"""Helpers that drive real labs, daemons, guests and browsers."""

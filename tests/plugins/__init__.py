@@ -1,1 +1,0 @@
-"""The pytest plugins that select, schedule and record tests."""
