@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 import shutil
 import sys
 import tarfile
@@ -61,11 +62,18 @@ def _save(source: str, target: IO[bytes]) -> None:
             shutil.copyfileobj(pipe, target)
     elif (path / "oci-layout").is_file():
         with tarfile.open(fileobj=target, mode="w", dereference=True) as tar:
-            for entry in path.iterdir():
-                tar.add(entry, entry.name)
+            for file in _layout_files(path):
+                tar.add(file, file.relative_to(path))
     else:
         query = urllib.parse.urlencode([("names", name) for name in _docker_names(source)])
         endpoint.download(f"/images/get?{query}", target)
+
+
+def _layout_files(directory: Path) -> list[Path]:
+    """Return the files of an OCI layout. Anything else in its directory stays on this computer."""
+    indexes = [directory / name for name in ("oci-layout", "index.json", "manifest.json")]
+    blobs = [blob for blob in directory.glob("blobs/*/*") if re.fullmatch("[0-9a-f]+", blob.name)]
+    return [file for file in (*indexes, *blobs) if file.is_file()]
 
 
 def _built_in() -> set[str]:

@@ -25,7 +25,7 @@ from labtool.training.classroom import (
     record,
     roster,
 )
-from labtool.training.classroom.hosts import placement, remote
+from labtool.training.classroom.hosts import outgoing, placement, remote
 from labtool.training.classroom.record import Classroom, Student
 from labtool.training.courses import catalog, files
 
@@ -247,6 +247,8 @@ def _update_course(
         if not changes and str(source) == classroom.course_source:
             console.info(f"The course of class {classroom.name} is up to date.")
             return
+    if classroom.hosts:
+        outgoing.review(classroom, str(source), console)
     console.confirm(_APPROVAL.format(source), yes=yes)
     labs.update_course(classroom.name, source)
     remote.sync(classroom.name, console)

@@ -180,6 +180,12 @@ def _files(versions: Versions, scratch: Path) -> dict[str, Path]:
 # -- loading ---------------------------------------------------------------------------------
 
 
+def read_contents(file: Path) -> Contents:
+    """Return a bundle's manifest, or raise UsageError if the file is not a bundle."""
+    with _open_bundle(file) as tar:
+        return Contents.read(archive.read_manifest(tar, CONTENTS))
+
+
 def load(file: Path, console: Console) -> Contents:
     """Import a bundle's binaries, images and saves. Loading it again changes nothing.
 

@@ -8,6 +8,7 @@ which the save's files, images and etcd data are copied.
 from __future__ import annotations
 
 import hashlib
+import io
 import json
 import os
 import platform
@@ -30,13 +31,15 @@ from labtool.model.spec.lab_spec import LabSpec
 from labtool.model.state import lab
 from labtool.operations.etcd.backup import restore, snapshot_keys
 from labtool.operations.saves import catalog, outdated_image
-from labtool.operations.saves.archive import read_member
+from labtool.operations.saves.archive import header, read_member
 from labtool.operations.saves.catalog import Save
 from labtool.provision.host import host_facts
 from labtool.provision.providers import Provider, files
 from labtool.training.classroom import record
 
 _DATABASE = "var/lib/etcd/member/snap/db"
+_SECRETS = "pki/secrets.json"
+_ADDED_KEYS = "pki/added-encryption-keys.json"
 _RECORDS = PurePosixPath("var/lib/labtool")
 # These hold a node's keys, addresses or running state, so the new node keeps its own.
 _NODE_IDENTITY = (
@@ -137,6 +140,16 @@ def _managed_files(archive: Path) -> dict[str, bool]:
         return {row["path"].lstrip("/"): is_edited(row) for row in rows}
 
 
+def required_state(state: Path) -> bytes:
+    """Return a save's state archive with only the files that `copy_into` reads."""
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w") as tar:
+        for name in (_SECRETS, _ADDED_KEYS):
+            content = read_member(state, name)
+            tar.addfile(header(name, len(content)), io.BytesIO(content))
+    return buffer.getvalue()
+
+
 def copy_into(name: str, topology: Topology, provider: Provider, console: Console) -> None:
     """Copy the save of a class into a new lab."""
     directory = _directory(name)
@@ -176,8 +189,8 @@ def _extract_database(directory: Path, topology: Topology, target: Path) -> None
         raise UsageError(f"the save has no etcd database in /{_DATABASE}")
     state = directory / catalog.STATE_ARCHIVE
     # The service account key is left out, so that the tokens of the saved lab are not accepted.
-    keys = {"encryption_key": json.loads(read_member(state, "pki/secrets.json"))["encryption_key"]}
-    if added := read_member(state, "pki/added-encryption-keys.json"):
+    keys = {"encryption_key": json.loads(read_member(state, _SECRETS))["encryption_key"]}
+    if added := read_member(state, _ADDED_KEYS):
         keys["added"] = json.loads(added)
     paths.write_private(snapshot_keys.key_file(target), json.dumps(keys).encode())
 

@@ -5,6 +5,9 @@ from __future__ import annotations
 import json
 import os
 import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +21,7 @@ _UNPRINTABLE = re.compile(
     r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b\n]*(?:\x07|\x1b\\)"
     r"|[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]"
 )
+_RECORDED: ContextVar[set[Path] | None] = ContextVar("recorded", default=None)
 
 
 def printable(text: str) -> str:
@@ -58,7 +62,21 @@ def existing_file(root: Path, relative: str, named_in: Path) -> Path:
     if not os.path.isfile(path):  # noqa: PTH113 - Path.is_file raises if the name is too long
         problem = "is not a regular file" if os.path.lexists(path) else "does not exist"
         raise CourseError(named_in, f"{root / relative} {problem}")
+    recorded = _RECORDED.get()
+    if recorded is not None:
+        recorded.add(path)
     return path
+
+
+@contextmanager
+def recording() -> Iterator[set[Path]]:
+    """Collect the files that `existing_file` accepts, which are all that a loaded course uses."""
+    recorded: set[Path] = set()
+    token = _RECORDED.set(recorded)
+    try:
+        yield recorded
+    finally:
+        _RECORDED.reset(token)
 
 
 def read_bytes(path: Path, limit: int) -> bytes:

@@ -160,7 +160,10 @@ def text(session: UiSession, parameters: Parameters) -> Json:
     scenario, page = _opened_page(session, parameters)
     hosts = environment.hosts(session.topology)
     return document.render(
-        page.file, page.text, hosts, partial(_find_image, session, scenario, page)
+        page.file,
+        page.text,
+        hosts,
+        partial(_find_image, _image_root(session, scenario), scenario, page),
     )
 
 
@@ -200,13 +203,26 @@ def _image_file(root: Path, scenario: Scenario, relative: str) -> Path | None:
     return None
 
 
-def _find_image(session: UiSession, scenario: Scenario, page: Page, source: str) -> str | None:
+def _find_image(root: Path, scenario: Scenario, page: Page, source: str) -> str | None:
     """Look for an image next to the page's file, and then from the scenario's directory."""
-    root = _image_root(session, scenario)
     for relative in (str(PurePosixPath(page.file).parent / source), source.lstrip("/")):
         if file := _image_file(root, scenario, relative):
             return os.path.relpath(file, scenario.directory)
     return None
+
+
+def image_files(root: Path, scenario: Scenario) -> set[Path]:
+    """Return the images below `root` that a scenario's pages show, in any language."""
+    images = set()
+    for page in scenario.pages:
+        sources: list[str] = []
+        for text in (page.text, *(translation.text for translation in page.translations.values())):
+            with suppress(UsageError):  # the page is too large to be shown
+                document.render(page.file, text, (), sources.append)
+        for source in sources:
+            if relative := _find_image(root, scenario, page, source):
+                images.add((scenario.directory / relative).resolve())
+    return images
 
 
 class Image(Guarded):

@@ -71,3 +71,13 @@ def test_image_load_reads_process_substitution(data):
     os.close(writer)
     assert names(f"/dev/fd/{reader}") == ["my/app:1"]
     os.close(reader)
+
+
+def test_other_files_in_an_oci_layout_do_not_leave_the_computer(layout, tmp_path):
+    (tmp_path / "own").mkdir()
+    for file in (layout / ".env", layout / "blobs/sha256/notes", tmp_path / "own/key"):
+        file.write_text("private")
+    (layout / "docs").symlink_to(tmp_path / "own")
+    image_load._save(str(layout), packed := io.BytesIO())
+    with tarfile.open(fileobj=io.BytesIO(packed.getvalue())) as tar:
+        assert sorted(tar.getnames()) == ["blobs/sha256/aa", "index.json", "oci-layout"]

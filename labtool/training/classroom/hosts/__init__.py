@@ -4,6 +4,7 @@ ssh.py          reads the inventory, and runs labtool on a host
 preparation.py  runs the playbook that installs Docker, labtool and the bundle
 placement.py    adds hosts, and decides where each lab is created
 share.py        what a host receives from the trainer's computer
+outgoing.py     selects the trainer's files that may go to a host
 mirror.py       what a host returns, and the trainer's copy of it
 remote.py       applies class commands to all hosts in parallel
 tunnel.py       keeps a host's web server running and reachable

@@ -13,8 +13,9 @@ from pydantic import BaseModel, Field
 from labtool import paths
 from labtool.console import Console, counted
 from labtool.errors import PreflightError, UsageError
+from labtool.operations.saves import offline_bundle
 from labtool.training.classroom import blueprint, capacity, labs, record
-from labtool.training.classroom.hosts import mirror, preparation, remote, share, ssh
+from labtool.training.classroom.hosts import mirror, outgoing, preparation, remote, share, ssh
 from labtool.training.classroom.record import Classroom, Host, Student
 
 
@@ -51,6 +52,9 @@ def with_hosts(
             "registry credentials are not copied to the hosts of a class",
             next_step="remove them, and put the images into a bundle for --bundle",
         )
+    if options["bundle"]:
+        offline_bundle.read_contents(options["bundle"])
+    outgoing.review(classroom, classroom.course or classroom.course_source, console)
     known = {host.name: host for host in classroom.hosts}
     stored = {h: ssh.config(name, h).read_bytes() for h in known if ssh.config(name, h).exists()}
     names = ssh.configure(classroom, hosts, console, accept_new=options["accept_new"], yes=yes)

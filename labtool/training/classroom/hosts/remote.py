@@ -2,27 +2,32 @@
 
 from __future__ import annotations
 
+import io
 import tarfile
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import wait
 from pathlib import Path
+from typing import IO
 
 from labtool import parallel
 from labtool.console import Console, summarize
 from labtool.errors import LabtoolError
 from labtool.training.classroom import batch, labs, record
-from labtool.training.classroom.hosts import mirror, share, ssh
+from labtool.training.classroom.hosts import mirror, outgoing, share, ssh
 from labtool.training.classroom.record import Classroom, Student
 
 _COMMAND_SECONDS, _SECONDS_PER_LAB = 600, 180
 _UPLOAD_SECONDS = 4 * 3600
 _TIMEOUT_MEMORY_SECONDS = 20
 _PROBE_SECONDS = 60
+# This entry comes last, because tar accepts an archive that is cut off between two entries.
+_END_MARKER = "complete"
 # A changed class.json makes the host's server read the course again.
-_UNPACK = """cd "$0"; rm -rf "$1/upload"; mkdir "$1/upload"
+_UNPACK = f"""cd "$0"; rm -rf "$1/upload"; mkdir "$1/upload"
 tar -x --no-same-owner -C "$1/upload"
+rm "$1/upload/{_END_MARKER}"
 rm -rf "$1/course"; cp -RPlf "$1/upload/." .
 rm -rf "$1/upload"; touch "$1/class.json"
 """
@@ -58,7 +63,7 @@ def sync_host(name: str, host: str, console: Console) -> None:
     # The class is read under the lock, so an older share never replaces a newer one.
     with record.lock(name, f"host-{host}", f"another command is updating {host}", seconds=120):
         classroom = record.read(name)
-        part = share.build(classroom, classroom.host(host))
+        part = share.build(classroom, classroom.host(host), console)
         data = part.model_dump_json().encode()
         try:
             result = ssh.run(classroom, host, [ssh.LABTOOL, "class", "host", "sync"], data)
@@ -77,23 +82,33 @@ def sync_host(name: str, host: str, console: Console) -> None:
 def _upload(classroom: Classroom, host: record.Host) -> None:
     """Copy the course, the save and the files that the configuration names."""
     name = classroom.name
-    course, save = (record.directory(name) / part for part in ("course", "save"))
-    sources = [str(path) for path in (course, save) if path.exists()]
-    share.map_paths(classroom.spec, sources.append)
-    templates = {classroom.spec.get("overrides"), *classroom.spec.get("addons", ())}
     with tempfile.TemporaryFile(dir=record.directory(name)) as archive:
         try:
-            with tarfile.open(fileobj=archive, mode="w") as tar:
-                for source in dict.fromkeys(sources):
-                    target = share.path_on(host, name, source).relative_to(host.state)
-                    tar.dereference = source in templates  # their links may lead anywhere
-                    tar.add(Path(source).resolve(), target)
-        except OSError as error:
+            _pack(classroom, host, archive)
+        except (OSError, ValueError, tarfile.TarError) as error:
             raise LabtoolError(f"cannot pack the class's files: {error}") from error
         archive.seek(0)
         argv = ["sh", "-ec", _UNPACK, str(host.state), f"classes/{name}"]
         ssh.run(classroom, host.name, argv, archive, _UPLOAD_SECONDS)
     record.update_hosts(name, [host.name], has_files=True)
+
+
+def _pack(classroom: Classroom, host: record.Host, archive: IO[bytes]) -> None:
+    def name_in_archive(path: Path) -> str:
+        return str(share.path_on(host, classroom.name, path).relative_to(host.state))
+
+    selection = outgoing.select(classroom)
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        for mount in selection.mounts:
+            tar.add(mount.resolve(), name_in_archive(mount))
+        for path, source in selection.entries.items():
+            if isinstance(source, Path):
+                tar.add(source, name_in_archive(path), recursive=False)
+                continue
+            member = tarfile.TarInfo(name_in_archive(path))
+            member.size, member.mtime = len(source), int(time.time())
+            tar.addfile(member, io.BytesIO(source))
+        tar.addfile(tarfile.TarInfo(_END_MARKER))
 
 
 def sync(name: str, console: Console, *, retry: bool = False) -> Classroom:

@@ -21,7 +21,7 @@ from labtool import __version__, paths
 from labtool.console import Console
 from labtool.errors import LabtoolError, UsageError
 from labtool.training.classroom import exams, labs, record
-from labtool.training.classroom.hosts import mirror
+from labtool.training.classroom.hosts import mirror, outgoing
 from labtool.training.classroom.record import Classroom, Host
 from labtool.training.courses import lab_config
 from labtool.training.scenarios import library, progress, score_history
@@ -85,14 +85,13 @@ def use_scenarios(classroom: Classroom) -> None:
         os.environ[library.PATH_VARIABLE] = str(directory)
 
 
-def build(classroom: Classroom, host: Host) -> Share:
+def build(classroom: Classroom, host: Host, console: Console) -> Share:
     """Return a host's share."""
     name, students = classroom.name, classroom.students_on(host.name)
     moved = partial(path_on, host, name)
     tasks = {Path(task): Path(task) for exam in classroom.exams[-1:] for task in exam.tasks}
-    for directory in library.directories().values():
-        if not directory.is_relative_to(paths.asset("scenarios")):
-            tasks[scenario_directory(name) / directory.name] = directory
+    for directory in outgoing.own_scenarios(console):
+        tasks[scenario_directory(name) / directory.name] = directory
     results = [file for s in students for file in score_history.directory(s.lab).glob("*Z.*")]
     results += [file for s in students if (file := progress.own_file(s.lab)).exists()]
     part = Classroom(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import shutil
+import tarfile
 import time
 from pathlib import Path
 from types import SimpleNamespace
@@ -16,9 +17,11 @@ from tornado.websocket import websocket_connect
 from labtool import parallel, paths
 from labtool.errors import LabtoolError
 from labtool.model.state import lab
+from labtool.operations.saves import catalog as saves
 from labtool.provision.providers.remote import ansible_inventory
 from labtool.training.classroom import exams, labs, record, tasks
 from labtool.training.classroom.hosts import proxy, remote, share, ssh, tunnel
+from labtool.training.courses import catalog
 from labtool.training.scenarios import exam, library, progress, score_history
 from labtool.training.ui import site
 from labtool.training.ui.security import path_prefix
@@ -442,3 +445,103 @@ def test_wrong_clock_of_a_host_is_reported(run, create, hosts, monkeypatch):
     assert "clock" not in create(hosts[:1], "1-node", "--students=1").err
     monkeypatch.setattr(share, "time", SimpleNamespace(time=lambda: time.time() - 3600))
     assert "a: its clock is off by 36" in run("status").err
+
+
+PRIVATE = "only-for-the-trainer"
+CONFIG_MAP = "{apiVersion: v1, kind: ConfigMap, metadata: {name: shop}}"
+
+
+def write_files(root, texts):
+    for name, text in texts.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+
+
+def leaked(host):
+    files = (file for file in host.state.rglob("*") if file.is_file() and not file.is_symlink())
+    return [file.name for file in files if PRIVATE.encode() in file.read_bytes()]
+
+
+def test_only_the_used_files_of_a_configuration_leave_the_computer(create, hosts, tmp_path):
+    certificate, key = site.self_signed(tmp_path, "registry.test")
+    spec = {"topology": "1-node", "addons": ["./shop"], "overrides": "overrides"}
+    spec["registries"] = {"registry.test": {"ca": "ca.pem"}}
+    used = {
+        "shop/addon.yaml": "description: A shop",
+        "shop/manifests/shop.yaml": CONFIG_MAP,
+        "overrides/node/root/.profile.j2": "{% include '.parts/first' %}",
+        "overrides/.parts/first": "{% include '.parts/second' %}",
+        "overrides/.parts/second": "text",
+        "ca.pem": certificate.read_text(),
+    }
+    unused = (
+        "own/key",
+        "shop/.env",
+        "shop/notes",
+        "shop/manifests/.a.yaml",
+        "overrides/.git/config",
+    )
+    write_files(tmp_path, used | dict.fromkeys(unused, PRIVATE) | {"lab.yaml": json.dumps(spec)})
+    (tmp_path / "ca.pem").write_text(key.read_text() + certificate.read_text())
+    for link in ("shop/docs", "shop/manifests/more", "overrides/node/more"):
+        (tmp_path / link).symlink_to(tmp_path / "own")
+    output = create(hosts[:1], "-f", tmp_path / "lab.yaml", "--students=1")
+    assert leaked(hosts[0]) == []
+    copy = share.path_on(record.read("k8s").host("a"), "k8s", tmp_path)
+    assert {str(f.relative_to(copy)): f.read_text() for f in copy.rglob("*") if f.is_file()} == used
+    assert ".env, docs, manifests/.a.yaml, manifests/more, notes" in " ".join(output.err.split())
+
+
+def test_only_the_used_files_of_a_course_leave_the_computer(create, hosts, tmp_path):
+    source = write_course(tmp_path / "course")
+    step = {"text": "linked/en.md", "labtool": {"ru": {"text": "ru.md"}}}
+    details = {"steps": [step], "assets": {"host01": [{"file": ".vimrc"}]}}
+    used = {
+        "shop/index.json": json.dumps({"backend": {"imageid": "kubernetes"}, "details": details}),
+        "shop/pages/en.md": "![map](../../my%20map.png) ![not an image](../../.env)",
+        "shop/ru.md": '<img src="ru.svg">',
+        "shop/ru.svg": "image",
+        "my map.png": "image",
+        "shop/assets/.vimrc": "set number",
+        "broken/index.json": "{",
+    }
+    unused = (".env", "grades.csv", "passport.png", "shop/assets/.env", "first/answers.md")
+    write_files(source, used | dict.fromkeys(unused, PRIVATE))
+    (source / "shop/linked").symlink_to("pages")
+    (source / ".git").mkdir()
+    create(hosts[:1], "--for", source, "--students=1")
+    assert leaked(hosts[0]) == []
+    with hosts[0].entered():
+        copy = Path(record.read("k8s").course)
+    assert {name: (copy / name).read_text() for name in used} == used
+    original, copied = (
+        [(s.id, s.pages, s.assets) for s in catalog.load(root).scenarios] for root in (source, copy)
+    )
+    assert copied == original
+
+
+def test_invalid_scenario_does_not_leave_the_computer(run, create, hosts, tmp_path, monkeypatch):
+    create(hosts[:1], "1-node", "--students=1")
+    write_files(tmp_path, {"key": PRIVATE, "own/task/notes": PRIVATE})
+    (tmp_path / "own/task/scenario.yaml").symlink_to(tmp_path / "key")
+    monkeypatch.setenv(library.PATH_VARIABLE, str(tmp_path / "own"))
+    output = run("create", "k8s")
+    assert leaked(hosts[0]) == []
+    assert "scenario task is not copied" in output.err
+
+
+def test_only_the_used_parts_of_a_save_leave_the_computer(create, hosts):
+    store_save(plan("1-node", name="source"), ["pki/secrets.json", f"inventory/{PRIVATE}.yml"])
+    (saves.save_dir("source", "start") / "notes").write_text(PRIVATE)
+    create(hosts[:1], "--save=source/start", "--students=1")
+    assert leaked(hosts[0]) == []
+    with tarfile.open(hosts[0].state / "classes/k8s/save" / saves.STATE_ARCHIVE) as state:
+        assert state.extractfile("pki/secrets.json").read() == b"{}"
+
+
+def test_file_that_is_not_a_bundle_does_not_leave_the_computer(create, hosts, tmp_path):
+    create(hosts[:1], "1-node", "--students=1")
+    before = record.read("k8s")
+    (tmp_path / "key").write_text(PRIVATE)
+    assert "is not a bundle" in create(hosts, "--bundle", tmp_path / "key", code=2).err
+    assert record.read("k8s") == before
