@@ -15,6 +15,8 @@
         when_changed: /etc/modules-load.d/ipvs.conf
       - argv: [systemd-tmpfiles, --create, /etc/tmpfiles.d/flannel.conf]
         when_changed: /etc/tmpfiles.d/
+      - argv: [systemctl, daemon-reload]
+        when_changed: /usr/lib/systemd/system.conf.d/
     units:
       - name: localhost-node-ports.service
         restart_on:

@@ -71,6 +71,7 @@ def assert_default_limits(host, node):
     cgroup = f"/sys/fs/cgroup/system.slice/docker-{node}.scope"
     assert int(host.run(f"cat {cgroup}/memory.max")) == 2048 * MIB
     assert int(host.run(f"cat {cgroup}/pids.max")) == 8192
+    assert host.in_node(node, "systemctl show --value -p DefaultTasksMax") == "infinity"
     memory = host.in_node(node, f"{KUBECTL} get nodes -o jsonpath={{..allocatable.memory}}")
     mib = int(memory[:-2]) / {"Ki": 1024, "Mi": 1}[memory[-2:]]
     # The node keeps 256 MiB for its daemons, and the kubelet subtracts its eviction threshold.

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from labtool.diagnosis.root_cause import work_facts
+from labtool.model import render
 from labtool.model.spec.lab_spec import LabSpec
 from labtool.preflight.findings import Level
 from labtool.preflight.resource_checks import check_limits
@@ -70,3 +71,10 @@ def test_old_kills_and_those_at_a_pods_own_limit_are_not_reported(own, age, coun
     }
     api = SimpleNamespace(items=lambda *_, **__: [pod], age=float)
     assert len(work_facts.out_of_memory(api, {"memory": 2048})) == count
+
+
+@pytest.mark.parametrize("limits", [{"processes": 2048}, {"cpus": 2}, {}])
+def test_only_a_process_limit_disables_systemds_limit_for_each_unit(limits):
+    path = "/usr/lib/systemd/system.conf.d/20-limits.conf"
+    text = render.render_file("node", path, {"lab": {"spec": plan(limits=limits).spec}})
+    assert ("DefaultTasksMax=infinity" in text) is ("processes" in limits)
