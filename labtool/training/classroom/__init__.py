@@ -2,6 +2,7 @@
 
 record.py       the class's state file, with its students, tokens and exams
 roster.py       reads and validates student names
+roster_table.py finds the names in a list or an exported table
 blueprint.py    the configuration that all labs of a class share
 capacity.py     checks that the host can run the whole class
 course_copy.py  the class's own copy of its course

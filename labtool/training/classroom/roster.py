@@ -6,15 +6,15 @@ A name is only ever displayed and compared. Labs, files and commands use the stu
 from __future__ import annotations
 
 import csv
-import io
 import itertools
 import re
 import unicodedata
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from labtool.errors import UsageError
 from labtool.model.spec.text_file import TextFile
+from labtool.training.classroom import roster_table
 
 MAX_STUDENTS = 200
 _MAX_NAME = 100
@@ -22,13 +22,6 @@ _MAX_BYTES = 1 << 18
 # Control characters, those that change the direction of the text after the name, and surrogates,
 # which stand for the bytes of an argument that is not UTF-8.
 _CONTROLS = re.compile("[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
-# Column titles, in lowercase and with only their letters, digits and number signs.
-_FULL_NAME = re.compile("(full|student|display|nameoriginal)name|students?|names|фио|студент")
-_NAME_PART = re.compile(
-    "(student)?(first|given|middle|last|family|sur|vor|nach)name|student(first(middle)?|last)"
-    "|имя|фамилия|отчество"
-)
-_ONLY_COLUMN = re.compile("email(address)?|username|login|participants?|attendees?")
 
 
 def key(name: str) -> str:
@@ -61,22 +54,41 @@ def clean(name: str) -> str:
     return name
 
 
-def parse(count_or_file: str, existing: Sequence[str] = ()) -> list[str]:
+def parse(
+    count_or_file: str, existing: Sequence[str] = (), warn: Callable[[str], None] | None = None
+) -> list[str]:
     """Return the names in a list or a CSV file, or as many names as a count specifies.
 
-    A count includes the existing students, and any further ones get numbered names.
+    A count includes the existing students, and any further ones get numbered names. `warn` receives
+    the lines of a file that are skipped, such as a title.
 
     Raises:
         UsageError: the count or the file is invalid. The error lists every invalid line.
     """
     if re.fullmatch(r"-?[0-9]{1,9}", count_or_file):
-        require_size(int(count_or_file))
-        taken = set(map(key, existing))
-        numbered = (f"Student {number}" for number in itertools.count(len(existing) + 1))
-        unused = (name for name in numbered if key(name) not in taken)
-        return list(itertools.islice(itertools.chain(existing, unused), int(count_or_file)))
+        return _numbered(int(count_or_file), existing)
     path = Path(count_or_file)
-    names = {number: " ".join(name.split()) for number, name in _read(path).items()}
+    content = _read(path)
+    if content.skipped and warn:
+        lines = "".join(
+            f"\n    line {number}: {_CONTROLS.sub(' ', text[:_MAX_NAME])}"
+            for number, text in sorted(content.skipped.items())
+        )
+        warn(f"these lines of {path} are not read as students:{lines}")
+    names = {number: " ".join(name.split()) for number, name in content.by_line.items()}
+    _validate(path, names)
+    return list(names.values())
+
+
+def _numbered(count: int, existing: Sequence[str]) -> list[str]:
+    require_size(count)
+    taken = set(map(key, existing))
+    numbered = (f"Student {number}" for number in itertools.count(len(existing) + 1))
+    unused = (name for name in numbered if key(name) not in taken)
+    return list(itertools.islice(itertools.chain(existing, unused), count))
+
+
+def _validate(path: Path, names: dict[int, str]) -> None:
     if not names:
         raise UsageError(f"{path} lists no students", next_step="write one name per line")
     require_size(len(names))
@@ -92,50 +104,16 @@ def parse(count_or_file: str, existing: Sequence[str] = ()) -> list[str]:
             cause="\n".join(problems),
             next_step="write one distinct name per line",
         )
-    return list(names.values())
 
 
-def _name_columns(header: list[str]) -> list[int]:
-    titles = [re.sub(r"[^\w#№]|_", "", key(cell)) for cell in header]
-    if _ONLY_COLUMN.fullmatch(",".join(titles).rstrip(",")):
-        return [0]
-    full = [n for n, title in enumerate(titles) if _FULL_NAME.fullmatch(title)]
-    parts = [n for n, title in enumerate(titles) if _NAME_PART.fullmatch(title)]
-    # In GitHub Classroom, `name` is optional. Beside one part of a name, it is the other part.
-    plain = "identifier" if titles[:2] == ["identifier", "githubusername"] else "name"
-    if plain in titles and len(parts) <= 1:
-        parts.append(titles.index(plain))
-    return full[:1] or sorted(parts)
-
-
-def _names_by_line(text: str, *, is_table: bool) -> dict[int, str]:
-    text = re.sub(r"\Asep=.", "", re.sub(r"\r\n?", "\n", text))  # Excel's hint at the delimiter
-    first = re.sub('"[^"]*"', "", text).strip().partition("\n")[0]
-    delimiter = max("\t;,", key=first.count)
-    reader = csv.reader(io.StringIO(text), delimiter=delimiter, skipinitialspace=True)
-    rows = {reader.line_num: row for row in reader if "".join(row).strip()}  # noqa: B035 - it advances
-    if columns := _name_columns(next(iter(rows.values()), [])):
-        del rows[min(rows)]
-    elif not is_table:
-        return {n: line for n, line in enumerate(text.split("\n"), start=1) if line.strip()}
-    elif any("".join(row[1:]).strip() for row in rows.values()):
-        raise ValueError("it has several columns, but none is titled Name")
-    names = {n: " ".join(r[c] for c in columns or [0] if c < len(r)) for n, r in rows.items()}
-    if text.count('"') % 2:
-        raise ValueError("a quotation mark is not closed")
-    # In a Canvas gradebook, this row ends the header, and a test student is added.
-    start = next((n for n, name in names.items() if name.strip() == "Points Possible"), 0)
-    return {n: name for n, name in names.items() if n > start and name != "Student, Test"}
-
-
-def _read(path: Path) -> dict[int, str]:
+def _read(path: Path) -> roster_table.Names:
     try:
         with path.open("rb") as file:
             data = file.read(_MAX_BYTES + 1)
         if len(data) > _MAX_BYTES:
             raise UsageError(f"{path} is too large for a list of students")
         is_table = path.suffix.lower() in {".csv", ".tsv"}
-        return _names_by_line(TextFile.decode(data).text, is_table=is_table)
+        return roster_table.read(TextFile.decode(data).text, is_table=is_table)
     except (OSError, ValueError, csv.Error) as error:
         reason = error.strerror if isinstance(error, OSError) else error
         raise UsageError(

@@ -94,6 +94,20 @@ EXPORTS = {
     "Zoom": "Name (Original Name),User Email\nAda Kim,a@example.test\n",
     "quoted Canvas": '"Student","ID"\n"    Points Possible",""\n"Ada Kim","1"\n',
     "German": "Name;Vorname\nAda;Kim\n",
+    "title": "Autumn class\n\nName,Email\nAda Kim,a@example.test\n",
+    "title from a spreadsheet": "Autumn class,\n,\nName,Email\nAda Kim,a@example.test\n",
+    "title with a comma": 'Autumn, room 4, 27" screens\nName;Email\nAda Kim;a@example.test\n',
+    "title like a header": "Students\nName:,Autumn\n\nID,Name,Email\n1,Ada Kim,a@example.test\n",
+    "title of one column": "Participants\n\nName\nAda Kim\n",
+    "title of Zoom": "Meeting ID,Topic,Participants\n1,Autumn,1\n\n"
+    "Name (Original Name),User Email\nAda Kim,a@example.test\n",
+    "titles of Teams": "1. Summary\nMeeting title\tAutumn\n\n2. Participants\nName\tFirst Join\n"
+    "Ada Kim\t1/2/27, 9:00\n\n3. In-Meeting Activities\nName\tJoin Time\nAda Kim\t1/2/27, 9:00\n",
+    "total": "Name,Paid\nAda Kim,1\nTotal,1\n",
+    "total in another column": "№;Группа;ФИО\n1;A;Ada Kim\n;Итого:;1\n",
+    "total without a header": "Ada Kim\nTotal: 1 student\n",
+    "total and a note": "Name,Points\nClass average,4\nAda Kim,4\n\nExported on 2027-01-02\n",
+    "role": "Name,Role\n\nAda Kim,Student,late\n",
 }
 
 
@@ -110,6 +124,8 @@ def test_exported_roster_gives_only_the_names(tmp_path, shape):
         ("Ada,a@example.test", "none is titled Name"),
         ("Email,Name\na@example.test", "line 2: the name is empty"),
         ('Name,Note\nAda,"late\nKim,', "quotation mark"),
+        ("Autumn class\n\nAda,a@example.test", "none is titled Name"),
+        ("Nom,Statut\nAda,Student\nKim,Teacher", "none is titled Name"),
         ("Name,Email", "lists no students"),
         ("Name\n" + "x" * 200_000, "cannot read"),
     ],
@@ -153,6 +169,31 @@ def test_any_exported_roster_gives_the_same_class_as_a_list(tmp_path):
         table.write_bytes(text.getvalue().encode(rng.choice(["utf-8", "utf-8-sig", "utf-16"])))
         plain.write_bytes("\n".join(names).encode())
         assert roster.parse(str(table)) == roster.parse(str(plain)) == names
+
+
+def test_titles_and_totals_are_reported_and_cost_no_student(tmp_path):
+    rng, file = random.Random(5), tmp_path / "roster.csv"  # noqa: S311
+    for _ in range(300):
+        names = rng.sample([*NAMES, "Sum Li", "Totale Ada", "Student 2"], rng.randint(1, 6))
+        above = rng.sample([["Autumn; a, b"], ["Students"], ["Room:", "4"]], rng.randrange(4))
+        header, total = ["Name", "Email", "Role"], [rng.choice(["Total", "TOTAL:", "Итого"]), "3"]
+        rows = [*above, *[[]] * rng.randrange(2), header]
+        for name in names:
+            rows.append([name, *rng.choice([[], ["a@example.test", "Student"]])])
+            rows += rng.choice([[], [[]], [[], ["Group B"], header]])
+        rows.append(total)
+        width = rng.choice([0, 4])
+        with file.open("w", encoding="utf-8", newline="") as stream:
+            writer = csv.writer(stream, delimiter=rng.choice(",;\t"))
+            writer.writerows(row + [""] * (width - len(row)) for row in rows)
+        warnings = []
+        assert roster.parse(str(file), warn=warnings.append) == names
+        assert f"line {len(rows)}: {total[0]}" in warnings[0]
+
+
+def test_list_keeps_the_students_above_a_name_that_looks_like_a_header(tmp_path):
+    (file := tmp_path / "names.txt").write_text("Ada\nStudent\nKim\n")
+    assert roster.parse(str(file)) == ["Ada", "Student", "Kim"]
 
 
 def test_class_memory_check_counts_every_lab_and_says_how_many_fit():
