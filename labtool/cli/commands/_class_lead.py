@@ -17,7 +17,7 @@ from labtool.errors import LabtoolError, UsageError
 from labtool.model.state import lab
 from labtool.training.classroom import batch, blueprint, exams, record, scores, tasks
 from labtool.training.classroom.hosts import mirror, remote
-from labtool.training.classroom.record import Classroom, Student
+from labtool.training.classroom.record import ClassExam, Classroom, Student
 from labtool.training.scenarios.exam import Examiner
 
 _DRAW_OPTIONS = [p for p in exam_command.start.params if p.name not in {"lab", "lang"}]
@@ -132,13 +132,17 @@ def start(
     if class_exam:
         done = {"in progress", "not graded"} | (set() if who else {"finished"})
         by_lab = {score.lab: score for score in scores.read(classroom).scores}
-        students = [student for student in students if by_lab[student.lab].state not in done]
+        students = [
+            student
+            for student in students
+            if by_lab[student.lab].state not in done or (who and exams.awaits_cleanup(student.lab))
+        ]
         for score in (by_lab[s.lab] for s in students if by_lab[s.lab].state == "finished"):
             console.warn(f"this attempt replaces the score of {score.student} ({score.per_cent}%)")
     _confirm_reset(classroom, students, console, yes=yes)
     if drawn and not class_exam:
         exams.announce(name, drawn)
-    class_exam = record.read(name).open_exam or exams.set_ended(name, ended=False).exams[-1]
+    class_exam = _open_for(name, students)
     remote.sync(name, console)
     operation = batch.Operation(
         "Start the exam",
@@ -155,6 +159,19 @@ def start(
 
 
 start.params += _DRAW_OPTIONS
+
+
+def _open_for(name: str, students: Sequence[Student]) -> ClassExam:
+    """Open the latest exam for these students. If it had ended, the others' scores stay final."""
+    classroom = record.read(name)
+    if not classroom.open_exam:
+        for student in classroom.students:
+            if student.host:
+                mirror.finalize_score(name, student.lab)
+        classroom = exams.set_ended(name, ended=False)
+    for student in students:
+        mirror.allow_attempt(name, student.lab)
+    return classroom.exams[-1]
 
 
 @exam.command()
@@ -202,6 +219,7 @@ def end(
         console.confirm(f"Count only the graded tasks of {student.name}?", yes=yes)
         mirror.abandoned_marker(name, student.lab).touch()
         mirror.abandon_exam(name, student.lab)
+        mirror.finalize_score(name, student.lab)
     if not who:
         exams.close(classroom)
         _show_scores(console, scores.read(remote.sync(name, console)))

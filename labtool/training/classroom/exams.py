@@ -51,9 +51,15 @@ def running(lab: str, class_exam: ClassExam) -> Exam | None:
     return own if own and own.supervised and own.seed == class_exam.seed and own.started else None
 
 
+def awaits_cleanup(lab: str) -> bool:
+    """Return whether a lab still has a class's exam whose grades are final."""
+    own = exam.of_class(lab)
+    return own is not None and own.final
+
+
 def start(topology: Topology, provider: Provider, class_exam: ClassExam, console: Console) -> None:
     """Start the exam in a lab, after ending the student's own task or practice exam."""
-    if running(topology.name, class_exam):
+    if running(topology.name, class_exam) and not awaits_cleanup(topology.name):
         return
     if (own := exam.current(topology.name)) and own.started:
         try:

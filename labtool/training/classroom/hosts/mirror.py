@@ -1,8 +1,8 @@
 """Validates what a host reports about its labs, and keeps a copy on the trainer's computer.
 
 Pages and commands read only this copy, so a lost host delays none of them. A host can describe only
-its own labs, and cannot change or remove a score report that has been copied, or add
-one to an ended exam.
+its own labs, and cannot change or remove a score report that has been copied, or add one to an
+exam that the trainer has ended for that student.
 """
 
 from __future__ import annotations
@@ -127,6 +127,8 @@ def store(name: str, host: str, response: str | bytes, requested: float = math.i
 
 
 def _store_lab(name: str, student: Student, lab: LabState) -> None:
+    if _is_final(name, student.lab):  # a returning host still reports the exam as running
+        lab.exam = 0
     text = json.dumps(_printable(lab.model_dump(mode="json", exclude={"results"})))
     if len(text) > _MAX_STATE_BYTES:
         row = overview.Row("", "", "degraded", (), None, (), "the lab's description is too large")
@@ -172,7 +174,8 @@ def _store_report(name: str, lab: str, report: Report) -> None:
     with suppress(UsageError, ValueError, RecursionError):
         score_history.ended(received)  # validates its time
         parsed = score_reports.read([pending])[0]
-        if not (parsed.supervised and parsed.seed in ended and ended[parsed.seed]):
+        is_closed = _is_final(name, lab) or (parsed.seed in ended and ended[parsed.seed])
+        if not (parsed.supervised and is_closed):
             page = (_NO_SCRIPTS + report.page).encode()
             score_history.write(score_history.directory(lab) / received.name, data, page)
     pending.rename(received)
@@ -193,6 +196,22 @@ def abandon_exam(name: str, lab: str) -> None:
                 _store_report(name, lab, report)
         known.exam = 0
         paths.write_private(_file(name, lab), known.model_dump_json().encode())
+
+
+def finalize_score(name: str, lab: str) -> None:
+    """Ignore what a lab's host reports about class exams, until `allow_attempt` is called."""
+    marker = _file(name, lab, "final")
+    paths.private_dir(marker.parent)
+    paths.write_private(marker, b"", durable=True)
+
+
+def allow_attempt(name: str, lab: str) -> None:
+    """Accept a lab's exam results again, because the trainer starts an attempt there."""
+    _file(name, lab, "final").unlink(missing_ok=True)
+
+
+def _is_final(name: str, lab: str) -> bool:
+    return _file(name, lab, "final").exists()
 
 
 def abandoned_marker(name: str, lab: str) -> Path:
