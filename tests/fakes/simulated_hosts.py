@@ -105,6 +105,7 @@ class Host:
         _write_script(self.home / ssh.LABTOOL, f'exec {shlex.join(client)} "$@"')
         (self.home / "ssh_config").write_text(
             f"ProxyCommand {self.home}/connect\nUser {getpass.getuser()}\n"
+            f"HostName {name}.invalid\n"  # ssh stores a host's key under its address
             f"IdentityFile {root}/key\nIdentityAgent none\nUserKnownHostsFile /dev/null\n"
             "KexAlgorithms ecdh-sha2-nistp256\n"  # the default is many times slower
         )

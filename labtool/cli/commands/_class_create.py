@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 import time
 from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -25,7 +26,7 @@ from labtool.training.classroom import (
     record,
     roster,
 )
-from labtool.training.classroom.hosts import outgoing, placement, remote
+from labtool.training.classroom.hosts import enrollment, outgoing, placement, remote, ssh
 from labtool.training.classroom.record import Classroom, Student
 from labtool.training.courses import catalog, files
 
@@ -38,6 +39,22 @@ _NOT_FOR_CLASSES = frozenset({
 _LAB_PARAMETERS = [p for p in create.command.params if p.name not in _NOT_FOR_CLASSES]
 
 _path = click.Path(exists=True, path_type=Path)
+
+
+@dataclass(frozen=True, slots=True)
+class _Creation:
+    """The students whose labs are to be created, and the options that apply."""
+
+    names: list[str]
+    yes: bool
+    save: Save | None = None
+    workers: int | None = None
+    new_hosts: enrollment.Request | None = None
+    removed_hosts: tuple[str, ...] = ()
+
+    @property
+    def changes_hosts(self) -> bool:
+        return bool(self.new_hosts or self.removed_hosts)
 
 
 @click.command(
@@ -102,37 +119,24 @@ def create_(  # noqa: PLR0913 - one per option
     if only:
         _create_one(record.read(class_name), only, console, is_checked=checked)
         return
-    hosting = _hosting(options)
+    new_hosts = _pop_new_hosts(options)
+    removed_hosts = options.pop("remove_host")
     if update_course:
-        if others := [
-            *_given_lab_options("--for"),
-            *filter(None, [students, save, "--hosts" * bool(hosting)]),
-        ]:
-            raise UsageError(f"--update-course cannot be used with {', '.join(others)}")
+        _reject_with_update(students, save, "--hosts" if new_hosts or removed_hosts else None)
         _update_course(_class.load(class_name, console), options["course"], console, yes=yes)
         return
     existing = _class.load(class_name, console) if record.file(class_name).exists() else None
-    known = [student.name for student in existing.students] if existing else []
-    names = roster.parse(students, known) if students else []
-    if not (names or existing):
-        raise UsageError("specify the students", next_step=console.command_line("--students", "3"))
+    names = _student_names(students, existing, console)
     source = find_save(save.split("/")) if save else None
-    classroom = existing
-    if not classroom or source or _given_lab_options():
-        options |= {"yes": yes, "on_hosts": hosting or (existing and existing.hosts)}
-        requested = _requested(class_name, source, options, console)
-        if existing:
-            _require_same_labs(existing, requested)
-        elif requested.course_source:
-            console.confirm(_APPROVAL.format(requested.course_source), yes=yes)
-        classroom = existing or requested
-    listed = set(map(roster.key, names))
-    if names and (kept := [s.name for s in classroom.students if roster.key(s.name) not in listed]):
-        console.warn(f"these students are not listed, but stay in the class: {', '.join(kept)}")
-    create_labs = _create_on_hosts if classroom.hosts or hosting else _create_locally
-    classroom = create_labs(classroom, names, source, console, workers=parallel, yes=yes, **hosting)
-    size, elapsed = counted(len(classroom.students), "lab"), time.monotonic() - started
-    console.info(f"Class {class_name} is ready with {size} ({elapsed:.1f} s).")
+    creation = _Creation(names, yes, source, parallel, new_hosts, removed_hosts)
+    classroom = _select_class(class_name, existing, creation, options, console)
+    _warn_about_unlisted(classroom, names, console)
+    if classroom.hosts or creation.changes_hosts:
+        classroom = _create_on_hosts(classroom, creation, console)
+    else:
+        classroom = _create_locally(classroom, creation, console)
+    size = counted(len(classroom.students), "lab")
+    console.info(f"Class {class_name} is ready with {size} ({time.monotonic() - started:.1f} s).")
     if not (classroom.share or classroom.one_per_host):
         console.warn(_class.NO_BOUNDARY)
     console.info(f"next: labtool class serve {class_name}")
@@ -146,13 +150,57 @@ def _given_lab_options(*ignored: str) -> list[str]:
     return [option for option in given if option not in ignored]
 
 
-def _hosting(options: dict[str, Any]) -> dict[str, Any]:
-    """Remove the options about hosts, and return them if they add or remove any."""
-    hosting = {key: options.pop(key) for key in ("hosts", "one_per_host", "accept_new", "bundle")}
-    if any(hosting.values()) and not hosting["hosts"]:
+def _pop_new_hosts(options: dict[str, Any]) -> enrollment.Request | None:
+    """Remove the options that add hosts, and return them if --hosts is given."""
+    inventory = options.pop("hosts")
+    details = {key: options.pop(key) for key in ("one_per_host", "accept_new", "bundle")}
+    if inventory:
+        return enrollment.Request(inventory, **details)
+    if any(details.values()):
         raise UsageError("--one-per-host, --accept-new and --bundle require --hosts")
-    hosting["remove"] = options.pop("remove_host")
-    return hosting if any(hosting.values()) else {}
+    return None
+
+
+def _reject_with_update(*arguments: str | None) -> None:
+    conflicts = _given_lab_options("--for") + [argument for argument in arguments if argument]
+    if conflicts:
+        raise UsageError(f"--update-course cannot be used with {', '.join(conflicts)}")
+
+
+def _student_names(students: str | None, existing: Classroom | None, console: Console) -> list[str]:
+    if students:
+        known = [student.name for student in existing.students] if existing else []
+        return roster.parse(students, known, warn=console.warn)
+    if not existing:
+        raise UsageError("specify the students", next_step=console.command_line("--students", "3"))
+    return []
+
+
+def _select_class(
+    name: str,
+    existing: Classroom | None,
+    creation: _Creation,
+    options: dict[str, Any],
+    console: Console,
+) -> Classroom:
+    """Return a new class, or the existing one if the options agree with it."""
+    on_hosts = creation.changes_hosts or bool(existing and existing.hosts)
+    options = options | {"yes": creation.yes, "on_hosts": on_hosts}
+    if existing:
+        if creation.save or _given_lab_options():
+            _require_same_labs(existing, _requested(name, creation.save, options, console))
+        return existing
+    requested = _requested(name, creation.save, options, console)
+    if requested.course_source:
+        console.confirm(_APPROVAL.format(requested.course_source), yes=creation.yes)
+    return requested
+
+
+def _warn_about_unlisted(classroom: Classroom, names: list[str], console: Console) -> None:
+    listed = {roster.key(name) for name in names}
+    kept = [student for student in classroom.students if roster.key(student.name) not in listed]
+    if names and kept:
+        console.warn(f"these students are not listed, but stay in the class: {_class.names(kept)}")
 
 
 def _create_one(classroom: Classroom, lab_name: str, console: Console, *, is_checked: bool) -> None:
@@ -169,42 +217,45 @@ def add_student(name: str, student_name: str, console: Console, *, yes: bool) ->
         return next(s for s in classroom.students if roster.key(s.name) == roster.key(student_name))
 
     if not (classroom := record.read(name)).hosts:
-        return added(_create_locally(classroom, [student_name], None, console, yes=yes))
+        return added(_create_locally(classroom, _Creation([student_name], yes), console))
     with labs.class_lock(name):
         planned = record.read(name).with_students([student_name])
         planned = _place(planned, [added(planned)], console, yes=yes)
         return added(placement.create(planned, added(planned).lab, console))
 
 
-def _create_locally(
-    classroom: Classroom, names: list[str], save: Save | None, console: Console, **options: Any
-) -> Classroom:
-    _confirm_creation(classroom.with_students(names), console, yes=options["yes"])
-    return labs.create(classroom, names, console, save, options.get("workers"))
+def _create_locally(classroom: Classroom, creation: _Creation, console: Console) -> Classroom:
+    _confirm_creation(classroom.with_students(creation.names), console, yes=creation.yes)
+    return labs.create(classroom, creation.names, console, creation.save, creation.workers)
 
 
-def _create_on_hosts(
-    classroom: Classroom, names: list[str], save: Save | None, console: Console, **options: Any
-) -> Classroom:
-    name, removed = classroom.name, options.get("remove", ())
+def _create_on_hosts(classroom: Classroom, creation: _Creation, console: Console) -> Classroom:
+    name = classroom.name
     is_new = not record.directory(name).exists()
     with labs.class_lock(name):
         if record.file(name).exists():  # it may have changed before it was locked
             classroom, is_new = record.read(name), False
         try:
-            if options.get("hosts"):
-                classroom = placement.with_hosts(classroom, console, **options)
-            planned = classroom.with_host_fields(removed, retired=True).with_students(names)
-            planned = _place(planned, planned.students, console, yes=options["yes"])
+            with ssh.restored_on_failure(classroom):
+                planned = _plan_hosts(classroom, creation, console)
         except LabtoolError as error:
             if is_new and not isinstance(error, AnsibleError):  # whose log is in the directory
                 shutil.rmtree(record.directory(name))
             raise
-        labs.store_new(planned, save, console)
-        classroom = placement.create(planned, "", console, options["workers"])
-        if removed:
-            placement.forget(classroom, removed, console)
+        labs.store_new(planned, creation.save, console)
+        classroom = placement.create(planned, "", console, creation.workers)
+        if creation.removed_hosts:
+            placement.forget(classroom, creation.removed_hosts, console)
         return classroom
+
+
+def _plan_hosts(classroom: Classroom, creation: _Creation, console: Console) -> Classroom:
+    """Return the class with its new hosts and students, without storing it."""
+    if creation.new_hosts:
+        classroom = enrollment.with_hosts(classroom, creation.new_hosts, console, yes=creation.yes)
+    classroom = classroom.with_host_fields(creation.removed_hosts, retired=True)
+    classroom = classroom.with_students(creation.names)
+    return _place(classroom, classroom.students, console, yes=creation.yes)
 
 
 def _place(
@@ -296,5 +347,5 @@ def _require_same_labs(existing: Classroom, requested: Classroom) -> None:
     if different := [field for field in old | new if old.get(field) != new.get(field)]:
         raise UsageError(
             f"class {name} already exists and differs in {', '.join(different)}",
-            next_step=f"omit the lab's options to keep it; or labtool class delete {name}",
+            next_step="omit the lab's options to keep it, or use another class name",
         )

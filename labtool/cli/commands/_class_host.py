@@ -29,6 +29,15 @@ def host() -> None:
 
 
 @host.command()
+@click.argument("name")
+@click.pass_obj
+def identify(console: Console, name: str) -> None:
+    """Print the fingerprint of the class, if this host has it."""
+    if record.file(name).exists():
+        console.raw(share.fingerprint(record.read(name).token))
+
+
+@host.command()
 @click.pass_obj
 def room(console: Console) -> None:
     """Print how many more labs fit on this host."""

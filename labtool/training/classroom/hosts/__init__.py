@@ -2,7 +2,8 @@
 
 ssh.py          reads the inventory, and runs labtool on a host
 preparation.py  runs the playbook that installs Docker, labtool and the bundle
-placement.py    adds hosts, and decides where each lab is created
+enrollment.py   adds an inventory's hosts, and checks that each entry leads to the right one
+placement.py    decides where each lab is created
 share.py        what a host receives from the trainer's computer
 outgoing.py     selects the trainer's files that may go to a host
 mirror.py       what a host returns, and the trainer's copy of it

@@ -1,4 +1,4 @@
-"""Adds hosts to a class, decides which of them gets each lab, and creates the labs there."""
+"""Decides which host of a class gets each lab, and creates the labs there."""
 
 from __future__ import annotations
 
@@ -10,13 +10,11 @@ from typing import Annotated, Any
 
 from pydantic import BaseModel, Field
 
-from labtool import paths
 from labtool.console import Console, counted
 from labtool.errors import PreflightError, UsageError
-from labtool.operations.saves import offline_bundle
 from labtool.training.classroom import blueprint, capacity, labs, record
-from labtool.training.classroom.hosts import mirror, outgoing, preparation, remote, share, ssh
-from labtool.training.classroom.record import Classroom, Host, Student
+from labtool.training.classroom.hosts import mirror, preparation, remote, share, ssh
+from labtool.training.classroom.record import Classroom, Student
 
 
 class Demand(BaseModel):
@@ -36,49 +34,6 @@ class Room(BaseModel):
     labs: Annotated[int, Field(ge=0, le=10_000)]
     cpus: Annotated[int, Field(ge=1, le=10_000)]
     state: Annotated[str, Field(pattern=r"^/[^\x00-\x1f]*$", max_length=1000)]
-
-
-def with_hosts(
-    classroom: Classroom, console: Console, *, hosts: Path, yes: bool, **options: Any
-) -> Classroom:
-    """Install labtool on an inventory's hosts, and return the class with them added."""
-    name = classroom.name
-    if classroom.students and not classroom.hosts:
-        raise UsageError(
-            f"class {name} has its labs on this computer", next_step="use another class name"
-        )
-    if any(entry.get("credentials") for entry in classroom.spec.get("registries", {}).values()):
-        raise UsageError(
-            "registry credentials are not copied to the hosts of a class",
-            next_step="remove them, and put the images into a bundle for --bundle",
-        )
-    if options["bundle"]:
-        offline_bundle.read_contents(options["bundle"])
-    outgoing.review(classroom, classroom.course or classroom.course_source, console)
-    known = {host.name: host for host in classroom.hosts}
-    stored = {h: ssh.config(name, h).read_bytes() for h in known if ssh.config(name, h).exists()}
-    names = ssh.configure(classroom, hosts, console, accept_new=options["accept_new"], yes=yes)
-    errors = remote.each("", lambda host: ssh.run(classroom, host, ["true"]), names, console)
-    # A wrong inventory entry must not disconnect students from a host that is in use.
-    for host in errors.keys() & stored.keys():
-        paths.write_private(ssh.config(name, host), stored[host])
-    new = {host: error for host, error in errors.items() if host not in known}
-    advice = "correct their entries in the inventory; --accept-new accepts unknown host keys"
-    remote.require_success(new, "cannot log in to", advice)
-    for host, error in errors.items():
-        console.warn(f"skipping host {host}: {error}")
-    configs = {host: ssh.config(name, host) for host in names if host not in errors}
-    preparation.install(record.directory(name), configs, console)
-    for host in configs:
-        kept = known[host].model_dump(include={"token", "state"}) if host in known else {}
-        known[host] = Host(name=host, **kept)
-        mirror.set_problem(name, host, "")
-    fields = {
-        "hosts": tuple(known.values()),
-        "one_per_host": classroom.one_per_host or options["one_per_host"],
-        "bundle": str(options["bundle"].absolute()) if options["bundle"] else classroom.bundle,
-    }
-    return classroom.model_copy(update=fields)
 
 
 def _rooms(classroom: Classroom, hosts: Sequence[str], console: Console) -> dict[str, Room]:

@@ -147,8 +147,8 @@ def lost_error(name: str, students: Sequence[Student]) -> LabtoolError:
     names = ", ".join(f"{student.name} ({student.host})" for student in students)
     return LabtoolError(
         f"the hosts of these students are unavailable: {names}",
-        next_step="repeat the command when the hosts are back, or create a new lab elsewhere: "
-        f"labtool class reset {name} {students[0].lab} --host HOST",
+        next_step="repeat the command when the hosts are back, or discard a student's work for a "
+        f"new lab elsewhere: labtool class reset {name} {students[0].lab} --host HOST",
     )
 
 

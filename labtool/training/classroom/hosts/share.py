@@ -52,6 +52,11 @@ def token(host: Host, lab: str) -> str:
     return hashlib.sha256(f"{host.token} {lab}".encode()).hexdigest()
 
 
+def fingerprint(host_token: str) -> str:
+    """Return a value that identifies a host's share, but opens nothing."""
+    return hashlib.sha256(host_token.encode()).hexdigest()
+
+
 def path_on(host: Host, name: str, path: Path | str) -> Path:
     """Return where a host keeps its copy of a file of the trainer's computer."""
     for state in (paths.state_dir(), paths.state_dir().resolve()):
@@ -125,8 +130,8 @@ def exists(name: str, host_token: str) -> bool:
     """Return whether this host has a share. Raise UsageError if another class has its name."""
     if record.file(name).exists() and record.read(name).token != host_token:
         raise UsageError(
-            f"it already has another class named {name}, or is listed under two names",
-            next_step=f"use another class name, or run labtool class delete {name} on that host",
+            f"its address leads to another host of class {name}, or to another class of that name",
+            next_step=f"correct the inventory; then labtool class create {name} --hosts INVENTORY",
         )
     return record.file(name).exists()
 

@@ -6,7 +6,8 @@ import re
 import shlex
 import subprocess
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
@@ -42,18 +43,36 @@ def config(name: str, host: str) -> Path:
     return record.host_directory(name, host) / "ssh_config"
 
 
+def candidate_config(name: str, host: str) -> Path:
+    """Return a host's ssh_config from the latest inventory, which may be wrong."""
+    return record.host_directory(name, host) / "ssh_config.new"
+
+
 def configure(
     classroom: Classroom, path: Path, console: Console, *, accept_new: bool, yes: bool
 ) -> list[str]:
-    """Confirm the hosts of an inventory, write their ssh_config files, and return their names."""
+    """Confirm the hosts of an inventory, write their candidate settings, and return their names."""
+    texts = _render_configs(classroom.name, path, console, accept_new=accept_new)
+    console.confirm(f"Install Docker and labtool on {', '.join(texts)}?", yes=yes)
+    paths.private_dir(record.directory(classroom.name))
+    restrictions = _RESTRICTIONS.format(seconds=10 * classroom.patience)
+    for host, text in texts.items():
+        paths.private_dir(record.host_directory(classroom.name, host))
+        paths.write_private(candidate_config(classroom.name, host), (restrictions + text).encode())
+    return list(texts)
+
+
+def _render_configs(name: str, path: Path, console: Console, *, accept_new: bool) -> dict[str, str]:
     inventory = ansible_inventory.read(path, {"all": "worker"}, ())
-    groups, texts = inventory.groups.hosts, {}
     for warning in inventory.warnings:
         console.warn(warning)
-    known_hosts = record.directory(classroom.name) / "known_hosts"
-    if not (names := groups.get("class_hosts", groups["all"])):
+    groups = inventory.groups.hosts
+    host_names = groups.get("class_hosts", groups["all"])
+    if not host_names:
         raise ansible_inventory.inventory_error(path, ["the group class_hosts is empty"])
-    for host in inventory.select(names):
+    known_hosts = record.directory(name) / "known_hosts"
+    texts = {}
+    for host in inventory.select(host_names):
         if not re.fullmatch(record.HOST_NAME, host.name):
             raise ansible_inventory.inventory_error(path, [f"invalid host name {host.name!r}"])
         try:
@@ -62,34 +81,51 @@ def configure(
             raise ansible_inventory.inventory_error(path, [f"{host.name}: {error}"]) from error
         included = ssh_config.user_config_files(host)
         texts[host.name] = ssh_config.render(options, known_hosts, included, accept_new=accept_new)
-    console.confirm(f"Install Docker and labtool on {', '.join(texts)}?", yes=yes)
-    paths.private_dir(record.directory(classroom.name))
-    restrictions = _RESTRICTIONS.format(seconds=10 * classroom.patience)
-    for name, text in texts.items():
-        paths.private_dir(record.host_directory(classroom.name, name))
-        paths.write_private(config(classroom.name, name), (restrictions + text).encode())
-    return list(texts)
+    return texts
 
 
-def command(name: str, host: str, argv: Sequence[str], *options: str) -> list[str]:
+def adopt_candidate(name: str, host: str) -> None:
+    """Make all commands, and a running server, use a host's candidate settings."""
+    paths.write_private(config(name, host), candidate_config(name, host).read_bytes())
+
+
+@contextmanager
+def restored_on_failure(classroom: Classroom) -> Iterator[None]:
+    """Restore the settings of a class's hosts if the block fails or is interrupted."""
+    files = [config(classroom.name, host.name) for host in classroom.hosts]
+    stored = {file: file.read_bytes() for file in files if file.exists()}
+    try:
+        yield
+    except BaseException:
+        for file, content in stored.items():
+            paths.write_private(file, content)
+        raise
+
+
+def command(
+    name: str, host: str, argv: Sequence[str], *options: str, candidate: bool = False
+) -> list[str]:
     """Return the command line that runs `argv` on a host. Its output follows START_MARKER."""
     line = f"echo {START_MARKER}; cd && exec {shlex.join(argv)}"
-    return [*ssh_command(config(name, host), *options), host, line]
+    file = candidate_config(name, host) if candidate else config(name, host)
+    return [*ssh_command(file, *options), host, line]
 
 
-def run(
+def run(  # noqa: PLR0913 - half of them are optional
     classroom: Classroom,
     host: str,
     argv: Sequence[str],
     stdin: bytes | IO[bytes] = b"",
     seconds: float = 90,
+    *,
+    candidate: bool = False,
 ) -> process.ExecResult:
-    """Run a command on a host, or raise ProviderError."""
+    """Run a command on a host, or raise ProviderError. `candidate` selects its new settings."""
     limited = ["sh", "-c", f'ulimit -f {MAX_OUTPUT_BYTES // 512}; exec "$@"', "sh"]
     with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as err:
         try:
             code = subprocess.run(
-                [*limited, *command(classroom.name, host, argv)],
+                [*limited, *command(classroom.name, host, argv, candidate=candidate)],
                 input=stdin if isinstance(stdin, bytes) else None,
                 stdin=None if isinstance(stdin, bytes) else stdin,
                 stdout=out,

@@ -7,6 +7,7 @@ import json
 import shutil
 import tarfile
 import time
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -545,3 +546,75 @@ def test_file_that_is_not_a_bundle_does_not_leave_the_computer(create, hosts, tm
     (tmp_path / "key").write_text(PRIVATE)
     assert "is not a bundle" in create(hosts, "--bundle", tmp_path / "key", code=2).err
     assert record.read("k8s") == before
+
+
+def settings():
+    classroom = record.read("k8s")
+    return classroom, [ssh.config("k8s", host).read_text() for host in classroom.active_hosts]
+
+
+def test_swapped_addresses_keep_the_settings_and_labs(run, create, hosts):
+    create(hosts, "1-node", "--students=2")
+    before = settings()
+    error = create({"a": hosts[1], "b": hosts[0]}, code=1).err
+    assert settings() == before
+    assert "a: its entry leads to host b" in error
+    assert "delete" not in error
+    assert [row["state"] for row in students(run)] == ["running", "running"]
+
+
+def test_swapped_stored_settings_are_repaired_by_the_advised_command(run, create, hosts):
+    create(hosts, "1-node", "--students=2")
+    first, second = settings()[1]
+    ssh.config("k8s", "a").write_text(second.replace("Host b\n", "Host a\n"))
+    ssh.config("k8s", "b").write_text(first.replace("Host a\n", "Host b\n"))
+    problem = students(run)[0]["problem"]
+    assert "delete" not in problem
+    assert "labtool class create k8s --hosts" in problem
+    create(hosts)
+    assert [row["state"] for row in students(run)] == ["running", "running"]
+    assert [student.builds for student in record.read("k8s").students] == [1, 1]
+
+
+def test_empty_host_replaces_the_settings_only_of_a_lost_one(create, hosts):
+    create(hosts[:1], "1-node", "--students=1")
+    before = settings()
+    assert "--remove-host a" in create({"a": hosts[1]}, code=1).err
+    assert settings() == before
+    hosts[0].disconnect()
+    assert "room for" in create({"a": hosts[1]}, "--students=200", code=1).err
+    assert settings() == before
+    assert "does not have the labs of Student 1" in create({"a": hosts[1]}).err
+    assert hosts[1].labs() == ["k8s-1"]
+
+
+@pytest.mark.parametrize("scope", [[], ["--student=k8s-2"]], ids=["class", "student"])
+def test_retake_of_another_student_keeps_a_final_score(run, create, hosts, monkeypatch, scope):
+    def score():
+        return json.loads(run("exam", "scores", "--json").out)["scores"][1]
+
+    create(hosts, "1-node", "--students=2")
+    exams.announce("k8s", taken := exam.Exam(1, 5, (SCENARIO,), spent=1, supervised=True))
+    with hosts[1].entered():
+        exam.save("k8s-2", taken)
+    assert score()["state"] == "in progress"
+    hosts[1].disconnect()
+    run("exam", "end", "--accept-zero", "--yes", *scope)
+    final = score()
+    assert (final["state"], final["per_cent"]) == ("finished", 0)
+    monkeypatch.setattr(remote, "run", lambda *_: None)  # a simulated lab cannot set up a task
+    run("exam", "start", "--student=k8s-1", "--yes")
+    hosts[1].restore()
+    assert score() == final
+
+    def finish(points):
+        grade = exam.TaskGrade(SCENARIO, points, 4, 1)
+        with hosts[1].entered():
+            score_history.store(replace(taken, results=(grade,)), "k8s-2", "en")
+            exam.end("k8s-2")
+
+    finish(4)
+    assert score() == final
+    run("exam", "start", "--student=k8s-2", "--yes")
+    finish(2)
+    assert score()["per_cent"] == 50

@@ -51,6 +51,7 @@ def configure(path, text):
     path.write_text(text)
     options = {}
     for name in ssh.configure(CLASS, path, Console(), accept_new=False, yes=True):
+        ssh.adopt_candidate("k8s", name)
         output = subprocess.check_output(ssh.command("k8s", name, ["true"], "-G"), text=True)
         options[name] = dict(line.partition(" ")[::2] for line in output.splitlines())
     return options
