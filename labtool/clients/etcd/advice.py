@@ -10,7 +10,7 @@ import re
 from dataclasses import dataclass
 
 from labtool.model.plan.topology import Topology
-from labtool.model.spec.quorum import failure_tolerance, quorum_size
+from labtool.model.spec.quorum import quorum_size
 from labtool.provision.providers import join_names
 
 MANUAL = "docs/etcd/recovery.md"
@@ -46,11 +46,9 @@ def for_bad_data(topology: Topology | None, evidence: DataEvidence) -> str:
     """Return how to replace the bad members' data, or "" if the evidence does not justify that."""
     if not (evidence.voters and evidence.bad and evidence.good) or evidence.unknown:
         return ""
-    if evidence.has_quorum and len(evidence.good) >= quorum_size(evidence.voters):
-        return _replacement(topology, evidence)
-    if len(evidence.bad) > failure_tolerance(evidence.voters):
+    if len(evidence.good) < quorum_size(evidence.voters):
         return _recovery(topology, evidence)
-    return ""
+    return _replacement(topology, evidence) if evidence.has_quorum else ""
 
 
 def replace_command(lab: Topology, member: str) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import cached_property
 from urllib.parse import urlsplit
 
 from labtool.model.plan import runtimes
@@ -40,7 +41,7 @@ class DiscoveredTopology(Topology):
     api_proxies = ()
     node_proxy = False
 
-    @property
+    @cached_property
     def etcd_members(self) -> tuple[Node, ...]:
         """The nodes of the main etcd cluster. An inventory may omit those of an external one."""
         servers = [self.flags(node, "kube-apiserver") for node in self.masters]

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
+from collections.abc import Set as AbstractSet
+from functools import lru_cache
 
 from labtool.model.spec.networks import is_loopback
 
@@ -12,17 +14,20 @@ Endpoint = tuple[str, str]
 _URL = re.compile(r"://\[?([^,;\s\]/]+)\]?:(\d+)")
 
 
-def endpoints(*urls: str) -> set[Endpoint]:
+def endpoints(*urls: str) -> frozenset[Endpoint]:
     """Return the endpoints in URLs, or in flags that list them."""
-    return set(_URL.findall(",".join(urls).lower()))
+    return frozenset(_URL.findall(",".join(urls).lower()))
 
 
-def remote_endpoints(*urls: str) -> set[Endpoint]:
+@lru_cache(maxsize=256)
+def remote_endpoints(*urls: str) -> frozenset[Endpoint]:
     """Return only the endpoints that mean the same on every node."""
-    return {(host, port) for host, port in endpoints(*urls) if not is_loopback(host)}
+    return frozenset((host, port) for host, port in endpoints(*urls) if not is_loopback(host))
 
 
-def is_only_override(member: set[Endpoint], api_servers: Iterable[Mapping[str, str]]) -> bool:
+def is_only_override(
+    member: AbstractSet[Endpoint], api_servers: Iterable[Mapping[str, str]]
+) -> bool:
     """Return whether a member is only in `--etcd-servers-overrides`, as an etcd for Events is.
 
     Args:
