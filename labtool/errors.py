@@ -9,6 +9,7 @@
     ├── ProviderError            the Docker daemon returned an error, or a node is missing
     ├── AnsibleError             a task failed on a node
     ├── WaitTimeoutError         a wait timed out
+    │   └── CrashLoopError       a wait ended early, because a component keeps exiting
     └── LabBusyError             another labtool process holds the lab's lock
 
 Any other uncaught exception is a bug: labtool exits with 3 and writes a traceback to a log file.
@@ -103,6 +104,10 @@ class AnsibleError(LabtoolError):
 
 class WaitTimeoutError(LabtoolError):
     """A condition was not met before the deadline."""
+
+
+class CrashLoopError(WaitTimeoutError):
+    """A wait cannot succeed, because a component keeps exiting."""
 
 
 class LabBusyError(LabtoolError):

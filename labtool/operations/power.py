@@ -63,8 +63,16 @@ def record_boot(topology: Topology, provider: Provider, since: float = 0) -> Non
             parallel.each(lambda node: provider.execute(topology, node, argv), topology.nodes)
 
 
-def wait_ready(topology: Topology, console: Console, restarted: Restarted | None = None) -> None:
-    """Wait until the cluster is ready, showing what is pending, then warn of etcd alarms."""
+def wait_ready(
+    topology: Topology,
+    console: Console,
+    restarted: Restarted | None = None,
+    check: Callable[[], None] = lambda: None,
+) -> None:
+    """Wait until the cluster is ready, showing what is pending, then warn of etcd alarms.
+
+    `check` is called while something is pending, and can end the wait by raising an error.
+    """
     # lightkube takes 0.3 s to import, so only commands that wait load it.
     from labtool.clients.etcd import alarms  # noqa: PLC0415
     from labtool.clients.kube import readiness  # noqa: PLC0415
@@ -80,7 +88,12 @@ def wait_ready(topology: Topology, console: Console, restarted: Restarted | None
         topology, names = joined_lab, {node.name for node in joined_lab.nodes}
         restarted = replace(restarted, nodes=restarted.nodes & names)
     with console.step("Cluster ready") as step:
-        readiness.wait_ready(topology, step.update, restarted)
+
+        def on_progress(pending: str) -> None:
+            step.update(pending)
+            check()
+
+        readiness.wait_ready(topology, on_progress, restarted)
         if restarted and restarted.nodes and restarted.pods:
             record_boot(topology, DockerProvider(), restarted.since.timestamp())
         step.update(counted(len(topology.cluster_nodes), "node"))

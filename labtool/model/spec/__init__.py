@@ -18,6 +18,8 @@ kubeadm_config.py     translates a real cluster's kubeadm configuration, like ki
 kubeadm_rules.py        the settings that a lab replaces or ignores
 k3d_config.py         prints the command that is equivalent to a k3d configuration
 removed.py            omits the flags and feature gates that Kubernetes has removed
+known_names.py        the APIs, feature gates and admission plugins of each version
+startup.py            rejects the settings with which a component cannot start
 host_access.py        published ports and host mounts
 settings.py           the settings that can change on an existing lab
 node_settings.py      labels, taints and kubelet flags of individual nodes

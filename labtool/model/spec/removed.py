@@ -1,4 +1,4 @@
-"""Finds the flags, feature gates and admission plugins that a Kubernetes version has removed.
+"""Finds the flags, APIs, feature gates and admission plugins that a Kubernetes version has removed.
 
 A component does not start with one of them, so a lab omits them. The data is in removed.tsv.
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from labtool.model.spec import settings, versions
+from labtool.model.spec import known_names, settings, versions
 from labtool.model.spec.lab_spec import LabSpec
 
 _WITH_LOGGING_FLAGS = {"apiserver", "controller_manager", "scheduler", "kubelet", "kube_proxy"}
@@ -55,6 +55,8 @@ def omit(spec: LabSpec, kubernetes: str) -> tuple[LabSpec, list[str]]:
     for flag in [flag for flag in flags["apiserver"] if flag.endswith("-admission-plugins")]:
         plugins = dict.fromkeys(flags["apiserver"][flag].split(","))
         flags["apiserver"][flag] = ",".join(keep("admission", "the admission plugin ", plugins))
+    if apis := flags["apiserver"].get("runtime-config"):
+        flags["apiserver"]["runtime-config"] = _existing_apis(apis, kubernetes, reasons)
     flags["apiserver"] = {flag: value for flag, value in flags["apiserver"].items() if value}
     nodes = {
         name: n.model_copy(update={"kubelet_args": keep("kubelet", "kubelet --", n.kubelet_args)})
@@ -64,4 +66,18 @@ def omit(spec: LabSpec, kubernetes: str) -> tuple[LabSpec, list[str]]:
     extra_args = spec.extra_args.model_copy(update=flags)
     changes = {"extra_args": extra_args, "nodes": nodes, "feature_gates": gates}
     warnings = [f"{name} {reason}" for name, reason in reasons.items()]
-    return spec.model_copy(update=changes) if reasons else spec, warnings
+    if reasons:
+        spec = spec.model_copy(update=changes)
+    return spec, [*warnings, *known_names.warnings(spec, kubernetes)]
+
+
+def _existing_apis(runtime_config: str, kubernetes: str, reasons: dict[str, str]) -> str:
+    """Return --runtime-config without the APIs that a version lacks, and add them to `reasons`."""
+    kept = []
+    for entry in runtime_config.split(","):
+        key = entry.partition("=")[0]
+        if reason := known_names.missing_api(key, kubernetes):
+            reasons[f"the API {key}"] = f"{reason}, so the lab omits it from --runtime-config"
+        else:
+            kept.append(entry)
+    return ",".join(kept)

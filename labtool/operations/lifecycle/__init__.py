@@ -5,6 +5,8 @@ dry_run.py        `create --dry-run`
 target.py         resolves a request to a new or an existing lab
 free_ports.py     chooses the host ports that a request leaves open
 sequences.py      the order of the steps; steps.py implements them
+crash_watch.py    ends a wait if a component keeps exiting
+rollback.py       restores the previous settings after a failed change
 stock.py          checks the cluster that kubeadm created in a stock lab
 stop_start.py     `stop` and `start`
 stopped_nodes.py  starts stopped containers

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from labtool import paths
 from labtool.console import Console
-from labtool.errors import ProviderError
+from labtool.errors import LabtoolError, ProviderError
 from labtool.model.plan.topology import Topology
+from labtool.model.spec import startup
 from labtool.model.spec.lab_spec import LabSpec
-from labtool.model.state import operations
+from labtool.model.state import lab, operations
 from labtool.model.state.operations import OperationKind
-from labtool.operations.lifecycle import free_ports, sequences
+from labtool.operations.lifecycle import free_ports, rollback, sequences
 from labtool.operations.lifecycle.steps import Run
 from labtool.operations.lifecycle.target import is_api_port_rejected, resolve
 from labtool.provision.providers.remote import hosts
@@ -38,10 +40,12 @@ def create(spec: LabSpec, console: Console, *, nodes_only: bool = False) -> Crea
         nodes_only: stop after the nodes and the inventory; the user runs the roles.
 
     Raises:
-        LabtoolError: a step failed.
+        LabtoolError: the settings cannot work, or a step failed. If possible, an existing lab
+            has its previous settings again.
     """
     if spec.provider == "ssh":
         spec = hosts.with_topology(spec, hosts.for_spec(spec).hosts)
+    require_startable(spec)
     locked_steps, follow_up = sequences.for_create(nodes_only=nodes_only)
     with operations.lock(spec.lab_name, ALLOWED):
         spec = free_ports.assign(spec)
@@ -49,6 +53,8 @@ def create(spec: LabSpec, console: Console, *, nodes_only: bool = False) -> Crea
         for attempts_left in reversed(range(_PORT_ATTEMPTS)):
             topology, new, provider = resolve(spec, console)
             run = Run(topology, provider, console, new=new, addons=addons)
+            if not new and not nodes_only:
+                run.previous = rollback.previous_topology(topology)
             try:
                 sequences.execute(locked_steps, run)
                 break
@@ -59,8 +65,16 @@ def create(spec: LabSpec, console: Console, *, nodes_only: bool = False) -> Crea
                 if not attempts_left:
                     raise
                 console.warn(f"Docker cannot publish port {topology.api_port}; choosing another")
+            except LabtoolError as error:
+                rollback.restore(run, error)
+                raise
     sequences.execute(follow_up, run)
     return Created(run.topology, new, run.changed)
+
+
+def require_startable(spec: LabSpec) -> None:
+    """Reject the settings with which a component of the new or existing lab cannot start."""
+    startup.require(spec, new=not lab.was_created(paths.lab_dir(spec.lab_name)))
 
 
 def requested_addons(spec: LabSpec, *, nodes_only: bool) -> tuple[str, ...] | None:

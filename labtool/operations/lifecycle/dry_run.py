@@ -81,6 +81,7 @@ def describe(spec: LabSpec, *, nodes_only: bool = False, restricted: bool = Fals
     inventory = lab_hosts.hosts
     if inventory:
         spec = hosts.with_topology(spec, inventory)
+    creation.require_startable(spec)
     operations.require_finished(spec.lab_name, creation.ALLOWED)
     spec = free_ports.assign(spec)
     known = {topology.name: topology for topology in lab.known()}

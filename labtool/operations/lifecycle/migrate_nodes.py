@@ -20,11 +20,13 @@ from labtool import paths
 from labtool.console import Console
 from labtool.errors import ProviderError, WaitTimeoutError
 from labtool.model.plan.node import Node
+from labtool.model.plan.restarted import Restarted
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import text_file
 from labtool.model.state import lab, operations
 from labtool.model.state.operations import Operation, OperationKind
 from labtool.operations import power
+from labtool.operations.lifecycle.crash_watch import API_COMPONENTS, CrashWatch
 from labtool.operations.lifecycle.stopped_nodes import start_stopped_nodes
 from labtool.operations.nodes import journal
 from labtool.preflight import host_access, inspection
@@ -194,9 +196,14 @@ class _Migration:
             self._recreate(target, [node], {}, "Recreate a node with changed ports or mounts")
             restarted = power.power_on(target, [node], provider, console)
             if was_ready and node in self.topology.nodes:
-                power.wait_ready(self.topology, console, restarted)
+                self._wait_ready(restarted)
                 if is_redundant and target.configures_cluster:
                     pods_and_units.wait_for_balancers(provider, target, node)
+
+    def _wait_ready(self, restarted: Restarted) -> None:
+        # The cluster can be ready without the other components, which the roles may yet repair.
+        watch = CrashWatch(self.topology, self.provider, API_COMPONENTS)
+        power.wait_ready(self.topology, self.console, restarted, watch.check)
 
     def _wait_for_cluster(self) -> bool:
         """Start stopped nodes, and return whether the cluster is ready.
@@ -206,7 +213,7 @@ class _Migration:
         if not self.provider.removed(self.topology):
             _, restarted = start_stopped_nodes(self.topology, self.provider, self.console)
             with suppress(WaitTimeoutError):
-                power.wait_ready(self.topology, self.console, restarted)
+                self._wait_ready(restarted)
                 return True
         self.console.warn(
             f"lab {self.topology.name} is not ready; its API may be unavailable while nodes restart"

@@ -19,7 +19,7 @@ from labtool.model import pki
 from labtool.model.plan.components import Role
 from labtool.model.plan.planning import with_spec, with_versions
 from labtool.model.plan.topology import Topology
-from labtool.model.spec import downloads, lab_yaml
+from labtool.model.spec import downloads, lab_yaml, startup
 from labtool.model.spec.lab_spec import LabSpec
 from labtool.model.state import lab, operations
 from labtool.operations.lifecycle import target
@@ -143,6 +143,8 @@ def _plan_topology(
     name = spec.lab_name
     kubernetes = any(inspected.host.role is Role.MASTER for inspected in inspected_hosts)
     state = _state_dir(name, kubernetes=kubernetes)
+    if kubernetes:
+        startup.require(spec, new=not lab.was_created(state))
     existing = _stored_topology(state)
     ssh.require_same_hosts(
         existing, {inspected.host.machine: [inspected.address] for inspected in inspected_hosts}

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -31,6 +31,7 @@ from labtool.model.state.operations import OperationKind
 from labtool.operations import image_load, name_servers, power, timed_faults
 from labtool.operations.addons import local_registry, own_addons
 from labtool.operations.lifecycle import migrate_nodes, rebuild, stock
+from labtool.operations.lifecycle.crash_watch import API_COMPONENTS, COMPONENTS, CrashWatch
 from labtool.operations.lifecycle.stopped_nodes import start_stopped_nodes
 from labtool.preflight import image_access, inspection
 from labtool.provision.ansible import inventory
@@ -67,6 +68,8 @@ class Run(Request):
         created: the containers or hosts that this run created or prepared.
         repair: the repair of manual changes, which has steps before and after the roles.
         playbook: the result of the Ansible run.
+        previous: the lab before this run, if the run changes its settings.
+        watch: observes the components from the start of the Ansible run.
     """
 
     provider: Provider
@@ -80,6 +83,8 @@ class Run(Request):
     created: list[str] = field(default_factory=list)
     repair: Repair | None = None
     playbook: PlaybookResult = field(default_factory=PlaybookResult)
+    previous: Topology | None = None
+    watch: CrashWatch = field(init=False, repr=False, compare=False)
 
     @property
     def available(self) -> Topology:
@@ -253,6 +258,9 @@ def configure_nodes(run: Run, *, overwrite_edits: bool) -> None:
         limit=[node.machine for node in run.available.nodes],
         skip_tags=() if run.had_nodes else ("existing",),
     )
+    # An edit that is kept may have broken a component without which the cluster can be ready.
+    watched = COMPONENTS if overwrite_edits else API_COMPONENTS
+    run.watch = CrashWatch(run.available, run.provider, watched)
     playbook.start(overwrite=overwrite_edits)
     try:
         if overlaps:
@@ -260,7 +268,7 @@ def configure_nodes(run: Run, *, overwrite_edits: bool) -> None:
         # Import the Kubernetes client now, while this process has nothing else to do.
         from labtool.clients.kube import readiness  # noqa: F401
 
-        with run.console.step("Run Ansible roles") as step:
+        with run.console.step("Run Ansible roles") as step, _stop_on_crash_loop(run, playbook):
             run.playbook = playbook.follow(step.update)
             step.update(f"{len(run.playbook.changed)} changed")
     except BaseException:
@@ -268,6 +276,14 @@ def configure_nodes(run: Run, *, overwrite_edits: bool) -> None:
         raise
     run.changed += len(run.playbook.changed)
     (run.state / "logs" / "tasks.json").write_text(json.dumps(run.playbook.seconds, indent=1))
+
+
+def _stop_on_crash_loop(run: Run, playbook: Playbook) -> AbstractContextManager[None]:
+    if run.topology.configures_cluster and lab.is_ready(run.topology):
+        # The roles' own waits detect it. An interrupted task would keep running on its node, and
+        # interfere with restoring the previous settings.
+        return nullcontext()
+    return run.watch.during_playbook(playbook.stop)
 
 
 def connect_to_cluster(run: Run) -> None:
@@ -314,9 +330,11 @@ def publish_registry(run: Run) -> None:
 
 def wait_for_cluster(run: Run) -> None:
     """Wait until the cluster is ready, and record that the lab is complete."""
-    power.wait_ready(run.available, run.console, _restarted_nodes(run))
+    power.wait_ready(run.available, run.console, _restarted_nodes(run), run.watch.check)
     if run.topology.stock:
-        stock.wait_until_usable(run.topology, run.provider, run.console)
+        stock.wait_until_usable(run.topology, run.provider, run.console, run.watch.check)
+    with run.console.step("Check that the components keep running", summary=False):
+        run.watch.wait_until_settled(settings_changed=run.previous is not None)
     if run.new:
         power.record_boot(run.topology, run.provider)
     if run.new and run.topology.creates_cluster and not run.topology.pod_network:
@@ -363,7 +381,7 @@ def apply_labels_and_taints(run: Run) -> None:
     if changed:
         run.changed += changed
         # A NoExecute taint evicts pods.
-        power.wait_ready(run.available, run.console)
+        power.wait_ready(run.available, run.console, None, run.watch.check)
 
 
 def update_name_servers(run: Run) -> None:

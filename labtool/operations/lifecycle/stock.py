@@ -5,6 +5,8 @@ The `stock` role runs kubeadm. `blank.py` then connects to the cluster, as in a 
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from labtool import parallel
 from labtool.clients.kube.node_kubectl import kubectl
 from labtool.console import Console
@@ -19,8 +21,15 @@ from labtool.wait import poll
 _SECONDS = 120
 
 
-def wait_until_usable(topology: Topology, provider: Provider, console: Console) -> None:
+def wait_until_usable(
+    topology: Topology,
+    provider: Provider,
+    console: Console,
+    check: Callable[[], None] = lambda: None,
+) -> None:
     """Wait until pods can be created, the static pods are Ready, and DNS works on every node.
+
+    `check` is called while something is pending, and can end the wait by raising an error.
 
     Raises:
         WaitTimeoutError: the deadline passed. The error names what was still pending.
@@ -32,6 +41,7 @@ def wait_until_usable(topology: Topology, provider: Provider, console: Console) 
             step.update(pending)
             if not pending:
                 return
+            check()
         raise WaitTimeoutError(
             f"lab {topology.name} was not ready within {seconds} s",
             cause=pending,

@@ -69,6 +69,7 @@
     pods:
       - name: kube-apiserver
         health: "https://{{ lab.loopback | labtool.node.in_url }}:6443/readyz"
+        skip_if_failing: true  # the control_plane role may be about to correct its flags
   when:
     - groups['changing'] is defined
     - "'/etc/kubernetes/manifests/etcd.yaml' in _etcd_files.changed_paths"

@@ -30,6 +30,8 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeNode:
         monkeypatch.setattr(plugin, "AnsibleModule", lambda **_: node)
     monkeypatch.setattr(crash_loops, "POD_LOGS", tmp_path / "pods")
     monkeypatch.setattr(crash_loops, "MANIFESTS", tmp_path / "manifests")
+    monkeypatch.setattr(crash_loops, "KUBELET", tmp_path)
+    monkeypatch.setattr(crash_loops, "_output", lambda *argv: node.run(*argv).stdout)
     monkeypatch.setattr(apply, "admin_tls_context", lambda: None)
     monkeypatch.setattr(apply, "API_SERVER", tmp_path)
     node.masters = str(tmp_path / "no-masters.json")

@@ -243,55 +243,107 @@ def pod_log(directory: Path, component: str, start: int, timestamp: str, message
     return path
 
 
+def exit_api_server(node: FakeNode, directory: Path, start: int) -> str:
+    """Let the API server exit about a minute ago. The kubelet keeps only this container."""
+    labels = {"pod.namespace": "kube-system", "pod.name": "kube-apiserver-m1", "pod.uid": "0"}
+    labels["container.name"] = "kube-apiserver"
+    created = time.time() - 60 + start
+    container = {
+        "id": str(start),
+        "state": "CONTAINER_EXITED",
+        "createdAt": str(int(created * 1e9)),
+        "metadata": {"attempt": start},
+        "labels": {f"io.kubernetes.{key}": value for key, value in labels.items()},
+    }
+    finished = time.strftime("%Y-%m-%dT%H:%M:%S.123456789Z", time.gmtime(created + 1))
+    log = pod_log(directory, "kube-apiserver", start, finished, "no such gate")
+    log.with_stem(str(start - 1)).unlink(missing_ok=True)
+    status = {"exitCode": 1, "finishedAt": finished, "logPath": str(log)}
+    node.answers["crictl ps -a"] = (0, json.dumps({"containers": [container]}), "")
+    node.answers["crictl inspect"] = (0, json.dumps({"status": status}), "")
+    return "connection refused"
+
+
+@pytest.fixture
+def _no_crash_delay(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(apply, "POLL_SECONDS", 0)
+    monkeypatch.setattr(apply, "CRASH_CHECK_SECONDS", 0)
+    monkeypatch.setattr(crash_loops, "PERMANENT_LIMITS", (2, 0))
+
+
+@pytest.mark.usefixtures("_no_crash_delay")
 def test_apply_module_fails_early_if_the_api_server_is_in_a_crash_loop(
     node: FakeNode, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    """A container that exited only once, or ran for a while, is not in a crash loop."""
-    monkeypatch.setattr(apply, "readiness_error", lambda _: "connection refused")
-    monkeypatch.setattr(apply, "POLL_SECONDS", 0)
-    for start in (0, 1):
-        assert not crash_loops.keeps_exiting("kube-apiserver")
-        pod_log(tmp_path, "kube-apiserver", start, "2026-01-01T00:00:00.0Z", "no such gate")
+    starts = [2, 1, 0]
+    monkeypatch.setattr(
+        apply, "readiness_error", lambda _: exit_api_server(node, tmp_path, starts.pop())
+    )
     report = run(apply, node, folder=str(addons_dir), timeout=60)
-    assert report["msg"] == "kube-apiserver keeps crashing: it exits immediately after each start"
+    assert report["msg"] == "kube-apiserver keeps exiting"
     assert report["last_log_lines"] == ["no such gate"]
-    with pod_log(tmp_path, "kube-apiserver", 1, "2026-01-01T23:59:58.0Z", "a").open("a") as log:
-        log.write("2026-01-02T00:00:04.5Z stderr F etcd is unreachable\n")
-    assert not crash_loops.keeps_exiting("kube-apiserver")
+    assert not starts
 
 
-@pytest.mark.usefixtures("node")
+def test_wait_static_pods_can_skip_a_pod_that_a_later_role_corrects(
+    node: FakeNode, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setattr(
+        wait_static_pods, "readiness_error", lambda *_: exit_api_server(node, tmp_path, 5)
+    )
+    pod = {"name": "kube-apiserver"}
+    assert run(wait_static_pods, node, pods=[pod], timeout=0)["failed"]
+    assert "failed" not in run(
+        wait_static_pods, node, pods=[{**pod, "skip_if_failing": True}], timeout=0
+    )
+
+
+@pytest.mark.usefixtures("_no_crash_delay")
 @pytest.mark.parametrize("fixed", ["manifests/kube-apiserver.yaml", "policy.yaml"])
-def test_crashes_before_a_fix_are_not_a_crash_loop(tmp_path: Path, fixed: str) -> None:
+def test_crashes_before_a_fix_are_not_a_crash_loop(
+    node: FakeNode, tmp_path: Path, fixed: str
+) -> None:
     manifest, policy = tmp_path / "manifests/kube-apiserver.yaml", tmp_path / "policy.yaml"
     manifest.parent.mkdir()
     manifest.write_text(f"    - --audit-policy-file={policy}\n", encoding="utf-8")
     policy.touch()
     for file in (manifest, policy):
         os.utime(file, (time.time() - 100,) * 2)
+    states: dict[str, Any] = {}
 
     def crash(start: int) -> bool:
-        pod_log(tmp_path, "kube-apiserver", start, "2026-01-01T00:00:00.0Z", "invalid policy")
-        return crash_loops.keeps_exiting("kube-apiserver")
+        exit_api_server(node, tmp_path, start)
+        states.update(crash_loops.observe(["kube-apiserver"], states, 1))
+        return bool(states["kube-apiserver"]["looping"])
 
-    assert [crash(0), crash(1)] == [False, True]
+    assert [crash(1), crash(2)] == [False, True]
     os.utime(tmp_path / fixed, (time.time() - 50,) * 2)
-    assert not crash_loops.keeps_exiting("kube-apiserver")
+    assert not crash(2)
     assert [crash(20), crash(21)] == [False, True]
 
 
+@pytest.mark.usefixtures("_no_crash_delay")
 def test_apply_module_fails_early_if_the_kubelet_is_in_a_crash_loop(
-    node: FakeNode, monkeypatch: pytest.MonkeyPatch
+    node: FakeNode, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     """It starts no static pods, so there are no pod logs to report."""
-    monkeypatch.setattr(apply, "readiness_error", lambda _: "connection refused")
-    monkeypatch.setattr(apply, "POLL_SECONDS", 0)
-    node.answers = {
-        "systemctl show": (0, "NRestarts=4\nSubState=auto-restart\n", ""),
-        "journalctl": (0, "I1201 a\npanic: unrecognized feature gate\n\ngoroutine 1\n", ""),
-    }
+    (tmp_path / "config.yaml").touch()
+    restarts = iter(range(5))
+
+    def exit_kubelet(_: object) -> str:
+        unit = f"NRestarts={next(restarts)}\nSubState=auto-restart\nExecMainStatus=2\n"
+        unit += f"ExecMainStartTimestampMonotonic={time.monotonic_ns() // 1000}\n"
+        node.answers["systemctl show"] = (0, unit, "")
+        return "connection refused"
+
+    monkeypatch.setattr(apply, "readiness_error", exit_kubelet)
+    node.answers["journalctl"] = (
+        0,
+        "I1201 a\npanic: unrecognized feature gate\n\ngoroutine 1\n",
+        "",
+    )
     report = run(apply, node, folder=str(addons_dir), timeout=60)
-    assert report["msg"] == "the kubelet keeps crashing: it was started 5 times"
+    assert report["msg"] == "kubelet keeps exiting"
     assert report["last_log_lines"] == ["panic: unrecognized feature gate"]
 
 

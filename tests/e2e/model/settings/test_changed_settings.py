@@ -198,11 +198,11 @@ def test_feature_gates_flags_registries_and_proxy_take_effect(
 def test_unknown_feature_gate_fails_with_the_components_error(
     worker_lab: Lab, tmp_path: Path
 ) -> None:
-    """The failure is quick, and the original `create` command recovers the lab."""
+    """The failure is quick, and the lab gets its previous settings back."""
     with worker_lab.broken():
         failed = reconfigure(worker_lab, tmp_path, code=1, feature_gates={"NoSuchGate": True})
         assert "unrecognized feature gate: NoSuchGate" in failed.err
-        assert failed.seconds < pace.scaled(60)
+        assert failed.seconds < pace.scaled(180)
         # Kubelets that started while no API server could run do not stop any pods by themselves.
-        worker_lab.create()
+        assert "the previous settings were restored" in failed.err
     assert worker_lab.ready_nodes() == {"m1", "w1"}

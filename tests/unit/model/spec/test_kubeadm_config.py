@@ -232,7 +232,10 @@ def test_existing_lab_keeps_the_gates_of_its_own_version():
 
 def test_removed_flags_and_admission_plugins_are_omitted_by_component():
     flags = {
-        "apiserver": {"logtostderr": True, "enable-admission-plugins": "PodSecurityPolicy,A"},
+        "apiserver": {
+            "logtostderr": True,
+            "enable-admission-plugins": "PodSecurityPolicy,Priority",
+        },
         "etcd": {"experimental-enable-lease-checkpoint": True},
         "scheduler": {"port": 0},
         "kubelet": {"port": 10250},
@@ -240,7 +243,7 @@ def test_removed_flags_and_admission_plugins_are_omitted_by_component():
     nodes = {"m1": {"kubelet_args": {"pod-infra-container-image": "a"}}}
     original = lab_yaml.build({"extra_args": flags, "nodes": nodes})
     spec, warnings = removed.omit(original, "v1.37.3")
-    kept = {"apiserver": {"enable-admission-plugins": "A"}, "kubelet": {"port": "10250"}}
+    kept = {"apiserver": {"enable-admission-plugins": "Priority"}, "kubelet": {"port": "10250"}}
     assert {name: values for name, values in spec.extra_args if values} == kept
     assert (spec.nodes["m1"].kubelet_args, len(warnings)) == ({}, 5)
     assert len(removed.omit(original, "v1.34.4")[1]) == 3

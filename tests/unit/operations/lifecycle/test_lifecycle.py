@@ -37,7 +37,7 @@ from labtool.model.state import lab, operations
 from labtool.operations import lifecycle, name_servers, power
 from labtool.operations.addons import addon_change
 from labtool.operations.certs import install
-from labtool.operations.lifecycle import steps, target
+from labtool.operations.lifecycle import crash_watch, steps, target
 from labtool.operations.manual_changes import keys
 from labtool.operations.manual_changes.repair import Repair
 from labtool.operations.nodes import journal, topology_change
@@ -221,6 +221,7 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
         inspection, "restore_settings", lambda t, _: fake.settings_restored.append(t.name)
     )
     monkeypatch.setattr(power, "wait_ready", ready)
+    monkeypatch.setattr(crash_watch.CrashWatch, "_observe_node", lambda *_: None)
     monkeypatch.setattr(power, "record_boot", lambda *_: None)
     monkeypatch.setattr(
         readiness, "wait_for_member", lambda _, node: fake.record(f"etcd of {node.name}")
@@ -913,3 +914,33 @@ def test_an_api_port_that_cannot_be_published_is_replaced_unless_the_user_chose_
     created = create().topology
     assert created.api_port == world.labs["3-master"].api_port == 16444
     assert "127.0.0.1:16444" in lab.kubeconfig(created).read_text(encoding="utf-8")
+
+
+def test_failed_change_applies_the_previous_settings_again(world: World) -> None:
+    working = create(extra_args={"apiserver": {"v": "2"}}).topology
+    world.errors["roles"] = AnsibleError("kube-apiserver keeps exiting")
+    with pytest.raises(AnsibleError, match="exiting; the previous settings were restored"):
+        create(extra_args={"apiserver": {"typo": "1"}}, pki={"extra_sans": ["new.test"]})
+    assert world.actions[-2:] == ["roles", "ready"]
+    assert lab.find(working.name) == working
+    assert "typo" not in (lab.state(working) / "inventory/hosts.yml").read_text()
+
+
+def test_failed_restoration_of_settings_is_reported(world: World) -> None:
+    working = create().topology
+    world.errors |= {"roles": AnsibleError("first"), "ready": LabtoolError("second")}
+    with pytest.raises(AnsibleError, match="first; restoring the previous settings also failed"):
+        create(patience=2)
+    assert lab.find(working.name) == working
+
+
+def test_settings_that_cannot_start_change_neither_a_new_nor_an_existing_lab(world: World) -> None:
+    flags = {"controller_manager": {"node-cidr-mask-size": "8"}}
+    with pytest.raises(UsageError, match="cannot start"):
+        create(extra_args=flags)
+    assert not world.actions
+    working = create().topology
+    with pytest.raises(UsageError, match="cannot start"):
+        create(extra_args=flags)
+    assert world.actions == STAGES
+    assert lab.find(working.name) == working

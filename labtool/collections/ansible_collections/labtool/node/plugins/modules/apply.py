@@ -119,7 +119,8 @@ def wait_until_ready(module: AnsibleModule) -> http.client.HTTPSConnection:
         context=admin_tls_context(),
         timeout=REQUEST_SECONDS * patience,
     )
-    next_crash_check = time.monotonic()
+    next_crash_check = time.monotonic() + CRASH_CHECK_SECONDS
+    states: dict[str, Any] = {}
     while problem := readiness_error(server):
         if time.monotonic() > deadline:
             module.fail_json(
@@ -130,7 +131,7 @@ def wait_until_ready(module: AnsibleModule) -> http.client.HTTPSConnection:
                 ],
             )
         if time.monotonic() >= next_crash_check:
-            crash_loops.check(module, "kube-apiserver")
+            crash_loops.check(module, ["kubelet", "etcd", "kube-apiserver"], states)
             next_crash_check = time.monotonic() + CRASH_CHECK_SECONDS
         time.sleep(POLL_SECONDS * patience)
     return server

@@ -23,6 +23,7 @@ short_description: Wait for static pods to be ready after a manifest change
 description:
   - Waits until each pod runs from its current manifest and is healthy. Use it for rolling updates.
   - Fails immediately, with the last log lines, if a container keeps crashing.
+  - Does not wait for a pod that has C(skip_if_failing) and rejects its configuration.
 author: the labtool authors
 options:
   pods:
@@ -125,10 +126,13 @@ def main() -> None:
     patience = module.params["patience"]
     deadline = time.monotonic() + module.params["timeout"] * patience
     for pod in [] if module.check_mode else module.params["pods"]:
+        states: dict[str, Any] = {}
         while reason := readiness_error(module, pod):
             if pod["name"] not in waited:
                 waited.append(pod["name"])
-            crash_loops.check(module, pod["name"])
+            crash_loops.check(module, ["kubelet", pod["name"]], states)
+            if pod.get("skip_if_failing") and states.get(pod["name"], {}).get("failing"):
+                break
             if time.monotonic() > deadline:
                 module.fail_json(
                     msg=f"timed out waiting for static pod {pod['name']}: {reason}",
