@@ -11,6 +11,9 @@ from typing import Any
 
 from labtool.node_scripts.helpers import kubeconfig_context
 
+# Even the metadata of a Secret can contain its values.
+_SECRET_RESPONSES = ('{"kind":"Secret', '{"kind":"PartialObjectMetadata')
+
 
 def get(
     context: ssl.SSLContext, server: str, path: str, seconds: float, accept: str = "*/*"
@@ -25,7 +28,7 @@ def get(
         return {"error": f"{server}: {error}"}
     finally:
         connection.close()
-    if "/secrets" in path and text.startswith('{"kind":"Secret'):
+    if "/secrets" in path and text.startswith(_SECRET_RESPONSES):
         text = _without_values(json.loads(text))
     return {"status": response.status, "text": text, "date": response.getheader("Date", "")}
 

@@ -61,7 +61,8 @@ def command(
     """Show the status of each node and the likely cause of any failure.
 
     Exits with 1 if a node is not running or not Ready, or if an API server or etcd member is down.
-    With --strict, also exits with 1 if any cause is reported, or if a node could not be observed.
+    With --strict, also exits with 1 if any cause is reported, or if a node or an API list could not
+    be read.
     With --watch, exits with 0.
     """
     if strict and watch:
@@ -108,11 +109,12 @@ def command(
             console.info(f"Not observed: {'; '.join(gaps)}")
         elif looks_healthy and not failures:
             console.info(display.scope(topology.name))
+    is_incomplete = observation.unobserved or summary.unread_queries(observation)
     healthy = (
         api == "ready"
         and all(r["machine"] == "running" and r["kubernetes"] in {"Ready", "-"} for r in rows)
         and not failures
-        and not (strict and (diagnosis.causes or observation.unobserved))
+        and not (strict and (diagnosis.causes or is_incomplete))
     )
     click.get_current_context().exit(0 if healthy else 1)
 

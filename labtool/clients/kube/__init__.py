@@ -2,6 +2,7 @@
 
 api_client.py         creates clients; retries.py decides which requests they retry
 json_client.py        reads and writes objects of any kind as plain JSON
+pages.py              reads a collection one page at a time
 relay.py              reads the API of a user's own cluster through a node
 node_kubectl.py       runs kubectl on a control-plane node
 readiness.py          checks and waits until a cluster is ready

@@ -6,22 +6,25 @@ exposes the response headers, such as the audit ID.
 
 from __future__ import annotations
 
+import time
+from collections.abc import Iterator
 from contextlib import suppress
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
+from functools import partial
 from typing import Any
 from urllib.parse import quote
 
 import httpx2
 
 from labtool import __version__
-from labtool.clients.kube import api_client
+from labtool.clients.kube import api_client, pages
 from labtool.errors import LabtoolError
 from labtool.model import Json
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
 
-_PAGE_SIZE = 500  # kubectl's default
+_METADATA_ONLY = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 
 
 def resource_path(api_version: str, plural: str = "", namespace: str = "", name: str = "") -> str:
@@ -49,6 +52,9 @@ class JsonClient:
 
     Requests are not retried, and each may take `seconds`. If `nodes` is an HTTP transport, as for
     the hosts of an inventory, it carries them.
+
+    Attributes:
+        continued_at: the monotonic time at which a list last requested a further page.
     """
 
     def __init__(self, topology: Topology, seconds: float, nodes: object = None) -> None:
@@ -59,6 +65,7 @@ class JsonClient:
         self._http.headers["User-Agent"] = f"labtool/{__version__}"
         self._http.timeout = httpx2.Timeout(seconds)
         self._date = ""
+        self.continued_at = 0.0
 
     def send(self, method: str, path: str, **options: Any) -> httpx2.Response:
         """Send a request and return the response, whatever its status."""
@@ -82,20 +89,26 @@ class JsonClient:
             raise LabtoolError(f"failed to get {path}", cause=message_of(response))
         return response
 
-    def items(self, api_version: str, plural: str, namespace: str = "", **query: Any) -> list[Json]:
-        """List a collection in pages. `query` has parameters such as `fieldSelector`.
+    def stream(
+        self, api_version: str, plural: str, namespace: str = "", **query: str
+    ) -> Iterator[Json]:
+        """Yield all objects of a collection, with only one page in memory. See `pages.read`."""
+        return pages.read(resource_path(api_version, plural, namespace), self._page, **query)
 
-        With `limit`, only the first page is returned.
-        """
+    def items(self, api_version: str, plural: str, namespace: str = "", **query: str) -> list[Json]:
+        """Return all objects of a small collection."""
+        return list(self.stream(api_version, plural, namespace, **query))
+
+    def names(self, api_version: str, plural: str, namespace: str = "") -> list[str]:
+        """Return the names in a collection, without downloading the content of its objects."""
         path = resource_path(api_version, plural, namespace)
-        params = {"limit": _PAGE_SIZE, **query}
-        items: list[Json] = []
-        while True:
-            page = self.get(path, params=params).json()
-            items += page["items"] or []
-            params["continue"] = page.get("metadata", {}).get("continue")
-            if "limit" in query or not params["continue"]:
-                return items
+        get = partial(self._page, headers={"Accept": _METADATA_ONLY})
+        return [item["metadata"]["name"] for item in pages.read(path, get)]
+
+    def _page(self, path: str, params: dict[str, str], **options: Any) -> httpx2.Response:
+        if "continue" in params:
+            self.continued_at = time.monotonic()
+        return self.get(path, params=params, **options)
 
     def plurals(self, api_version: str) -> set[str]:
         """Return the names of the resources that an API version serves."""

@@ -11,6 +11,7 @@ from pathlib import Path
 import httpx2
 
 from labtool import parallel
+from labtool.clients.kube import pages
 from labtool.clients.kube.relay import Relay
 from labtool.clients.nodes import inventory
 from labtool.clients.nodes.agent import Channel
@@ -108,7 +109,7 @@ def connect(
         relay = Relay(stack.enter_context(closing(channel))) if channel else None
         access = InventoryNodes(connections, relay, errors)
         api = httpx2.Client(base_url="https://api", transport=access, timeout=2 * _SECONDS)
-        objects = _objects(api)
+        objects = _objects(api, warn)
         nodes = _nodes(hosts, objects.get("nodes", {}))
         for name in sorted(errors.keys() - {node.machine for node in nodes}):
             warn(f"cannot determine which Node {name} is: {errors[name]}")
@@ -154,20 +155,26 @@ def _start_relay(connections: inventory.Connections, hosts: list[ClusterHost]) -
     return None
 
 
-def _objects(api: httpx2.Client) -> layout.Objects:
-    def read(path: str) -> dict[str, Json]:
-        items = api.get(path).raise_for_status().json()["items"]
-        return {item["metadata"]["name"]: item for item in items}
+def _objects(api: httpx2.Client, warn: Callable[[str], None]) -> layout.Objects:
+    """Return all lists or none, so that an object that was not read never counts as missing."""
 
-    with suppress(httpx2.HTTPError, ProviderError):
+    def get(path: str, params: Json) -> httpx2.Response:
+        return api.get(path, params=params).raise_for_status()
+
+    def read(path: str, **query: str) -> dict[str, Json]:
+        return {item["metadata"]["name"]: item for item in pages.read(path, get, **query)}
+
+    try:
         objects = dict(zip(_LISTS, parallel.each(read, _LISTS.values()), strict=True))
-        objects["services"] |= read("/api/v1/namespaces/default/services?labelSelector=provider")
+        objects["services"] |= read("/api/v1/namespaces/default/services", labelSelector="provider")
         # An operator installs its CNI plugin in another namespace.
         plugins = filter(None, (objects["daemonsets"].get(n.component) for n in NETWORKS.values()))
         for namespace in {plugin["metadata"]["namespace"] for plugin in plugins} - {"kube-system"}:
             objects["deployments"] |= read(f"/apis/apps/v1/namespaces/{namespace}/deployments")
-        return objects
-    return {}
+    except (httpx2.HTTPError, ProviderError, pages.IncompleteListError) as error:
+        warn(f"cannot discover Nodes and add-ons from the API: {pages.describe_failure(error)}")
+        return {}
+    return objects
 
 
 def _nodes(hosts: list[ClusterHost], registered: Mapping[str, Json]) -> dict[Node, ClusterHost]:

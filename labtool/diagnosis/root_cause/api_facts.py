@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
-from concurrent.futures import wait
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from concurrent.futures import Future, wait
 from contextlib import closing, suppress
 from dataclasses import replace
 from pathlib import Path
@@ -13,6 +13,7 @@ from typing import Any
 import httpx2
 
 from labtool import parallel
+from labtool.clients.kube import pages
 from labtool.clients.kube.json_client import JsonClient, message_of
 from labtool.diagnosis.drift import objects
 from labtool.diagnosis.drift.managed_objects import managed_objects
@@ -36,6 +37,11 @@ from labtool.provision.providers import NodeAccess
 _FAILURES = (httpx2.HTTPError, OSError, ValueError, LabtoolError)
 _EVENT_SECONDS = 300
 _ADMISSION_POD = Path(__file__).with_name("admission_pod.yaml")
+# In request timeouts: how long the queries may take without a further page, and in total.
+_IDLE_TIMEOUTS, _TOTAL_TIMEOUTS = 2.5, 10
+_GRACE_SECONDS = 0.1
+# A workload's own status covers its pods, which are nearly all pods of a large cluster.
+_WITHOUT_CONTROLLER = "!pod-template-hash,!controller-revision-hash,!batch.kubernetes.io/job-name"
 
 
 def collect(
@@ -45,7 +51,7 @@ def collect(
     timeout: float,
     access: NodeAccess | None = None,
 ) -> ApiFacts:
-    """List the Nodes, and fill the named fields of `ApiFacts`.
+    """List the Nodes, and fill the named fields of `ApiFacts` or record them as `unread`.
 
     Args:
         topology: the lab.
@@ -58,84 +64,131 @@ def collect(
         api = JsonClient(topology, timeout, access)
     except _FAILURES as error:
         return ApiFacts(error=str(error).partition("\n")[0])
+    # Each of these findings is true by itself, so it is kept if its list is cut short. The other
+    # facts need whole lists, or an object that was not read would count as missing.
+    findings: dict[str, list[Json]] = {}
+
+    def gather(name: str, items: Iterator[Json]) -> list[Json]:
+        for item in items:
+            findings.setdefault(name, []).append(item)
+        return findings.get(name, [])
+
+    queries: dict[str, Callable[[], Any]] = {
+        "pods": lambda: [_pod(api, pod) for pod in _in_namespaces(api, topology, "pods")],
+        "leases": lambda: _leases(api),
+        "unavailable_apis": lambda: _unavailable_apis(api),
+        "sandbox_errors": lambda: _sandbox_errors(api),
+        "unready": lambda: gather("unready", _unready(api, topology)),
+        "admission": lambda: _admission(api, timeout),
+        "kubelets": lambda: _kubelets(api, [n for n in nodes if n.role in CLUSTER]),
+        "events": lambda: _events(api, topology),
+        "pending_csrs": lambda: _pending_csrs(api),
+        "policies": lambda: _policies(api, topology),
+        "backlog": lambda: gather("backlog", work_facts.backlog(api)),
+        "webhook_rules": lambda: work_facts.webhook_rules(api),
+        "out_of_memory": lambda: work_facts.out_of_memory(api, topology.spec["limits"]),
+        "stored": lambda: kubeadm_facts.stored_configuration(api),
+        "plugin_objects": lambda: kubeadm_facts.plugin_objects(api, topology),
+        "objects": lambda: kubeadm_facts.edited_objects(api, topology),
+    }
     with closing(api):
-        queries: dict[str, Callable[[], Any]] = {
-            "pods": lambda: [_pod(api, pod) for pod in _in_namespaces(api, topology, "pods")],
-            "leases": lambda: _leases(api),
-            "unavailable_apis": lambda: _unavailable_apis(api),
-            "sandbox_errors": lambda: _sandbox_errors(api),
-            "unready": lambda: _unready(api, topology),
-            "admission": lambda: _admission(api, timeout),
-            "kubelets": lambda: _kubelets(api, [n for n in nodes if n.role in CLUSTER]),
-            "events": lambda: _events(api, topology),
-            "pending_csrs": lambda: _pending_csrs(api),
-            "policies": lambda: _policies(api, topology),
-            "backlog": lambda: work_facts.backlog(api),
-            "webhook_rules": lambda: work_facts.webhook_rules(api),
-            "out_of_memory": lambda: work_facts.out_of_memory(api, topology.spec["limits"]),
-            "stored": lambda: kubeadm_facts.stored_configuration(api),
-            "plugin_objects": lambda: kubeadm_facts.plugin_objects(api, topology),
-            "objects": lambda: kubeadm_facts.edited_objects(api, topology),
-        }
-        deadline = time.monotonic() + 2.5 * timeout
+        started = time.monotonic()
         pending = {name: parallel.start(queries[name]) for name in names}
         facts = _nodes(api, topology.cni, is_balanced=len(topology.masters) > 1)
-        is_unreachable = classify(facts.error) in NO_RESPONSE_KINDS
-        wait(pending.values(), max(0 if is_unreachable else deadline - time.monotonic(), 0.1))
-        for name, future in pending.items():
-            with suppress(*_FAILURES):
-                facts = replace(facts, **{name: future.result(0)})
-    return facts
+        wait(pending.values(), _GRACE_SECONDS)
+        if classify(facts.error) not in NO_RESPONSE_KINDS:
+            _wait_while_pages_arrive(api, pending.values(), started, timeout)
+        return _with_results(facts, pending, findings)
+
+
+def _wait_while_pages_arrive(
+    api: JsonClient, pending: Collection[Future[Any]], started: float, timeout: float
+) -> None:
+    final_deadline = started + _TOTAL_TIMEOUTS * timeout
+    while not all(future.done() for future in pending):
+        idle_deadline = max(started, api.continued_at) + _IDLE_TIMEOUTS * timeout
+        remaining = min(idle_deadline, final_deadline) - time.monotonic()
+        if remaining <= 0:
+            return
+        wait(pending, remaining)
+
+
+def _with_results(
+    facts: ApiFacts, pending: Mapping[str, Future[Any]], findings: Mapping[str, list[Json]]
+) -> ApiFacts:
+    """Add the result of each query, or else why it has none and its findings so far."""
+    values: dict[str, Any] = {}
+    unread = dict(facts.unread)
+    for name, future in pending.items():
+        if not future.done():
+            unread[name] = "the time limit was reached"
+            continue
+        try:
+            values[name] = future.result()
+        except _FAILURES as error:
+            unread[name] = pages.describe_failure(error)
+    for name in unread:
+        if name in findings:
+            values[name] = findings[name].copy()  # the query may still be running
+    return replace(facts, **values, unread=unread)
 
 
 def _error(response: httpx2.Response) -> str:
     return message_of(response, response.text.strip()[:600] or f"status {response.status_code}")
 
 
-def _in_namespaces(api: JsonClient, topology: Topology, plural: str, **query: str) -> list[Json]:
-    return [
-        item for name in namespaces(topology) for item in api.items("v1", plural, name, **query)
-    ]
+def _in_namespaces(
+    api: JsonClient, topology: Topology, plural: str, **query: str
+) -> Iterator[Json]:
+    for namespace in namespaces(topology):
+        yield from api.stream("v1", plural, namespace, **query)
 
 
 def _nodes(api: JsonClient, cni: PodNetwork, *, is_balanced: bool) -> ApiFacts:
-    tunnel, address = cni.tunnel, cni.datastore and cni.datastore.address
-    try:
+    """List the Nodes. The first page also tests whether the API works."""
+
+    def get(path: str, params: Json) -> httpx2.Response:
         try:
-            response = api.send("GET", "/api/v1/nodes")
+            response = api.send("GET", path, params=params)
         except httpx2.TransportError as error:
             if isinstance(error, httpx2.TimeoutException) and not is_balanced:
                 raise
             # A load balancer needs a moment to notice that an API server has failed.
-            response = api.send("GET", "/api/v1/nodes")
+            response = api.send("GET", path, params=params)
         if response.is_error:
-            return ApiFacts(error=_error(response))
-        items = response.json()["items"]
+            raise LabtoolError(_error(response))
+        return response
+
+    try:
+        items = pages.read("/api/v1/nodes", get)
+        return ApiFacts(nodes={item["metadata"]["name"]: _node(api, cni, item) for item in items})
+    except pages.IncompleteListError as error:
+        return ApiFacts(unread={"nodes": pages.describe_failure(error)})
     except ProviderError:  # the relay was lost, which says nothing about the API
         return ApiFacts()
     except _FAILURES as error:
         return ApiFacts(error=str(error) or type(error).__name__)
-    return ApiFacts(
-        nodes={
-            item["metadata"]["name"]: {
-                "conditions": {
-                    c["type"]: [c["status"], c.get("message", "")]
-                    for c in item["status"].get("conditions", ())
-                },
-                "unready_for": _unready_for(api, item),
-                "taints": item["spec"].get("taints", []),
-                "tunnel": {
-                    key.removeprefix(tunnel.annotations): value
-                    for key, value in item["metadata"].get("annotations", {}).items()
-                    if tunnel and key.startswith(tunnel.annotations)
-                },
-                "plugin_address": item["metadata"].get("annotations", {}).get(address, ""),
-                "pod_cidrs": item["spec"].get("podCIDRs", []),
-                "addresses": [a["address"] for a in item["status"].get("addresses", ())],
-            }
-            for item in items
-        }
-    )
+
+
+def _node(api: JsonClient, cni: PodNetwork, node: Json) -> Json:
+    spec, status = node["spec"], node["status"]
+    annotations = node["metadata"].get("annotations", {})
+    return {
+        "conditions": {
+            item["type"]: [item["status"], item.get("message", "")]
+            for item in status.get("conditions", ())
+        },
+        "unready_for": _unready_for(api, node),
+        "taints": spec.get("taints", []),
+        "tunnel": {
+            key.removeprefix(cni.tunnel.annotations): value
+            for key, value in annotations.items()
+            if cni.tunnel and key.startswith(cni.tunnel.annotations)
+        },
+        "plugin_address": annotations.get(cni.datastore.address, "") if cni.datastore else "",
+        "pod_cidrs": spec.get("podCIDRs", []),
+        "addresses": [item["address"] for item in status.get("addresses", ())],
+    }
 
 
 def _pod(api: JsonClient, pod: Json) -> Json:
@@ -231,35 +284,50 @@ def _events(api: JsonClient, topology: Topology) -> list[Json]:
 
 
 def _sandbox_errors(api: JsonClient) -> dict[str, str]:
-    events = api.items("v1", "events", fieldSelector="reason=FailedCreatePodSandBox", limit=200)
-    if not events:
-        return {}
-    waiting = {
-        pod["metadata"]["uid"]: pod["spec"].get("nodeName", "")
-        for pod in api.items("v1", "pods", fieldSelector="status.phase=Pending", limit=200)
-        if condition(pod, "PodReadyToStartContainers").get("status") == "False"
-        # A RuntimeClass with an unknown handler is a fault of the pod, not of the node.
-        and "runtimeClassName" not in pod["spec"]
-    }
-    return {
-        node: event["message"][:900]
-        for event in sorted(events, key=lambda event: event.get("lastTimestamp") or "")
-        if (node := waiting.get(event["involvedObject"].get("uid")))
-    }
-
-
-def _unready(api: JsonClient, topology: Topology) -> list[Json]:
-    """Return the workloads outside the components' namespaces that lack ready pods."""
-    selector = ",".join(f"metadata.namespace!={name}" for name in namespaces(topology))
-    versions = dict.fromkeys(("deployment", "statefulset", "daemonset"), "apps/v1") | {"pod": "v1"}
-    return [
-        {"namespace": item["metadata"]["namespace"], "name": f"{kind}/{item['metadata']['name']}"}
-        for kind, version in versions.items()
-        for item in api.items(version, f"{kind}s", fieldSelector=selector, limit=100)
-        if not item["metadata"]["namespace"].startswith(TEST_NAMESPACE)
-        and "deletionTimestamp" not in item["metadata"]
-        and not _is_ready(kind, item)
+    """Return the latest error of each node on which a pod still waits for its sandbox."""
+    errors = [
+        {
+            "time": event.get("lastTimestamp") or "",
+            "pod": event["involvedObject"].get("uid"),
+            "message": event.get("message", "")[:900],
+        }
+        for event in api.stream("v1", "events", fieldSelector="reason=FailedCreatePodSandBox")
     ]
+    if not errors:
+        return {}
+    node_of = {
+        pod["metadata"]["uid"]: pod["spec"]["nodeName"]
+        for pod in api.stream("v1", "pods", fieldSelector="status.phase=Pending")
+        if _waits_for_sandbox(pod)
+    }
+    errors.sort(key=lambda error: error["time"])
+    return {node_of[error["pod"]]: error["message"] for error in errors if error["pod"] in node_of}
+
+
+def _waits_for_sandbox(pod: Json) -> bool:
+    # A RuntimeClass with an unknown handler is a fault of the pod, not of the node.
+    if "runtimeClassName" in pod["spec"] or not pod["spec"].get("nodeName"):
+        return False
+    return condition(pod, "PodReadyToStartContainers").get("status") == "False"
+
+
+def _unready(api: JsonClient, topology: Topology) -> Iterator[Json]:
+    """Yield the workloads outside the components' namespaces that lack ready pods."""
+    outside = ",".join(f"metadata.namespace!={name}" for name in namespaces(topology))
+    lists = {
+        kind: api.stream("apps/v1", f"{kind}s", fieldSelector=outside)
+        for kind in ("deployment", "statefulset", "daemonset")
+    }
+    lists["pod"] = api.stream(
+        "v1", "pods", fieldSelector=outside, labelSelector=_WITHOUT_CONTROLLER
+    )
+    for kind, items in lists.items():
+        for item in items:
+            metadata = item["metadata"]
+            if metadata["namespace"].startswith(TEST_NAMESPACE) or "deletionTimestamp" in metadata:
+                continue
+            if not _is_ready(kind, item):
+                yield {"namespace": metadata["namespace"], "name": f"{kind}/{metadata['name']}"}
 
 
 def _is_ready(kind: str, item: Json) -> bool:
@@ -273,12 +341,16 @@ def _is_ready(kind: str, item: Json) -> bool:
 
 
 def _pending_csrs(api: JsonClient) -> list[Json]:
-    requests = api.items("certificates.k8s.io/v1", "certificatesigningrequests", limit=200)
-    latest = {
-        (spec["username"], spec["signerName"]): request
-        for request in sorted(requests, key=lambda r: r["metadata"]["creationTimestamp"])
-        if (spec := request["spec"])["username"].startswith("system:node:")
-    }
+    """Return each kubelet's latest request to each signer, unless it was approved or denied."""
+
+    def created(request: Json) -> str:
+        return str(request["metadata"]["creationTimestamp"])
+
+    latest: dict[tuple[str, str], Json] = {}
+    for request in api.stream("certificates.k8s.io/v1", "certificatesigningrequests"):
+        user, signer = request["spec"]["username"], request["spec"]["signerName"]
+        if user.startswith("system:node:"):
+            latest[user, signer] = max(request, latest.get((user, signer), request), key=created)
     return [
         {"name": request["metadata"]["name"], "user": user, "signer": signer}
         for (user, signer), request in latest.items()

@@ -72,7 +72,8 @@ def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -
         if _timed_out((facts.etcd or {}).get("error")):
             senders.add(name)
     suspects, senders = suspects & survey.nodes.keys(), senders & survey.nodes.keys()
-    if not (suspects or senders or unexplained or defects):
+    has_gaps = survey.api and survey.api.unread and not halted
+    if not (suspects or senders or unexplained or defects or has_gaps):
         return None
     return FollowUp(frozenset(suspects), frozenset(senders))
 
@@ -173,6 +174,13 @@ def _api(old: ApiFacts, new: ApiFacts) -> ApiFacts:
         return old
     values: dict[str, Any] = {field.name: getattr(new, field.name) for field in fields(new)}
     values["kubelets"] = _errors(old.kubelets, new.kubelets)
+    complete = {name for name in new.unread if _was_read(old, name)}
+    values |= {name: getattr(old, name) for name in complete}
+    values["unread"] = {name: why for name, why in new.unread.items() if name not in complete}
     if old.admission == "" and _timed_out(new.admission):
         del values["admission"]
     return replace(old, **{name: value for name, value in values.items() if value is not None})
+
+
+def _was_read(api: ApiFacts, name: str) -> bool:
+    return getattr(api, name) is not None and name not in api.unread

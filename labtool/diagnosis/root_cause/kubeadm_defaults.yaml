@@ -103,10 +103,10 @@ objects:
     - clusterrole/system:coredns
     - clusterrolebinding/system:coredns
   flannel: [clusterrole/flannel, clusterrolebinding/flannel]
-# More objects, from a minor version of Kubernetes on.
+# More objects, with the first release of each branch that creates them. Later branches always do.
 objects_since:
-  29: [clusterrolebinding/kubeadm:cluster-admins]
-  37: [clusterrolebinding/kubeadm:apiserver-kubelet-client]
+  clusterrolebinding/kubeadm:cluster-admins: [v1.29.0]
+  clusterrolebinding/kubeadm:apiserver-kubelet-client: [v1.33.12, v1.34.8, v1.35.5, v1.36.1]
 # For each key of a ConfigMap, a pattern for the lines that are in it by default.
 default_lines:
   Corefile: >-

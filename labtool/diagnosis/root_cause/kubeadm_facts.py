@@ -30,6 +30,8 @@ _API_VERSIONS = {
 }
 _SYSTEM_MANAGER = re.compile(r"kubeadm|kube-.*|operator|.*-controller")
 _INIT_SECONDS = 30
+_KUBEADM_DNS = "service/kube-system/kube-dns"
+_KUBESPRAY_DNS = "service/kube-system/coredns"
 
 
 @functools.cache
@@ -49,28 +51,67 @@ def stored_configuration(api: JsonClient) -> Json:
 
 def edited_objects(api: JsonClient, topology: Topology) -> list[Json]:
     """Return the components' objects, in the form of `api_facts.compare_objects`."""
+    required = _required_objects(topology)
+
+    def is_related(name: str) -> bool:
+        return name in required or topology.cni.name in name
 
     def read(kind: str) -> dict[str, Json]:
-        return {
-            "/".join(filter(None, (kind, namespace, item["metadata"]["name"]))): item
-            for namespace in ([""] if kind.startswith("cluster") else namespaces(topology))
-            for item in api.items(_API_VERSIONS[kind], f"{kind}s", namespace)
-        }
+        objects = _named_objects(api, topology, kind)
+        return {name: obj for name, obj in objects if is_related(name) or name == _KUBESPRAY_DNS}
 
-    live = {name: obj for objs in parallel.each(read, _API_VERSIONS) for name, obj in objs.items()}
-    components = [component.name for component in topology.components(topology.masters[0])]
-    required = [name for c in components for name in defaults()["objects"].get(c, ())]
-    for minor in re.findall(r"^v1\.(\d+)", topology.versions.kubernetes):
-        added = defaults()["objects_since"].items()
-        required += [name for since, names in added if int(minor) >= since for name in names]
-    if "service/kube-system/coredns" in live:  # Kubespray's name
-        live.setdefault("service/kube-system/kube-dns", live["service/kube-system/coredns"])
-    missing = [name for name in required if name not in live and topology.creates_cluster]
-    related = [name for name in live if name in required or topology.cni.name in name]
-    return [
-        *({"name": name, "deleted": True, "fields": []} for name in missing),
-        *({"name": n, "deleted": False, **_edits(api, topology, live[n])} for n in related),
+    live: dict[str, Json] = {}
+    for objects in parallel.each(read, _API_VERSIONS):
+        live |= objects
+    if _KUBESPRAY_DNS in live:
+        live.setdefault(_KUBEADM_DNS, live[_KUBESPRAY_DNS])
+    existing = [
+        {"name": name, "deleted": False, **_edits(api, topology, obj)}
+        for name, obj in live.items()
+        if is_related(name)
     ]
+    if not topology.creates_cluster:
+        return existing
+    deleted = [
+        {"name": name, "deleted": True, "fields": []} for name in required if name not in live
+    ]
+    return deleted + existing
+
+
+def _named_objects(api: JsonClient, topology: Topology, kind: str) -> Iterator[tuple[str, Json]]:
+    """Yield the objects that may belong to a component, each with its `KIND/[NAMESPACE/]NAME`."""
+    is_cluster_scoped = kind.startswith("cluster")
+    for namespace in [""] if is_cluster_scoped else namespaces(topology):
+        prefix = kind if is_cluster_scoped else f"{kind}/{namespace}"
+        for obj in api.stream(_API_VERSIONS[kind], f"{kind}s", namespace):
+            yield f"{prefix}/{obj['metadata']['name']}", obj
+
+
+def _required_objects(topology: Topology) -> list[str]:
+    required = []
+    for component in topology.components(topology.masters[0]):
+        required += defaults()["objects"].get(component.name, ())
+    for name, first_releases in defaults()["objects_since"].items():
+        if _has_change(topology.versions.kubernetes, first_releases):
+            required.append(name)
+    return required
+
+
+def _has_change(version: str, first_releases: list[str]) -> bool:
+    """Return whether a version has a change, given the first release of each branch that has it."""
+    minor, patch = _minor_and_patch(version)
+    first_patches = dict(map(_minor_and_patch, first_releases))
+    if minor in first_patches:
+        return patch >= first_patches[minor]
+    return minor > max(first_patches)
+
+
+def _minor_and_patch(version: str) -> tuple[int, int]:
+    """Parse a Kubernetes version. An unknown part is 0."""
+    match = re.match(r"v1\.(\d+)(?:\.(\d+))?", version)
+    if not match:
+        return 0, 0
+    return int(match[1]), int(match[2] or 0)
 
 
 def plugin_objects(api: JsonClient, topology: Topology) -> list[Json]:

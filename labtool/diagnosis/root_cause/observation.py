@@ -132,6 +132,8 @@ class ApiFacts:
         plugin_objects: the CNI plugin's custom resources that a user created or edited.
         stored: kubeadm's stored configuration, unless labtool configures the cluster.
         backlog, webhook_rules, out_of_memory: see work_facts.py.
+        unread: by field, why its query did not finish. `backlog` and `unready` then hold the
+            findings up to that point, and any other field is unknown.
     """
 
     error: str = ""
@@ -152,6 +154,7 @@ class ApiFacts:
     backlog: list[Json] | None = None
     webhook_rules: list[Json] | None = None
     out_of_memory: list[Json] | None = None
+    unread: dict[str, str] = field(default_factory=dict)
 
     @property
     def admission_error(self) -> str:

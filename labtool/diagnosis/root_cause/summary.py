@@ -22,6 +22,26 @@ from labtool.model.plan.topology import Topology
 NO_RESPONSE, NO_LEADER = "no answer", "no leader"
 # A component that rejects the anonymous health request is nevertheless serving.
 SERVING = frozenset({HTTPStatus.OK, HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN})
+# What the query for each field of ApiFacts reads.
+_QUERY_SUBJECTS = {
+    "nodes": "the Nodes",
+    "pods": "the components' pods",
+    "leases": "the leader Leases",
+    "kubelets": "the API server's access to the kubelets",
+    "admission": "the admission of new pods",
+    "unavailable_apis": "the APIServices",
+    "sandbox_errors": "failed pod sandboxes",
+    "events": "the components' events",
+    "pending_csrs": "pending CSRs",
+    "policies": "the components' NetworkPolicies",
+    "unready": "the readiness of some workloads",
+    "objects": "changes to the components' objects",
+    "plugin_objects": "the CNI plugin's objects",
+    "stored": "kubeadm's stored configuration",
+    "backlog": "some of the work that waits for the scheduler or a controller",
+    "webhook_rules": "the admission webhooks",
+    "out_of_memory": "pods that ran out of memory",
+}
 
 
 def components(topology: Topology, observation: Observation) -> dict[str, dict[str, str]]:
@@ -130,17 +150,34 @@ def endpoint_error(observation: Observation) -> str:
     return errors[0] if errors and all(errors) else ""
 
 
+def unread_queries(observation: Observation) -> list[str]:
+    """Describe the queries that failed or were cut short, although the API responds."""
+    api = observation.api or ApiFacts()
+    if api.nodes is None and "nodes" not in api.unread:
+        return []
+    return [f"{_QUERY_SUBJECTS[name]} ({reason})" for name, reason in api.unread.items()]
+
+
+def _missing_objects(topology: Topology, api: ApiFacts) -> Iterator[str]:
+    """Name the gaps in the API's facts that `unread_queries` does not."""
+    queried = (api.pods, api.objects, api.stored, api.backlog, api.webhook_rules)
+    if api.nodes is None and api.error:
+        yield "the API objects"
+    elif api.nodes is None and "nodes" not in api.unread:
+        yield "the API objects, because an SSH connection was lost"
+    elif not topology.spec["workloads"] or (None in queried and not api.unread):
+        yield "some API objects"
+
+
 def not_observed(topology: Topology, observation: Observation) -> Iterator[str]:
-    """Name the parts of a user's own cluster that the diagnosis does not cover."""
+    """Name what the diagnosis does not cover."""
+    yield from unread_queries(observation)
     if topology.is_lab:
         return
     api, nodes = observation.api or ApiFacts(), observation.nodes
     if missing := [node.name for node in topology.nodes if node.name not in nodes]:
         yield f"the files and processes of {summarize(missing)}"
-    queried = (api.pods, api.objects, api.stored, api.backlog, api.webhook_rules)
-    if api.nodes is None or None in queried or not topology.spec["workloads"]:
-        reason = ", because an SSH connection was lost" * (api.nodes is None and not api.error)
-        yield f"{'the' if api.nodes is None else 'some'} API objects{reason}"
+    yield from _missing_objects(topology, api)
     yield from _untested_services(topology, api)
     if unlisted := [name for name, facts in nodes.items() if facts.cri_timed_out]:
         yield f"the containers of {summarize(unlisted)}, because crictl is missing or slow"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
 
 from lightkube.utils.quantity import parse_quantity
@@ -12,45 +13,66 @@ from labtool.diagnosis.root_cause.upstream_errors import failed_policy, failed_w
 from labtool.diagnosis.workloads.network import full_name
 from labtool.model import Json
 
-_LIMIT = 200
 # A controller that keeps failing to create a pod backs off, so only a recent event shows a fault.
 _EVENT_SECONDS = 60
 _KILL_SECONDS = 3600
 
 
-def backlog(api: JsonClient) -> list[Json]:
-    """Return the `component` that each object waits for, `what` it lacks, and its `age`."""
-    return [
-        {"component": component, "what": what.format(full_name(obj)), "age": api.age(_changed(obj))}
-        for component, what, obj in _waiting(api)
-        if "deletionTimestamp" not in obj["metadata"]
-    ] + [
-        {"component": ADMISSION, "what": message, "age": age}
-        for event in api.items("v1", "events", fieldSelector="reason=FailedCreate", limit=_LIMIT)
-        if failed_webhook(message := event.get("message", "")) or failed_policy(message)
-        if (age := api.age(event.get("lastTimestamp") or _changed(event))) < _EVENT_SECONDS
-    ]
+def backlog(api: JsonClient) -> Iterator[Json]:
+    """Yield the `component` that each object waits for, `what` it lacks, and its `age`."""
+    yield from _rejected_pods(api)
+    # The longest list comes last, because the time limit can cut it short.
+    for component, problem, objects in (
+        (SCHEDULER, "has not scheduled pod", _unscheduled_pods(api)),
+        (CONTROLLER_MANAGER, "has not reconciled deployment", _unreconciled(api, "deployments")),
+        (CONTROLLER_MANAGER, "has not signed the approved CSR", _unsigned_requests(api)),
+        (CONTROLLER_MANAGER, "has not reconciled replicaset", _unreconciled(api, "replicasets")),
+    ):
+        started = time.monotonic()
+        for obj in objects:
+            if "deletionTimestamp" in obj["metadata"]:
+                continue
+            # Every page shows the moment at which the list started. The wait may have ended since.
+            age = api.age(_changed(obj)) - int(time.monotonic() - started)
+            yield {"component": component, "what": f"{problem} {full_name(obj)}", "age": age}
 
 
-def _waiting(api: JsonClient) -> Iterator[tuple[str, str, Json]]:
+def _rejected_pods(api: JsonClient) -> Iterator[Json]:
+    for event in api.stream("v1", "events", fieldSelector="reason=FailedCreate"):
+        message = event.get("message", "")
+        if not (failed_webhook(message) or failed_policy(message)):
+            continue
+        age = api.age(event.get("lastTimestamp") or _changed(event))
+        if age < _EVENT_SECONDS:
+            yield {"component": ADMISSION, "what": message, "age": age}
+
+
+def _unscheduled_pods(api: JsonClient) -> Iterator[Json]:
+    """Yield the pods that the scheduler has neither assigned nor marked as unschedulable."""
     unassigned = "spec.nodeName=,spec.schedulerName=default-scheduler"
-    for pod in api.items("v1", "pods", fieldSelector=unassigned, limit=_LIMIT):
+    for pod in api.stream("v1", "pods", fieldSelector=unassigned):
         reasons = {condition.get("reason") for condition in pod["status"].get("conditions", ())}
         if reasons <= {"SchedulerError"}:
-            yield SCHEDULER, "has not scheduled pod {}", pod
-    # Other controllers keep the former generation while the API server rejects their pods.
-    for kind in ("deployment", "replicaset"):
-        for obj in api.items("apps/v1", f"{kind}s", limit=_LIMIT):
-            if obj["status"].get("observedGeneration", 0) < obj["metadata"]["generation"]:
-                yield CONTROLLER_MANAGER, f"has not reconciled {kind} {{}}", obj
-    for request in api.items("certificates.k8s.io/v1", "certificatesigningrequests", limit=_LIMIT):
-        status, is_builtin = (
-            request["status"],
-            "kubernetes.io/kube" in request["spec"]["signerName"],
-        )
+            yield pod
+
+
+def _unreconciled(api: JsonClient, plural: str) -> Iterator[Json]:
+    """Yield the Deployments or ReplicaSets whose latest change their controller has not seen.
+
+    Other kinds also keep the former generation while the API server rejects their pods.
+    """
+    for obj in api.stream("apps/v1", plural):
+        if obj["status"].get("observedGeneration", 0) < obj["metadata"]["generation"]:
+            yield obj
+
+
+def _unsigned_requests(api: JsonClient) -> Iterator[Json]:
+    for request in api.stream("certificates.k8s.io/v1", "certificatesigningrequests"):
+        status = request["status"]
+        is_builtin = "kubernetes.io/kube" in request["spec"]["signerName"]
         is_approved = [c["type"] for c in status.get("conditions", ())] == ["Approved"]
         if is_builtin and is_approved and "certificate" not in status:
-            yield CONTROLLER_MANAGER, "has not signed the approved CSR {}", request
+            yield request
 
 
 def _changed(obj: Json) -> str:
@@ -99,9 +121,9 @@ def out_of_memory(api: JsonClient, limits: Json) -> list[Json]:
     """Return the pods that were evicted or recently killed at their node's memory limit."""
     return [
         {"name": full_name(pod), "node": pod["spec"]["nodeName"]}
-        for pod in api.items("v1", "pods", limit=_LIMIT)
+        for pod in api.stream("v1", "pods")
         if "low on resource: memory" in pod["status"].get("message", "")
-        or any(api.age(time) < _KILL_SECONDS for time in _oom_kills(pod, limits["memory"] << 20))
+        or any(api.age(kill) < _KILL_SECONDS for kill in _oom_kills(pod, limits["memory"] << 20))
     ]
 
 

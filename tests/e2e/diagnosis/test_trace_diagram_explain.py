@@ -414,11 +414,11 @@ def test_explain_reports_live_instances_certificates_and_peers(ha_lab):
 
 def test_collection_is_listed_completely_in_pages(small_lab, monkeypatch):
     monkeypatch.setenv("LABTOOL_HOME", str(small_lab.cli.home))
-    monkeypatch.setattr("labtool.clients.kube.json_client._PAGE_SIZE", 7)
+    monkeypatch.setattr("labtool.clients.kube.pages.PAGE_SIZE", 7)
     version = "rbac.authorization.k8s.io/v1"
     expected = small_lab.kubectl("get", "clusterroles", "-o=jsonpath={.items[*].metadata.name}")
     with closing(Api(_labs.find(small_lab.name)[0])) as api:
         assert "clusterroles" in api.plurals(version)
         names = [role["metadata"]["name"] for role in api.items(version, "clusterroles")]
         assert names == expected.out.split()
-        assert len(api.items(version, "clusterroles", limit=10)) == 10 < len(names)
+        assert api.names(version, "clusterroles") == names

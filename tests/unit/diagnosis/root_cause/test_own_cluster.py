@@ -134,7 +134,7 @@ def test_calico_is_found_in_the_namespace_of_its_operator():
         return httpx2.Response(200, json={"items": [{"metadata": m, "status": {}} for m in found]})
 
     api = httpx2.Client(base_url="https://api", transport=httpx2.MockTransport(respond))
-    assert discover(host(), objects=cluster._objects(api)).spec["workloads"] == {
+    assert discover(host(), objects=cluster._objects(api, pytest.fail)).spec["workloads"] == {
         "calico-node": "calico-system/daemonset/calico-node",
         "calico-kube-controllers": "calico-system/deployment/calico-kube-controllers",
     }

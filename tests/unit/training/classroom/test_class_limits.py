@@ -69,7 +69,7 @@ def test_old_kills_and_those_at_a_pods_own_limit_are_not_reported(own, age, coun
         "spec": {"nodeName": "m1", "containers": [container]},
         "status": {"containerStatuses": [{"name": "app", "state": {}, "lastState": killed}]},
     }
-    api = SimpleNamespace(items=lambda *_, **__: [pod], age=float)
+    api = SimpleNamespace(stream=lambda *_, **__: [pod], age=float)
     assert len(work_facts.out_of_memory(api, {"memory": 2048})) == count
 
 
