@@ -7,7 +7,7 @@ link.py         the result; names.py formats the names in it
 labels.py       label selectors
 controllers.py  Deployments and other controllers
 pods.py         a pod, with scheduling.py, references.py and containers.py
-services.py     a Service, with network.py, node_ports.py and policies.py
+services.py     a Service, with client_pods.py, network.py, node_ports.py and policies.py
 ingresses.py    an Ingress
 claims.py       a PersistentVolumeClaim
 rbac.py         roles and bindings; access.py evaluates them for a ServiceAccount

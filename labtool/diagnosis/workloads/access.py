@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from labtool.diagnosis.workloads import pods, rbac
-from labtool.diagnosis.workloads.facts import ObjectFacts
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.link import LinkBuilder, Links
 from labtool.diagnosis.workloads.names import listed, name_of, namespace_of, ref
 from labtool.model import Json
@@ -24,18 +24,35 @@ _MAX_PODS = 5
 
 def account_links(facts: ObjectFacts, account: Json) -> Links:
     """Follow the bindings that name an account, or were meant to, and the logs of its pods."""
-    related = [item for item in rbac.bindings(facts) if _concerns(facts, item, account)]
+    namespace, name = namespace_of(account), name_of(account)
+    related = rbac.bindings(
+        facts, f"of account {namespace}/{name}", lambda binding: _concerns(facts, binding, account)
+    )
     yield LinkBuilder("bindings", account).ok(f"bindings that name it: {listed(map(ref, related))}")
     for binding in related:
         yield from rbac.binding_links(facts, binding)
-    neighbours = facts.items("pods", namespace_of(account))
-    users = [pod for pod in neighbours if pod["spec"].get("serviceAccountName") == name_of(account)]
-    defaulted = [pod for pod in neighbours if pod["spec"].get("serviceAccountName") == "default"]
-    if defaulted and not users:
-        summary = f"no pod uses it; serviceAccountName is not set in {listed(map(ref, defaulted))}"
-        yield LinkBuilder("pods", account).ok(summary)  # its token may be used outside the cluster
-    for pod in users[:_MAX_PODS]:
+    listing = Listing("pods", namespace, field=f"spec.serviceAccountName={name}")
+    users = facts.select(listing, "first", lambda pod: _account_of(pod) == name, _MAX_PODS)
+    for pod in users:
         yield from pod_links(facts, pod)
+    if not users:
+        yield from _unused(facts, account)
+
+
+def _account_of(pod: Json) -> str:
+    return str(pod["spec"].get("serviceAccountName", ""))
+
+
+def _unused(facts: ObjectFacts, account: Json) -> Links:
+    """Name the pods that may have been meant to use an account."""
+    defaulted = facts.scan(
+        Listing("pods", namespace_of(account), field="spec.serviceAccountName=default"),
+        "names",
+        lambda stream: (ref(pod) for pod in stream if _account_of(pod) == "default"),
+    )
+    if defaulted:
+        summary = f"no pod uses it; serviceAccountName is not set in {listed(defaulted)}"
+        yield LinkBuilder("pods", account).ok(summary)  # its token may be used outside the cluster
 
 
 def _concerns(facts: ObjectFacts, binding: Json, account: Json) -> bool:
@@ -61,26 +78,53 @@ def pod_links(facts: ObjectFacts, pod: Json) -> Links:
 
 def _obstacles(facts: ObjectFacts, request: dict[str, str]) -> Iterator[list[str]]:
     """For each rule that nearly allows a request, yield what prevents it. Own roles come first."""
-    home, account = request["home"], request["account"]
-    groups = ("authenticated", "serviceaccounts", f"serviceaccounts:{home}")
-    identities = {f"User {request['user']}", f"ServiceAccount {home}/{account}"}
-    identities |= {f"Group system:{group}" for group in groups}
-    for binding in sorted(rbac.bindings(facts), key=lambda b: identities.isdisjoint(_subjects(b))):
-        subjects, reasons = list(_subjects(binding)), []
-        is_bound = not identities.isdisjoint(subjects)
-        similar = any(f" {home}/" in item or item.endswith(account) for item in subjects)
-        kind, namespace, name = rbac.role_of(binding)
-        role = facts.get(kind, namespace, name) if is_bound or similar else {}
-        if not is_bound:
-            reasons.append(f"{ref(binding)} grants that only to {listed(subjects)}")
-        if namespace_of(binding) not in {"", request["namespace"]}:
-            reasons.append(f"{ref(binding)} applies only in namespace {namespace_of(binding)}")
-        if is_bound and not role:
-            yield [f"{ref(binding)} refers to {kind} {name}, which does not exist"]
-        for rule in role.get("rules") or ():
-            gaps = [f"{ref(role)} {gap}" for gap in _gaps(rule, request)]
-            if (is_bound and similar) or not gaps:
-                yield reasons + gaps
+    candidates = rbac.bindings(
+        facts,
+        f"near {request['user']}",
+        lambda binding: _is_bound(binding, request) or _has_similar_subject(binding, request),
+    )
+    for binding in sorted(candidates, key=lambda binding: not _is_bound(binding, request)):
+        yield from _binding_obstacles(facts, binding, request)
+
+
+def _binding_obstacles(
+    facts: ObjectFacts, binding: Json, request: dict[str, str]
+) -> Iterator[list[str]]:
+    is_bound = _is_bound(binding, request)
+    kind, namespace, name = rbac.role_of(binding)
+    role = facts.get(kind, namespace, name)
+    if is_bound and not role:
+        yield [f"{ref(binding)} refers to {kind} {name}, which does not exist"]
+    reasons = []
+    if not is_bound:
+        reasons.append(f"{ref(binding)} grants that only to {listed(_subjects(binding))}")
+    if namespace_of(binding) not in {"", request["namespace"]}:
+        reasons.append(f"{ref(binding)} applies only in namespace {namespace_of(binding)}")
+    is_own_role = is_bound and _has_similar_subject(binding, request)
+    for rule in role.get("rules") or ():
+        gaps = [f"{ref(role)} {gap}" for gap in _gaps(rule, request)]
+        if is_own_role or not gaps:
+            yield reasons + gaps
+
+
+def _is_bound(binding: Json, request: dict[str, str]) -> bool:
+    """Return whether a binding applies to the account that sent a request."""
+    identities = {
+        f"User {request['user']}",
+        f"ServiceAccount {request['home']}/{request['account']}",
+        "Group system:authenticated",
+        "Group system:serviceaccounts",
+        f"Group system:serviceaccounts:{request['home']}",
+    }
+    return not identities.isdisjoint(_subjects(binding))
+
+
+def _has_similar_subject(binding: Json, request: dict[str, str]) -> bool:
+    """Return whether a subject has the namespace or the name of the account."""
+    return any(
+        f" {request['home']}/" in subject or subject.endswith(request["account"])
+        for subject in _subjects(binding)
+    )
 
 
 def _subjects(binding: Json) -> Iterator[str]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from labtool.console import counted
 from labtool.diagnosis.workloads import objects, pods
-from labtool.diagnosis.workloads.facts import ObjectFacts
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.labels import labels_of, selects
 from labtool.diagnosis.workloads.link import LinkBuilder, Links
 from labtool.diagnosis.workloads.names import listed, name_of, namespace_of, ref
@@ -41,11 +41,16 @@ def node_links(facts: ObjectFacts, node: Json) -> Links:
     check, taints = LinkBuilder("scheduling", node), node["spec"].get("taints", ())
     if node["spec"].get("unschedulable"):
         yield check.warning("the node is cordoned", fix=f"kubectl uncordon {name_of(node)}")
-        local = (pod for pod in facts.items("pods") if pod["spec"].get("nodeName") == name_of(node))
-        for budget in (budget for pod in local for budget in _covering(facts, pod)):
+        for budget in _budgets_on(facts, name_of(node)):
             yield from (link for link in links(facts, budget) if link.state != "ok")
         yield check.broken("no new pods are scheduled on a cordoned node")
     yield check.ok("pods must tolerate: " + listed(f"{t['key']}:{t['effect']}" for t in taints))
+
+
+def _budgets_on(facts: ObjectFacts, node: str) -> Iterator[Json]:
+    listing = Listing("pods", field=f"spec.nodeName={node}")
+    for pod in facts.select(listing, "all", lambda pod: pod["spec"].get("nodeName") == node):
+        yield from _covering(facts, pod)
 
 
 def _covering(facts: ObjectFacts, pod: Json) -> Iterator[Json]:

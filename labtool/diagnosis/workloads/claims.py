@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import heapq
 from collections.abc import Iterator
 
 from lightkube.utils.quantity import parse_quantity
 
-from labtool.diagnosis.workloads.facts import ObjectFacts
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.labels import format_selector, labels_of, selects
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, LinkStatus, condition
 from labtool.diagnosis.workloads.names import kubectl, listed, name_of, namespace_of, ref
@@ -31,16 +32,25 @@ def claim_names(pod: Json) -> list[str]:
 def links(facts: ObjectFacts, claim: Json, consumer: Json | None = None) -> Links:
     """Follow a claim until it is bound. `consumer` is the pod whose chain leads here."""
     check, spec, phase = LinkBuilder("binding", claim), claim["spec"], claim["status"].get("phase")
-    pods = facts.items("pods", namespace_of(claim))
-    users = [consumer] if consumer else [pod for pod in pods if name_of(claim) in claim_names(pod)]
     if "deletionTimestamp" in claim["metadata"]:
-        holders = listed(ref(pod) for pod in pods if name_of(claim) in claim_names(pod))
+        holders = listed(map(ref, _users(facts, claim)))
         yield check.broken(f"the claim was deleted, and remains while pods use it: {holders}")
     if phase == "Lost":
         yield check.broken(f"its volume {spec['volumeName']} is lost", facts.event(claim))
     if phase == "Bound":
         yield check.ok(f"bound to PersistentVolume {spec['volumeName']}")
         return
+    yield from _pending(facts, claim, consumer)
+
+
+def _users(facts: ObjectFacts, claim: Json) -> list[Json]:
+    listing, name = Listing("pods", namespace_of(claim)), name_of(claim)
+    return facts.select(listing, f"that mount {name}", lambda pod: name in claim_names(pod))
+
+
+def _pending(facts: ObjectFacts, claim: Json, consumer: Json | None) -> Links:
+    check, spec = LinkBuilder("binding", claim), claim["spec"]
+    users = [consumer] if consumer else _users(facts, claim)
     name = spec.get("storageClassName", "")
     storage_class = facts.get("storageclasses", "", name) if name else {}
     provisioner = storage_class.get("provisioner", _NO_PROVISIONER)
@@ -129,16 +139,21 @@ def _no_volume(facts: ObjectFacts, claim: Json, storage_class: Json) -> Link:
 
 
 def _candidates(facts: ObjectFacts, claim: Json) -> list[Json]:
-    """Return the volumes that the claim may bind to, closest first."""
+    """Return the volumes that come closest to matching a claim, the best one first."""
     wanted = claim["spec"].get("volumeName")
-    return sorted(
-        (pv for pv in facts.items("persistentvolumes") if wanted in {None, name_of(pv)}),
-        key=lambda pv: (_class_differs(claim, pv), len(_mismatches(claim, pv))),
-    )
+
+    def distance(volume: Json) -> tuple[bool, int]:
+        return _class_differs(claim, volume), len(_mismatches(claim, volume))
+
+    def closest(volumes: Iterator[Json]) -> list[Json]:
+        eligible = (volume for volume in volumes if wanted in {None, name_of(volume)})
+        return heapq.nsmallest(_MAX_CANDIDATES, eligible, key=distance)
+
+    return facts.scan(Listing("persistentvolumes"), f"for {claim['metadata']['uid']}", closest)
 
 
 def _candidate_reasons(facts: ObjectFacts, claim: Json) -> Iterator[str]:
-    for volume in _candidates(facts, claim)[:_MAX_CANDIDATES]:
+    for volume in _candidates(facts, claim):
         yield f"{ref(volume)} {'; '.join(_mismatches(claim, volume)) or 'matches'}"
 
 

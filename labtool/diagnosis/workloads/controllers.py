@@ -6,7 +6,8 @@ import re
 
 from labtool.console import counted
 from labtool.diagnosis.workloads import pods, scheduling
-from labtool.diagnosis.workloads.facts import ObjectFacts
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
+from labtool.diagnosis.workloads.labels import label_query
 from labtool.diagnosis.workloads.link import (
     Link,
     LinkBuilder,
@@ -132,23 +133,29 @@ def _desired(controller: Json) -> int:
 
 def current_pods(facts: ObjectFacts, controller: Json) -> list[Json]:
     """Return a controller's pods, unready ones first. A Deployment's old pods are left out."""
-    owners = [controller]
+    owner = controller
     if controller["kind"] == "Deployment":
-        owners = sorted(
-            owned(facts, "replicasets", owners),
-            key=lambda obj: int(obj["metadata"].get("annotations", {}).get(_REVISION, 0)),
-        )[-1:]
-    return sorted(owned(facts, "pods", owners), key=pods.health)
+        replica_sets = sorted(owned(facts, "replicasets", controller), key=_revision)
+        if not replica_sets:
+            return []
+        owner = replica_sets[-1]
+    return sorted(owned(facts, "pods", owner), key=pods.health)
 
 
-def owned(facts: ObjectFacts, plural: str, owners: list[Json]) -> list[Json]:
-    return [
-        obj
-        for owner in owners
-        for obj in facts.items(plural, namespace_of(owner))
-        for reference in obj["metadata"].get("ownerReferences", ())
-        if reference["uid"] == owner["metadata"]["uid"] and not _is_replaced(obj, owner)
-    ]
+def _revision(replica_set: Json) -> int:
+    return int(replica_set["metadata"].get("annotations", {}).get(_REVISION, 0))
+
+
+def owned(facts: ObjectFacts, plural: str, owner: Json) -> list[Json]:
+    """Return the objects that a controller owns and still counts."""
+    uid = owner["metadata"]["uid"]
+
+    def is_owned(obj: Json) -> bool:
+        owners = [reference["uid"] for reference in obj["metadata"].get("ownerReferences", ())]
+        return uid in owners and not _is_replaced(obj, owner)
+
+    labels = label_query(owner["spec"].get("selector", {}))
+    return facts.select(Listing(plural, namespace_of(owner), labels), f"owned by {uid}", is_owned)
 
 
 def _is_replaced(obj: Json, owner: Json) -> bool:

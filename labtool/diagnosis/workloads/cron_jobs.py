@@ -24,7 +24,7 @@ def links(facts: ObjectFacts, cron_job: Json) -> Links:
     event = facts.event(cron_job, "SuccessfulCreate", "JobAlreadyActive", *errors)
     if any(reason in event for reason in errors):
         yield check.broken(f"no Job can be created: {event.partition(': ')[2]}")
-    jobs = controllers.owned(facts, "jobs", [cron_job])
+    jobs = controllers.owned(facts, "jobs", cron_job)
     jobs.sort(key=lambda job: job["metadata"]["creationTimestamp"])
     has_skipped = "JobAlreadyActive" in event and cron_job["status"].get("active")
     is_unready = any(job["status"].get("active") and not job["status"].get("ready") for job in jobs)

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from labtool.diagnosis.workloads import access, network, pods, services
-from labtool.diagnosis.workloads.facts import ObjectFacts
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.link import LinkBuilder, Links, LinkStatus, follow, is_true
 from labtool.diagnosis.workloads.names import listed, name_of, namespace_of
 from labtool.model import Json
@@ -77,7 +77,11 @@ def _addresses(text: str) -> list[tuple[str, int]]:
 def _dependency(facts: ObjectFacts, pod: Json, host: str, port: int) -> Links:
     check, spec = LinkBuilder("dependency", pod), pod["spec"]
     if host in {"localhost", "127.0.0.1"}:
-        names = [name_of(s) for s in facts.items("services") if services.find_port(s, port)]
+        names = facts.scan(
+            Listing("services"),
+            f"with port {port}",
+            lambda stream: (name_of(item) for item in stream if services.find_port(item, port)),
+        )
         sockets = facts.listeners(pod) if network.is_running(pod) else []
         if names and sockets is not None and all(item["port"] != port for item in sockets):
             summary = f"it uses {host}:{port}, which is the pod itself, and nothing listens there"
@@ -96,11 +100,23 @@ def _dependency(facts: ObjectFacts, pod: Json, host: str, port: int) -> Links:
 
 def _service(facts: ObjectFacts, pod: Json, host: str) -> Json:
     """Return the name and namespace of the Service that a host means, unless it is external."""
-    for service in facts.items("services"):
-        if service["spec"].get("clusterIP") == host != facts.lab["dns_address"]:
-            return {"name": name_of(service), "namespace": namespace_of(service)}
+    is_address = host.replace(".", "").isdigit()
+    if is_address and (service := _with_cluster_ip(facts, host)):
+        return {"name": name_of(service), "namespace": namespace_of(service)}
     relative, qualified, _ = f"{host}.".partition(".svc.")
     *names, last = relative.rstrip(".").split(".")
     if names and (qualified or (len(names) == 1 and facts.get("namespaces", "", last))):
         return {"name": names[-1], "namespace": last}
     return {} if names or last.isdigit() else {"name": last, "namespace": namespace_of(pod)}
+
+
+def _with_cluster_ip(facts: ObjectFacts, address: str) -> Json:
+    if address == facts.lab["dns_address"]:  # a resolver's errors name it
+        return {}
+    matches = facts.select(
+        Listing("services"),
+        f"at {address}",
+        lambda service: service["spec"].get("clusterIP") == address,
+        limit=1,
+    )
+    return matches[0] if matches else {}

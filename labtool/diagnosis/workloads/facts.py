@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from datetime import datetime
-from typing import Any
+from itertools import islice
+from typing import Any, NamedTuple, TypeVar
 
 from labtool.clients.kube.json_client import runtime_uid
 from labtool.diagnosis.workloads.names import name_of, namespace_of, ref
@@ -13,6 +14,24 @@ from labtool.model import Json
 
 # Runs a query, given the name and the arguments of a method of `reader.LabReader`.
 Reader = Callable[..., Any]
+_T = TypeVar("_T")
+
+
+class Listing(NamedTuple):
+    """The part of a collection to download.
+
+    The selectors only reduce the transfer. The caller still tests each object.
+
+    Attributes:
+        namespace: empty for all namespaces.
+        labels: a `labelSelector` parameter.
+        field: one `FIELD=VALUE`, without escapes.
+    """
+
+    plural: str
+    namespace: str = ""
+    labels: str = ""
+    field: str = ""
 
 
 class ObjectFacts:
@@ -52,10 +71,42 @@ class ObjectFacts:
         """Return the discovery entry of a kind, or an empty mapping if it is not served."""
         return find_resource(self._query("resources"), kind)
 
+    def scan(
+        self, listing: Listing, purpose: str, extract: Callable[[Iterator[Json]], Iterable[_T]]
+    ) -> list[_T]:
+        """Pass a stream of objects to `extract`, and keep only its result.
+
+        No further page is requested once it returns. The result is stored under the listing and
+        `purpose`, so these must name everything that it depends on.
+        """
+        key = " ".join(("scan", *listing, purpose))
+        if key in self._data:
+            return list(self._data[key])
+        stream = self._reader("stream", *listing) if self._reader else None
+        if stream is None:
+            return list(extract(self._recorded(listing)))
+        self._data[key] = list(extract(stream))
+        return list(self._data[key])
+
+    def _recorded(self, listing: Listing) -> Iterator[Json]:
+        """Read from a recording, which has the objects of all namespaces instead of streams."""
+        by_name = listing.field if listing.field.startswith("metadata.name=") else ""
+        objects = self._query("objects", listing.plural, by_name) or ()
+        return (obj for obj in objects if listing.namespace in {"", namespace_of(obj)})
+
+    def select(
+        self,
+        listing: Listing,
+        purpose: str,
+        test: Callable[[Json], object],
+        limit: int | None = None,
+    ) -> list[Json]:
+        """Return the objects that pass a test, or the first `limit` of them. See `scan`."""
+        return self.scan(listing, purpose, lambda objects: islice(filter(test, objects), limit))
+
     def items(self, plural: str, namespace: str = "") -> list[Json]:
-        """Return the objects in a namespace, or in the whole cluster."""
-        objects = self._query("objects", plural, "") or []
-        return [obj for obj in objects if namespace in {"", namespace_of(obj)}]
+        """Return all objects of a kind that has few, in a namespace or in the whole cluster."""
+        return self.scan(Listing(plural, namespace), "all", list)
 
     def named(self, plural: str, name: str) -> list[Json]:
         """Return the objects with this name in all namespaces."""
@@ -63,7 +114,9 @@ class ObjectFacts:
 
     def get(self, plural: str, namespace: str, name: str) -> Json:
         """Return an object, or an empty mapping if it does not exist."""
-        return next((o for o in self.named(plural, name) if namespace_of(o) == namespace), {})
+        listing = Listing(plural, namespace, field=f"metadata.name={name}")
+        matches = self.select(listing, "get", lambda obj: namespace_of(obj) == namespace)
+        return matches[0] if matches else {}
 
     def alternatives(self, plural: str, namespace: str, name: str) -> list[str]:
         """Describe the objects that a reference to a missing one may have meant."""

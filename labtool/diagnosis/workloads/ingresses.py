@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
@@ -9,7 +10,7 @@ from http import HTTPStatus
 from urllib.parse import quote
 
 from labtool.diagnosis.workloads import network, objects, pods, services
-from labtool.diagnosis.workloads.facts import ObjectFacts, on_node
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts, on_node
 from labtool.diagnosis.workloads.labels import labels_of
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, is_true
 from labtool.diagnosis.workloads.names import kubectl, listed, name_of, namespace_of
@@ -17,6 +18,7 @@ from labtool.model import Json
 from labtool.model.spec.networks import host_port
 
 _NAME_LABELS = ("app.kubernetes.io/name", "k8s-app", "app")
+_LABEL_VALUE = re.compile(r"[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?")
 _DEFAULT_CLASS = "ingressclass.kubernetes.io/is-default-class"
 _REWRITE = "nginx.ingress.kubernetes.io/rewrite-target"
 _PORT_NAMES = {"http": ("web", "http", 80), "https": ("websecure", "https", 443)}
@@ -87,16 +89,20 @@ def controller_pods(facts: ObjectFacts, ingress_class: Json) -> list[Json]:
     spec = ingress_class["spec"]  # of an IngressClass or a GatewayClass
     domain, _, path = (spec.get("controller") or spec["controllerName"]).partition("/")
     names = {labels_of(ingress_class).get(_NAME_LABELS[0], path), domain.partition(".")[0]}
-    return sorted(
-        (
-            pod
-            for pod in facts.items("pods")
-            if names & {labels_of(pod).get(key) for key in _NAME_LABELS}
-            and pod["status"].get("phase") not in {"Succeeded", "Failed"}
-            and any(_port(pod, scheme) for scheme in _PORT_NAMES)
-        ),
-        key=pods.health,
-    )
+    values = ",".join(sorted(filter(_LABEL_VALUE.fullmatch, names)))
+
+    def is_controller(pod: Json) -> bool:
+        if names.isdisjoint(labels_of(pod).get(key) for key in _NAME_LABELS):
+            return False
+        has_ended = pod["status"].get("phase") in {"Succeeded", "Failed"}
+        return not has_ended and any(_port(pod, scheme) for scheme in _PORT_NAMES)
+
+    by_name = {}
+    for key in _NAME_LABELS:
+        listing = Listing("pods", labels=f"{key} in ({values})")
+        for pod in facts.select(listing, "controllers", is_controller):
+            by_name[network.full_name(pod)] = pod
+    return sorted(by_name.values(), key=pods.health)
 
 
 def _port(controller: Json, scheme: str) -> int | None:

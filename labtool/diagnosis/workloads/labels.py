@@ -42,3 +42,8 @@ def format_selector(selector: Json) -> str:
         values = f" ({','.join(item['values'])})" if item.get("values") else ""
         terms.append(f"{item['key']} {item['operator']}{values}")
     return ",".join(terms)
+
+
+def label_query(selector: Json) -> str:
+    """Return a `labelSelector` parameter that matches at least what a LabelSelector matches."""
+    return format_selector({"matchLabels": selector.get("matchLabels")})

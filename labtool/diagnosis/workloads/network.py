@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 
 from labtool.diagnosis.workloads import policies
-from labtool.diagnosis.workloads.facts import ObjectFacts
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.labels import format_labels, labels_of
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, is_true
 from labtool.diagnosis.workloads.names import kubectl, listed, name_of, namespace_of, ref
@@ -99,8 +99,11 @@ def dns_denial(facts: ObjectFacts, client: Json) -> tuple[str, list[Json]]:
 
 
 def _dns_pods(facts: ObjectFacts) -> list[Json]:
-    pods = (pod for pod in facts.items("pods", "kube-system") if is_true(pod, "Ready"))
-    return [pod for pod in pods if labels_of(pod).get("k8s-app") == "kube-dns"]
+    return facts.select(
+        Listing("pods", "kube-system", "k8s-app=kube-dns"),
+        "ready",
+        lambda pod: labels_of(pod).get("k8s-app") == "kube-dns" and is_true(pod, "Ready"),
+    )
 
 
 def uses_cluster_dns(pod: Json) -> bool:

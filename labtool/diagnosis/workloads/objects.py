@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Generator
+from collections.abc import Callable, Generator, Iterator
 from difflib import get_close_matches
 
 from labtool.console import counted
-from labtool.diagnosis.workloads.facts import ObjectFacts
-from labtool.diagnosis.workloads.labels import format_labels, format_selector, labels_of, selects
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
+from labtool.diagnosis.workloads.labels import (
+    format_labels,
+    format_selector,
+    label_query,
+    labels_of,
+    selects,
+)
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, condition
-from labtool.diagnosis.workloads.names import in_namespace, listed, name_of, namespace_of
+from labtool.diagnosis.workloads.names import in_namespace, listed, name_of, namespace_of, ref
 from labtool.model import Json
 
 # The endings of the condition types that are normally true, and of those that are normally false.
@@ -51,12 +57,16 @@ def deletion(facts: ObjectFacts, obj: Json) -> Links:
     remaining = condition(obj, "NamespaceContentRemaining").get("message", "")
     for plural in re.findall(r"(\S+) has \d+ resource instances", remaining):
         yield check.warning(f"it is terminating, and still contains {plural.rstrip('.')}")
-        for item in facts.items(plural, name_of(obj)):
-            yield from deletion(facts, item) if item["metadata"].get("finalizers") else ()
+        for item in facts.select(Listing(plural, name_of(obj)), "stuck", _is_stuck, limit=1):
+            yield from deletion(facts, item)
     if finalizers := obj["metadata"].get("finalizers"):
         yield check.broken(f"it was deleted, but still has the finalizers {listed(finalizers)}")
     yield from links(facts, obj)
     yield check.waiting(f"it waits for spec.finalizers {obj.get('spec', {}).get('finalizers')}")
+
+
+def _is_stuck(obj: Json) -> bool:
+    return "deletionTimestamp" in obj["metadata"] and bool(obj["metadata"].get("finalizers"))
 
 
 def require(
@@ -72,10 +82,41 @@ def require(
 
 def select_pods(facts: ObjectFacts, obj: Json, selector: Json) -> Generator[Link, None, list[Json]]:
     """Return the pods that a selector matches, or end the chain if its labels match none."""
-    check, pods = LinkBuilder("selector", obj), facts.items("pods", namespace_of(obj))
-    selected = [pod for pod in pods if selects(selector, labels_of(pod))]
-    if (text := format_selector(selector)) and not selected:
-        labels = get_close_matches(text, {format_labels(labels_of(p)) for p in pods}, cutoff=0)
+    check, text = LinkBuilder("selector", obj), format_selector(selector)
+    selected = matching_pods(facts, namespace_of(obj), selector)
+    if text and not selected:
+        labels = list(closest_labels(facts, namespace_of(obj), text))
         yield check.broken(f"{text} matches no pod in its namespace", f"closest: {labels}")
     yield check.ok(f"{text or 'the empty selector'} matches {counted(len(selected), 'pod')}")
     return selected
+
+
+def matching_pods(facts: ObjectFacts, namespace: str, selector: Json) -> list[Json]:
+    """Return the pods in a namespace that a LabelSelector matches."""
+    return facts.select(
+        Listing("pods", namespace, label_query(selector)),
+        f"matching {format_selector(selector)}",
+        lambda pod: selects(selector, labels_of(pod)),
+    )
+
+
+def closest_labels(facts: ObjectFacts, namespace: str, selector: str) -> dict[str, str]:
+    """Return the label sets that most resemble a selector, each with a pod that has it."""
+
+    def closest(pods: Iterator[Json]) -> Iterator[tuple[str, str]]:
+        examples = {format_labels(labels_of(pod)): ref(pod) for pod in pods}
+        for labels in get_close_matches(selector, examples, cutoff=0):
+            yield labels, examples[labels]
+
+    return dict(facts.scan(Listing("pods", namespace), f"closest to {selector}", closest))
+
+
+def pod_namespaces(facts: ObjectFacts, selector: Json, test: Callable[[Json], bool]) -> list[str]:
+    """Return all namespaces with a pod that matches a selector and passes a named function."""
+
+    def namespaces(pods: Iterator[Json]) -> list[str]:
+        matching = (pod for pod in pods if selects(selector, labels_of(pod)) and test(pod))
+        return sorted({namespace_of(pod) for pod in matching})
+
+    purpose = f"namespaces with {format_selector(selector)} {test.__name__}"
+    return facts.scan(Listing("pods", labels=label_query(selector)), purpose, namespaces)

@@ -6,8 +6,8 @@ import ipaddress
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from labtool.diagnosis.workloads.facts import ObjectFacts
-from labtool.diagnosis.workloads.labels import format_selector, labels_of, selects
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
+from labtool.diagnosis.workloads.labels import format_selector, label_query, labels_of, selects
 from labtool.diagnosis.workloads.names import name_of, namespace_of
 from labtool.model import Json
 
@@ -22,6 +22,11 @@ class Flow:
     server: Json
     port: int
     protocol: str
+
+    @property
+    def destination(self) -> str:
+        """The server and its port, such as `shop/web:80/TCP`."""
+        return f"{namespace_of(self.server)}/{name_of(self.server)}:{self.port}/{self.protocol}"
 
 
 def isolating(facts: ObjectFacts, pod: Json, direction: str) -> list[Json]:
@@ -49,6 +54,12 @@ def denying(facts: ObjectFacts, flow: Flow) -> tuple[str, list[Json]]:
         ):
             return direction, policies
     return "", []
+
+
+def is_denied(facts: ObjectFacts, flow: Flow) -> bool:
+    """Return whether the policies at either end deny a flow."""
+    _, policies = denying(facts, flow)
+    return bool(policies)
 
 
 def rules(policies: list[Json], direction: str, flow: Flow) -> Iterator[Json]:
@@ -98,12 +109,35 @@ def matches(facts: ObjectFacts, peer: Json, namespace: str, pod: Json) -> bool:
             for cidr in (block["cidr"], *block.get("except", ()))
         )
         return inside and not any(excluded)
-    if "namespaceSelector" in peer:
-        labels = labels_of(facts.get("namespaces", "", namespace_of(pod)))
-        in_namespace = selects(peer["namespaceSelector"], labels)
+    if not selects(peer.get("podSelector", {}), labels_of(pod)):
+        return False
+    if "namespaceSelector" not in peer:
+        return namespace_of(pod) == namespace
+    if not peer["namespaceSelector"]:
+        return True
+    labels = labels_of(facts.get("namespaces", "", namespace_of(pod)))
+    return selects(peer["namespaceSelector"], labels)
+
+
+def peer_listings(facts: ObjectFacts, peer: Json, namespace: str) -> list[Listing]:
+    """Return the lists that contain every pod that a peer of a policy in `namespace` can match."""
+    if "ipBlock" in peer or peer.get("namespaceSelector") == {}:
+        namespaces = [""]
+    elif "namespaceSelector" in peer:
+        namespaces = selected_namespaces(facts, peer["namespaceSelector"])
     else:
-        in_namespace = namespace_of(pod) == namespace
-    return in_namespace and selects(peer.get("podSelector", {}), labels_of(pod))
+        namespaces = [namespace]
+    labels = label_query(peer.get("podSelector", {}))
+    return [Listing("pods", name, labels) for name in namespaces]
+
+
+def selected_namespaces(facts: ObjectFacts, selector: Json) -> list[str]:
+    """Return the names of the namespaces that a LabelSelector matches."""
+    return facts.scan(
+        Listing("namespaces", labels=label_query(selector)),
+        f"matching {format_selector(selector)}",
+        lambda stream: (name_of(item) for item in stream if selects(selector, labels_of(item))),
+    )
 
 
 def describe(policy: Json, direction: str) -> str:

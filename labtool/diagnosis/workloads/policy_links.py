@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator
+from collections.abc import Generator, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
+from itertools import islice
 
 from labtool.diagnosis.workloads import dependencies, network, objects, policies
 from labtool.diagnosis.workloads.facts import ObjectFacts
-from labtool.diagnosis.workloads.labels import format_selector, labels_of, selects
+from labtool.diagnosis.workloads.labels import format_selector
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links
 from labtool.diagnosis.workloads.names import listed, name_of, namespace_of
+from labtool.diagnosis.workloads.policies import Flow
 from labtool.model import Json
 
 # Each pod costs a request from its node.
 _MAX_PODS = 5
+# One more pod shows whether those were all.
+_EXAMPLES = _MAX_PODS + 1
 
 
 def links(facts: ObjectFacts, policy: Json) -> Links:
@@ -30,9 +35,11 @@ def links(facts: ObjectFacts, policy: Json) -> Links:
         elif rules:
             yield check.broken(f"policyTypes lacks {direction}, so those rules are ignored")
         for rule in rules:
-            peers = yield from _peers(facts, policy, rule)
-            clients, servers = (peers, running) if direction == "Ingress" else (running, peers)
-            yield from _ports(facts, policy, rule, clients, servers)
+            yield from _peers(facts, policy, rule.get("from") or rule.get("to") or [])
+            if direction == "Ingress":
+                yield from _ingress_rule(facts, policy, rule, running)
+            else:
+                yield from _egress_rule(facts, policy, rule, running)
     for pod in running[:_MAX_PODS] if "Egress" in spec["policyTypes"] else ():
         yield from network.pod_dns(facts, pod)
         yield from dependencies.links(facts, pod)
@@ -48,39 +55,97 @@ def _effect(facts: ObjectFacts, policy: Json, direction: str, selected: list[Jso
     return check.ok(policies.describe(policy, direction))
 
 
-def _peers(facts: ObjectFacts, policy: Json, rule: Json) -> Generator[Link, None, list[Json]]:
-    """Check the selectors of a rule, and return the pods that they match."""
-    check, peers = LinkBuilder("peers", policy), rule.get("from") or rule.get("to") or []
-    running = list(filter(network.is_running, facts.items("pods")))
-
-    def matching(peer: Json) -> list[Json]:
-        return [pod for pod in running if policies.matches(facts, peer, namespace_of(policy), pod)]
-
-    fields = sorted(key for peer in peers for key in peer if len(peer) == 1 and peer[key])
-    if fields == ["namespaceSelector", "podSelector"] and matching(peers[0] | peers[1]):
+def _peers(facts: ObjectFacts, policy: Json, peers: list[Json]) -> Links:
+    """Check the selectors of a rule."""
+    check = LinkBuilder("peers", policy)
+    if _is_split_peer(facts, policy, peers):
         yield check.warning("namespaceSelector and podSelector are separate items: either matches")
-    for peer in (item for item in peers if "ipBlock" not in item and not matching(item)):
-        selector = peer.get("namespaceSelector", {})
-        if not any(selects(selector, labels_of(item)) for item in facts.items("namespaces")):
+    for peer in peers:
+        if "ipBlock" in peer or any(_example_pods(facts, policy, [peer])):
+            continue
+        selector = peer.get("namespaceSelector")
+        if selector and not policies.selected_namespaces(facts, selector):
             yield check.warning(f"no namespace has the labels {format_selector(selector)}")
         elif peer.get("podSelector"):
-            elsewhere = listed(map(namespace_of, matching(peer | {"namespaceSelector": {}})))
+            elsewhere = objects.pod_namespaces(facts, peer["podSelector"], network.is_running)
             summary = f"there are no {policies.describe_peer(peer)}"
-            yield check.warning(summary, f"namespaces that have such pods: {elsewhere}")
-    return [pod for peer in peers if "ipBlock" not in peer for pod in matching(peer)]
+            yield check.warning(summary, f"namespaces that have such pods: {listed(elsewhere)}")
 
 
-def _ports(
-    facts: ObjectFacts, policy: Json, rule: Json, clients: list[Json], servers: list[Json]
-) -> Links:
-    """Check that a rule allows an open port, and that no policy at the other end denies it."""
-    sockets = [(pod, item) for pod in servers[:_MAX_PODS] for item in facts.listeners(pod) or ()]
-    flows = [policies.Flow({}, pod, item["port"], item["protocol"]) for pod, item in sockets]
+def _is_split_peer(facts: ObjectFacts, policy: Json, peers: list[Json]) -> bool:
+    """Return whether a stray hyphen has probably turned one peer into two."""
+    single_fields = [key for peer in peers if len(peer) == 1 for key in peer if peer[key]]
+    if sorted(single_fields) != ["namespaceSelector", "podSelector"]:
+        return False
+    return any(_example_pods(facts, policy, [peers[0] | peers[1]]))
+
+
+def _example_pods(
+    facts: ObjectFacts, policy: Json, peers: list[Json], reaching: Sequence[Flow] = ()
+) -> Iterator[Json]:
+    """Yield the first running pods that the selectors of each peer match.
+
+    With `reaching`, a pod counts only if the policies allow it one of these flows.
+    """
+    namespace = namespace_of(policy)
+
+    def is_example(peer: Json, pod: Json) -> bool:
+        if not (network.is_running(pod) and policies.matches(facts, peer, namespace, pod)):
+            return False
+        return not reaching or _any_allowed(facts, _with_clients(reaching, [pod]))
+
+    for peer in peers:
+        if "ipBlock" in peer:
+            continue
+        purpose = f"matching {peer} and reaching {[flow.destination for flow in reaching]}"
+        for listing in policies.peer_listings(facts, peer, namespace):
+            yield from facts.select(listing, purpose, partial(is_example, peer), _EXAMPLES)
+
+
+def _ingress_rule(facts: ObjectFacts, policy: Json, rule: Json, servers: list[Json]) -> Links:
+    """Check that a rule allows an open port, and that its clients' policies do not deny it."""
+    allowed = yield from _open_ports(facts, policy, rule, servers)
+    peers = rule.get("from") or []
+    clients = list(islice(_example_pods(facts, policy, peers), _EXAMPLES))
+    flows = _with_clients(allowed, clients)
+    if flows and not any(_example_pods(facts, policy, peers, reaching=allowed)):
+        yield network.connection(facts, policy, flows[0])
+
+
+def _egress_rule(facts: ObjectFacts, policy: Json, rule: Json, clients: list[Json]) -> Links:
+    """Check that a rule allows an open port, and that its servers' policies do not deny it."""
+    servers = list(islice(_example_pods(facts, policy, rule.get("to") or []), _EXAMPLES))
+    allowed = yield from _open_ports(facts, policy, rule, servers)
+    flows = _with_clients(allowed, clients)
+    if flows and not _any_allowed(facts, flows):
+        yield network.connection(facts, policy, flows[0])
+
+
+def _open_ports(
+    facts: ObjectFacts, policy: Json, rule: Json, servers: list[Json]
+) -> Generator[Link, None, list[Flow]]:
+    """Return a flow without a client to each open port that a rule allows, or end the chain."""
+    flows = [
+        Flow({}, pod, socket["port"], socket["protocol"])
+        for pod in servers[:_MAX_PODS]
+        for socket in facts.listeners(pod) or ()
+    ]
     allowed = [flow for flow in flows if policies.covers(rule, flow)]
     if flows and not allowed and len(servers) <= _MAX_PODS:
         ports = listed(f"{flow.port}/{flow.protocol}" for flow in flows)
         summary = f"a rule allows none of the ports that the pods listen on: {ports}"
         yield LinkBuilder("port", policy).broken(summary, fix="allow the Service's targetPort")
-    flows = [replace(f, client=pod) for f in allowed for pod in clients if pod != f.server]
-    if flows and all(policies.denying(facts, flow)[0] for flow in flows):
-        yield network.connection(facts, policy, flows[0])
+    return allowed
+
+
+def _with_clients(flows: Sequence[Flow], clients: list[Json]) -> list[Flow]:
+    return [
+        replace(flow, client=pod)
+        for flow in flows
+        for pod in clients
+        if network.full_name(pod) != network.full_name(flow.server)
+    ]
+
+
+def _any_allowed(facts: ObjectFacts, flows: list[Flow]) -> bool:
+    return not all(policies.is_denied(facts, flow) for flow in flows)

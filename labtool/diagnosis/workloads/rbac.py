@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from dataclasses import replace
 
 from labtool.diagnosis.workloads import objects
-from labtool.diagnosis.workloads.facts import ObjectFacts
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.labels import labels_of
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, LinkStatus
 from labtool.diagnosis.workloads.names import listed, name_of, namespace_of
@@ -19,8 +20,12 @@ _SUBRESOURCES = {"pods/logs": "pods/log", "logs": "pods/log", "exec": "pods/exec
 _UNLISTED = {"users", "groups", "uids", "userextras", "podsecuritypolicies"}
 
 
-def bindings(facts: ObjectFacts) -> list[Json]:
-    return facts.items("rolebindings") + facts.items("clusterrolebindings")
+def bindings(facts: ObjectFacts, purpose: str, test: Callable[[Json], bool]) -> list[Json]:
+    """Return the bindings that pass a test. One in the wrong namespace is a common mistake."""
+    return [
+        *facts.select(Listing("rolebindings"), purpose, test),
+        *facts.select(Listing("clusterrolebindings"), purpose, test),
+    ]
 
 
 def role_of(binding: Json) -> tuple[str, str, str]:
@@ -31,7 +36,8 @@ def role_of(binding: Json) -> tuple[str, str, str]:
 
 def role_links(facts: ObjectFacts, role: Json) -> Links:
     """Check a role's rules and the bindings that refer to it."""
-    named = [item for item in bindings(facts) if item["roleRef"]["name"] == name_of(role)]
+    name = name_of(role)
+    named = bindings(facts, f"of role {name}", lambda binding: binding["roleRef"]["name"] == name)
     # A binding whose role does not exist was probably meant for this one.
     own = [item for item in named if facts.get(*role_of(item)) in (role, {})]
     for binding in own:

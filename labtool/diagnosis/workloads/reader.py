@@ -1,9 +1,10 @@
-"""Runs the queries of `Facts` on a lab. It creates and changes nothing."""
+"""Runs the queries of `ObjectFacts` on a lab. It creates and changes nothing."""
 
 from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterator
 from contextlib import suppress
 from email.utils import parsedate_to_datetime
 from typing import Any
@@ -22,6 +23,7 @@ _DISCOVERY = ",".join(
     f"application/json;g=apidiscovery.k8s.io;v={version};as=APIGroupDiscoveryList"
     for version in ("v2", "v2beta1")
 )
+_NAMESPACE = re.compile(r"[a-z0-9-]*")
 _LOG_LINES = 10
 # The kubelet returns these errors with status 200 if it has removed a container or its log.
 _LOG_REMOVED = (
@@ -74,24 +76,34 @@ class LabReader:
         ]
         return self._resources
 
-    def _list(self, plural: str, namespace: str, selector: str) -> list[Json]:
-        if not (resource := find_resource(self.resources(), plural)):
-            return []
-        api_version = f"{resource['group']}/{resource['version']}".lstrip("/")
-        path = resource_path(api_version, resource["resource"], namespace)
-        body = self._api.get(path, params={"fieldSelector": selector}).json()
-        return [{**obj, "kind": resource["responseKind"]["kind"]} for obj in body["items"] or ()]
+    def _resource(self, plural: str, namespace: str) -> Json:
+        """Return a kind's discovery entry, or an empty mapping if no such object can exist."""
+        if not _NAMESPACE.fullmatch(namespace):  # the subject of a binding can name anything
+            return {}
+        return find_resource(self.resources(), plural)
 
-    def objects(self, plural: str, selector: str) -> list[Json]:
-        field, equals, value = selector.partition("=")
-        escaped = field + equals + re.sub(r"[\\,=]", r"\\\g<0>", value)
-        return [_without_values(obj) for obj in self._list(plural, "", escaped)]
+    def stream(self, plural: str, namespace: str, labels: str, field: str) -> Iterator[Json]:
+        """Yield the objects of a `facts.Listing`."""
+        resource = self._resource(plural, namespace)
+        if not resource:
+            return
+        query = {"labelSelector": labels, "fieldSelector": _field_selector(field)}
+        for obj in self._api.stream(
+            _api_version(resource), resource["resource"], namespace, **query
+        ):
+            yield _without_values({**obj, "kind": resource["responseKind"]["kind"]})
+
+    def objects(self, plural: str, field: str) -> list[Json]:
+        return list(self.stream(plural, "", "", field))
 
     def names(self, plural: str, namespace: str) -> list[str]:
-        return [obj["metadata"]["name"] for obj in self._list(plural, namespace, "")]
+        resource = self._resource(plural, namespace)
+        if not resource:
+            return []
+        return self._api.names(_api_version(resource), resource["resource"], namespace)
 
     def events(self, namespace: str, uid: str) -> list[Json]:
-        events = self._list("events", namespace, f"involvedObject.uid={uid}")
+        events = self.stream("events", namespace, "", f"involvedObject.uid={uid}")
         return [
             {
                 "type": event.get("type", ""),
@@ -149,6 +161,16 @@ class LabReader:
         except (ProviderError, ValueError):
             return {}
         return {} if "failed" in result else result
+
+
+def _api_version(resource: Json) -> str:
+    return f"{resource['group']}/{resource['version']}".lstrip("/")
+
+
+def _field_selector(field: str) -> str:
+    """Escape the value in `FIELD=VALUE`."""
+    name, equals, value = field.partition("=")
+    return name + equals + re.sub(r"[\\,=]", r"\\\g<0>", value)
 
 
 def _without_values(obj: Json) -> Json:

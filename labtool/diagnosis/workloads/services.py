@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import difflib
 import ipaddress
 from contextlib import suppress
 from dataclasses import replace
 
 from labtool.console import counted
 from labtool.diagnosis.workloads import controllers, network, node_ports, objects, pods, policies
-from labtool.diagnosis.workloads.facts import ObjectFacts, on_node
+from labtool.diagnosis.workloads.client_pods import ClientSearch
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts, on_node
 from labtool.diagnosis.workloads.labels import format_labels, labels_of
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, LinkStatus, is_true
 from labtool.diagnosis.workloads.names import kubectl, listed, name_of, namespace_of, ref
@@ -19,7 +19,7 @@ from labtool.model.spec.networks import host_port
 
 # Each pod costs a request from its node, so only this many pods of a Service are checked.
 _MAX_PODS = 10
-_NEAREST_PODS = 3
+_SERVICE_LABEL = "kubernetes.io/service-name"
 
 
 def links(facts: ObjectFacts, service: Json, client: Json | None = None) -> Links:
@@ -40,15 +40,15 @@ def cluster_links(facts: ObjectFacts, service: Json, client: Json | None = None)
         return
     yield from backend_links(facts, service, spec.get("ports", []), client)
     flows = flows_to(facts, service, spec.get("ports", []))
-    clients = [client] if client else _clients(facts, service, flows)
-    if not clients:
+    client = client or ClientSearch(facts, service, flows).best()
+    if not client:
         yield LinkBuilder("cluster-ip", service).unknown("no running pod can be the client")
         return
     if not is_internal(facts, service):
         yield LinkBuilder("cluster-ip", service).unknown("external endpoints are not contacted")
-    elif not any(policies.denying(facts, replace(f, client=clients[0]))[0] for f in flows):
-        yield from _cluster_ip(facts, service, clients[0])
-    yield network.dns(facts, service, clients[0], f"{name_of(service)}.{namespace_of(service)}")
+    elif not any(policies.is_denied(facts, replace(flow, client=client)) for flow in flows):
+        yield from _cluster_ip(facts, service, client)
+    yield network.dns(facts, service, client, f"{name_of(service)}.{namespace_of(service)}")
 
 
 def find_port(service: Json, port: int | str) -> Json:
@@ -93,9 +93,28 @@ def backend_links(
 
 def is_internal(facts: ObjectFacts, service: Json) -> bool:
     """Return whether a request to a Service can reach only the cluster's own pods and nodes."""
-    own = {x["ip"] for pod in facts.items("pods") for x in pod["status"].get("podIPs", ())}
-    own |= {x["address"] for n in facts.items("nodes") for x in n["status"].get("addresses", ())}
-    return service["spec"]["type"] != "ExternalName" and own.issuperset(_addresses(facts, service))
+    if service["spec"]["type"] == "ExternalName":
+        return False
+    own = {address for pod in _selected(facts, service) for address in _pod_addresses(pod)}
+    for node in facts.items("nodes"):
+        own.update(item["address"] for item in node["status"].get("addresses", ()))
+    return all(
+        address in own or _is_pod_address(facts, address) for address in _addresses(facts, service)
+    )
+
+
+def _pod_addresses(pod: Json) -> list[str]:
+    return [item["ip"] for item in pod["status"].get("podIPs", ())]
+
+
+def _is_pod_address(facts: ObjectFacts, address: str) -> bool:
+    # The API server can select pods only by their address in the cluster's primary IP family.
+    is_primary = (":" in address) == (":" in facts.lab["dns_address"])
+    listing = Listing("pods", field=f"status.podIP={address}" if is_primary else "")
+    owners = facts.select(
+        listing, f"at {address}", lambda pod: address in _pod_addresses(pod), limit=1
+    )
+    return bool(owners)
 
 
 def _alias(service: Json) -> Link:
@@ -107,49 +126,54 @@ def _alias(service: Json) -> Link:
     return check.unknown(f"the Service is a DNS alias for {name}, which is not contacted")
 
 
-def _selected(facts: ObjectFacts, service: Json, namespace: str) -> list[Json]:
+def _selected(facts: ObjectFacts, service: Json) -> list[Json]:
     selector = service["spec"].get("selector")
-    return [
-        pod
-        for pod in facts.items("pods", namespace)
-        if selector
-        and selector.items() <= labels_of(pod).items()
-        and "deletionTimestamp" not in pod["metadata"]
-    ]
+    if not selector:
+        return []
+    matching = objects.matching_pods(facts, namespace_of(service), {"matchLabels": selector})
+    return list(filter(_is_undeleted, matching))
+
+
+def _is_undeleted(pod: Json) -> bool:
+    return "deletionTimestamp" not in pod["metadata"]
 
 
 def _serving(facts: ObjectFacts, service: Json) -> list[Json]:
     """Return the pods that should be endpoints."""
     unready_too = service["spec"].get("publishNotReadyAddresses")
-    running = filter(network.is_running, _selected(facts, service, namespace_of(service)))
+    running = filter(network.is_running, _selected(facts, service))
     return [pod for pod in running if unready_too or is_true(pod, "Ready")]
 
 
 def _selector(facts: ObjectFacts, service: Json) -> Links:
     check, selector = LinkBuilder("selector", service), service["spec"]["selector"]
     text, namespace = format_labels(selector), namespace_of(service)
-    if selected := _selected(facts, service, namespace):
+    if selected := _selected(facts, service):
         yield check.ok(f"{text} matches {counted(len(selected), 'pod')}")
         return
+
+    def has_matching_template(controller: Json) -> bool:
+        return bool(selector.items() <= labels_of(controller["spec"]["template"]).items())
+
     for plural in ("deployments", "statefulsets", "daemonsets"):
-        for controller in facts.items(plural, namespace):
-            if selector.items() <= labels_of(controller["spec"]["template"]).items():
-                yield check.ok(f"{text} matches the pod template of {ref(controller)}")
-                yield controllers.creation(facts, controller)
-    by_labels = {format_labels(labels_of(pod)): pod for pod in facts.items("pods", namespace)}
-    nearest = difflib.get_close_matches(text, by_labels, _NEAREST_PODS, cutoff=0)
-    elsewhere = [namespace_of(pod) for pod in _selected(facts, service, "")]
+        listing = Listing(plural, namespace)
+        for controller in facts.select(listing, f"behind {ref(service)}", has_matching_template):
+            yield check.ok(f"{text} matches the pod template of {ref(controller)}")
+            yield controllers.creation(facts, controller)
+    closest = objects.closest_labels(facts, namespace, text)
+    elsewhere = objects.pod_namespaces(facts, {"matchLabels": selector}, _is_undeleted)
     yield check.broken(
         f"the selector {text} matches no pod in namespace {namespace}",
-        *(f"{ref(by_labels[labels])} has the labels {labels}" for labels in nearest),
+        *(f"{pod} has the labels {labels}" for labels, pod in closest.items()),
         f"it matches pods in namespace {listed(elsewhere)}" if elsewhere else "",
         commands=(kubectl(service, "get pods --show-labels"),),
     )
 
 
 def _slices(facts: ObjectFacts, service: Json) -> list[Json]:
-    slices = facts.items("endpointslices", namespace_of(service))
-    return [s for s in slices if labels_of(s).get("kubernetes.io/service-name") == name_of(service)]
+    name = name_of(service)
+    listing = Listing("endpointslices", namespace_of(service), f"{_SERVICE_LABEL}={name}")
+    return facts.select(listing, "all", lambda item: labels_of(item).get(_SERVICE_LABEL) == name)
 
 
 def _addresses(facts: ObjectFacts, service: Json) -> list[str]:
@@ -167,7 +191,7 @@ def _ready(facts: ObjectFacts, service: Json) -> list[Json]:
 
 
 def _show_slices(service: Json) -> tuple[str]:
-    label = f"kubernetes.io/service-name={name_of(service)}"
+    label = f"{_SERVICE_LABEL}={name_of(service)}"
     return (kubectl(service, f"get endpointslices -l {label}"),)
 
 
@@ -181,7 +205,7 @@ def _manual_endpoints(facts: ObjectFacts, service: Json) -> Link:
 
 def _endpoints(facts: ObjectFacts, service: Json) -> Links:
     check, commands = LinkBuilder("endpoints", service), _show_slices(service)
-    selected = sorted(_selected(facts, service, namespace_of(service)), key=pods.health)
+    selected = sorted(_selected(facts, service), key=pods.health)
     serving, addresses = _serving(facts, service), _addresses(facts, service)
     if not serving:
         yield check.warning("no selected pod is ready", commands=())
@@ -194,7 +218,7 @@ def _endpoints(facts: ObjectFacts, service: Json) -> Links:
         yield check.link(
             state, summary, facts.event(service), commands=commands, cluster=bool(error)
         )
-    if unready := [pod for pod in selected if pod not in serving and not pods.health(pod)[0]]:
+    if unready := [pod for pod in selected if not pods.health(pod)[0] and pod not in serving]:
         summary = f"ready: {listed(addresses)}; not ready: {listed(map(ref, unready))}"
         yield check.warning(summary, commands=(facts.explain_command(unready[0]),))
     else:
@@ -268,39 +292,15 @@ def flows_to(facts: ObjectFacts, service: Json, ports: list[Json]) -> list[Flow]
     return flows
 
 
-def _clients(facts: ObjectFacts, service: Json, flows: list[Flow]) -> list[Json]:
-    """Return the pods that could be meant to use a Service, the most suitable one first.
-
-    These are the other pods in its namespace. Pods elsewhere count if there are none, or if a
-    NetworkPolicy selects the Service's clients.
-    """
-    backends = _selected(facts, service, namespace_of(service))
-    nodes = {name_of(node) for node in facts.items("nodes") if is_true(node, "Ready")}
-    running = [
-        pod
-        for pod in filter(network.is_running, facts.items("pods"))
-        if not pod["spec"].get("hostNetwork") and pod["spec"]["nodeName"] in nodes
-        if pod not in backends
-    ]
-    neighbours = [pod for pod in running if namespace_of(pod) == namespace_of(service)]
-    restricted = any(policies.isolating(facts, flow.server, "Ingress") for flow in flows)
-
-    def rank(pod: Json) -> tuple[int, bool, bool, bool]:
-        denied = sum(bool(policies.denying(facts, replace(f, client=pod))[0]) for f in flows)
-        no_dns = bool(network.dns_denial(facts, pod)[0])
-        return denied, namespace_of(pod) != namespace_of(service), no_dns, not is_true(pod, "Ready")
-
-    return sorted(running if restricted else neighbours or running, key=rank)
-
-
 def _connection(facts: ObjectFacts, service: Json, flow: Flow, client: Json | None) -> Links:
-    clients = [client] if client else _clients(facts, service, [flow])
-    if not clients:
-        return
-    link = network.connection(facts, service, replace(flow, client=clients[0]))
     if client:
-        yield link
+        yield network.connection(facts, service, replace(flow, client=client))
         return
+    search = ClientSearch(facts, service, [flow])
+    client = search.best()
+    if not client:
+        return
+    link = network.connection(facts, service, replace(flow, client=client))
     check = LinkBuilder("policy", service)
     isolating = policies.isolating(facts, flow.server, "Ingress")
     peers = [p for rule in policies.rules(isolating, "Ingress", flow) for p in rule.get("from", ())]
@@ -310,12 +310,7 @@ def _connection(facts: ObjectFacts, service: Json, flow: Flow, client: Json | No
         yield replace(link, summary=summary, state=LinkStatus.WARNING if external else link.state)
         return
     yield link
-    denied = [
-        name_of(pod)
-        for pod in clients
-        if namespace_of(pod) == namespace_of(service)
-        and policies.denying(facts, replace(flow, client=pod))[0]
-    ]
+    denied = search.denied_neighbours()
     if link.id == "network" and (denied or isolating):
         explain = facts.explain_command(service)
         yield check.warning(

@@ -26,6 +26,8 @@ from tests.helpers.e2e.harness import until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.observe, pytest.mark.feature("explain-workloads")]
 
+IS_RECORDING = os.environ.get("LABTOOL_GOLDEN") == "write"
+
 
 @pytest.fixture(scope="module")
 def lab(labs):
@@ -112,6 +114,18 @@ def test_explain_connects_to_a_node_port_on_each_node(labs):
     lab.delete()
 
 
+def shared_reader(reader):
+    """Run each query once. A recording gets whole lists instead of streams, so tests can vary it."""
+
+    @functools.cache
+    def read(method, *arguments):
+        if method != "stream":
+            return reader(method, *arguments)
+        return None if IS_RECORDING else list(reader.stream(*arguments))
+
+    return read
+
+
 def test_explain_names_each_cause_with_read_requests_only(lab, monkeypatch):
     for name in ("LABTOOL_HOME", "KUBECONFIG"):
         monkeypatch.setenv(name, lab.cli.env[name])
@@ -124,7 +138,7 @@ def test_explain_names_each_cause_with_read_requests_only(lab, monkeypatch):
     def collect_all():
         data.clear()
         with closing(Api(topology)) as api:
-            reader = functools.cache(LabReader(topology, provider, api))
+            reader = shared_reader(LabReader(topology, provider, api))
             # Services come last, because their requests are slow. CronJobs soon replace their pods.
             order = {"cj/": -1, "svc": 1, "ing": 1}
             for case in sorted(cases.CASES, key=lambda case: order.get(case.target[:3], 0)):
@@ -133,9 +147,10 @@ def test_explain_names_each_cause_with_read_requests_only(lab, monkeypatch):
 
     eventually(collect_all)
     assert methods == {"GET"}
-    secrets = [obj for key in data if "objects secret" in key.lower() for obj in data[key]]
+    queries = [key for key in data if key.lower().startswith(("objects secret", "scan secret"))]
+    secrets = [obj for key in queries for obj in data[key]]
     assert {(*obj["keys"], "data" in obj) for obj in secrets} == {("value", False)}
-    if os.environ.get("LABTOOL_GOLDEN") == "write":
+    if IS_RECORDING:
         cases.RECORDING.write_bytes(gzip.compress(json.dumps(data).encode(), mtime=0))
 
 
