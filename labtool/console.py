@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import sys
 import time
@@ -22,12 +23,40 @@ from labtool.errors import UsageError
 
 if TYPE_CHECKING:
     from rich.console import Console as RichConsole
-    from rich.console import RenderableType
+    from rich.console import ConsoleOptions, RenderableType
+    from rich.segment import Segment
     from rich.status import Status
     from rich.table import Column, Table
     from rich.text import Text
 
 _PIPE_WIDTH = 250
+# Control characters apart from tab and newline, and the characters that reorder text.
+_CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
+_COLOR_CODE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+
+
+def without_controls(text: str) -> str:
+    """Remove everything with which a text could control a terminal."""
+    return _CONTROL.sub("", _COLOR_CODE.sub("", text))
+
+
+def escaped(name: str) -> str:
+    """Write the unprintable characters of a name as hexadecimal escapes of their UTF-8 bytes."""
+
+    def escape(character: str) -> str:
+        return "".join(f"\\x{byte:02x}" for byte in character.encode(errors="replace"))
+
+    return "".join(
+        character if character.isprintable() else escape(character) for character in name
+    )
+
+
+def shell_word(name: str) -> str:
+    """Quote a name for a command that the user copies into bash or zsh."""
+    if name.isprintable():
+        return shlex.quote(name)
+    literal = name.replace("\\", "\\\\").replace("'", "\\x27")
+    return f"$'{escaped(literal)}'"
 
 
 def table(titles: Iterable[str | Column], rows: Iterable[Iterable[str | Text]]) -> Table:
@@ -52,8 +81,20 @@ def _text(text: str, style: str = "") -> Text:
 def _rich_console(**options: Any) -> RichConsole:
     from rich.console import Console as RichConsole
 
+    class SafeConsole(RichConsole):
+        """Sends only its own control codes. Text often comes from a cluster, a node or a file."""
+
+        def render(
+            self, renderable: RenderableType, options: ConsoleOptions | None = None
+        ) -> Iterator[Segment]:
+            for segment in super().render(renderable, options):
+                if segment.control or segment.text.isprintable():
+                    yield segment
+                else:
+                    yield segment._replace(text=without_controls(segment.text))
+
     # Stop rich from treating bracketed addresses as markup and `:1:` as an emoji.
-    return RichConsole(highlight=False, markup=False, emoji=False, **options)
+    return SafeConsole(highlight=False, markup=False, emoji=False, **options)
 
 
 def counted(number: int, noun: str) -> str:

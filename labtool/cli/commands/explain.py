@@ -16,7 +16,7 @@ from rich.text import Text
 from labtool.cli.commands import _causes, _inventory, _labs
 from labtool.cli.commands.scenario import language_option
 from labtool.clients.kube.json_client import Api
-from labtool.console import Console, table
+from labtool.console import Console, escaped, table
 from labtool.diagnosis import commands
 from labtool.diagnosis.diagram import explain
 from labtool.diagnosis.diagram.diagram_text import route_table, watch_list
@@ -166,7 +166,7 @@ def _is_component(name: str) -> bool:
 def show_links(console: Console, links: list[Link], next_step: str) -> None:
     """Print the links under the objects that they belong to."""
     for (subject, namespace), group in groupby(links, lambda link: (link.subject, link.namespace)):
-        console.show(Text.assemble((subject, "bold"), (in_namespace(namespace), "dim")))
+        console.show(Text.assemble((escaped(subject), "bold"), (in_namespace(namespace), "dim")))
         columns = (Column(width=9), Column(width=13), Column(overflow="fold"))
         rows = (
             (Text(f"  {link.state}", _STYLES[link.state]), link.id, _details(link))

@@ -11,6 +11,7 @@ import math
 import jinja2
 
 from labtool import markup
+from labtool.console import without_controls
 from labtool.diagnosis.diagram.diagram_text import watch_list
 from labtool.diagnosis.diagram.layout import Layout, Point, kind_of
 from labtool.diagnosis.diagram.snapshot import LinkState, Snapshot
@@ -25,7 +26,8 @@ def as_svg(snapshot: Snapshot) -> str:
         (link for link in snapshot.connections if link.target_node or link.state != LinkState.IDLE),
         key=lambda link: link.state is not LinkState.MISSING,
     )
-    return _template().render(snapshot=snapshot, layout=Layout(snapshot), links=links)
+    svg = _template().render(snapshot=snapshot, layout=Layout(snapshot), links=links)
+    return without_controls(svg)  # XML cannot represent them, and a user name can contain them
 
 
 @functools.cache

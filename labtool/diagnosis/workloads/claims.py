@@ -10,7 +10,13 @@ from lightkube.utils.quantity import parse_quantity
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.labels import format_selector, labels_of, selects
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, LinkStatus, condition
-from labtool.diagnosis.workloads.names import kubectl, listed, name_of, namespace_of, ref
+from labtool.diagnosis.workloads.names import (
+    describe_command,
+    listed,
+    name_of,
+    namespace_of,
+    ref,
+)
 from labtool.model import Json
 
 _NO_PROVISIONER = "kubernetes.io/no-provisioner"
@@ -110,7 +116,7 @@ def _provisioning(facts: ObjectFacts, claim: Json, provisioner: str, users: list
         f"the provisioner {provisioner} has not responded: it is not installed or not running",
         facts.event(claim, "ExternalProvisioning"),
         *_candidate_reasons(facts, claim),
-        commands=(kubectl(claim, f"describe {ref(claim)}"), "kubectl get pods --all-namespaces"),
+        commands=(describe_command(claim), "kubectl get pods --all-namespaces"),
     )
 
 
@@ -133,7 +139,7 @@ def _no_volume(facts: ObjectFacts, claim: Json, storage_class: Json) -> Link:
         facts.event(claim, "FailedBinding", "ProvisioningFailed", "VolumeMismatch"),
         *_candidate_reasons(facts, claim),
         f"StorageClasses: {listed(map(name_of, classes))}",
-        commands=(kubectl(claim, f"describe {ref(claim)}"), "kubectl get pv,storageclass"),
+        commands=(describe_command(claim), "kubectl get pv,storageclass"),
         fix="" if classes or candidates else facts.on_lab("labtool addon add {} storage", ""),
     )
 

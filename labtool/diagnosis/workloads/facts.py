@@ -9,6 +9,7 @@ from itertools import islice
 from typing import Any, NamedTuple, TypeVar
 
 from labtool.clients.kube.json_client import runtime_uid
+from labtool.console import escaped
 from labtool.diagnosis.workloads.names import name_of, namespace_of, ref
 from labtool.model import Json
 
@@ -120,10 +121,11 @@ class ObjectFacts:
 
     def alternatives(self, plural: str, namespace: str, name: str) -> list[str]:
         """Describe the objects that a reference to a missing one may have meant."""
-        names = self._query("names", plural, namespace) or []
+        similar = difflib.get_close_matches(name, self._query("names", plural, namespace) or [])
+        namespaces = map(namespace_of, self.named(plural, name))
         return [
-            *(f"{name} exists in namespace {namespace_of(o)}" for o in self.named(plural, name)),
-            *(f"{other} has a similar name" for other in difflib.get_close_matches(name, names)),
+            *(f"{escaped(name)} exists in namespace {other}" for other in namespaces),
+            *(f"{escaped(other)} has a similar name" for other in similar),
         ]
 
     def event(self, obj: Json, *reasons: str, container: str = "", containing: str = "") -> str:

@@ -8,12 +8,11 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
-from labtool.diagnosis.workloads.names import kubectl, namespace_of, ref
+from labtool.console import without_controls
+from labtool.diagnosis.workloads.names import describe_command, namespace_of, ref
 from labtool.model import Json
 
 _LINE_LENGTH = 1000
-# Color codes and control characters, which a container must not send to the user's terminal.
-_CONTROL = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|[\x00-\x08\x0a-\x1f\x7f-\x9f]")
 _URL_CREDENTIALS = re.compile(r"(?<=://)[^/\s]+(?=@)")
 
 
@@ -103,7 +102,7 @@ class LinkBuilder:
 
     def link(self, state: LinkStatus, summary: str, *evidence: str, **fields: Any) -> Link:
         if state is not LinkStatus.OK:
-            fields.setdefault("commands", (kubectl(self.obj, f"describe {ref(self.obj)}"),))
+            fields.setdefault("commands", (describe_command(self.obj),))
         lines = tuple(printable(x) for text in evidence for x in text.splitlines() if x.strip())
         subject = ref(self.obj), namespace_of(self.obj)
         return Link(self.id, *subject, state, printable(summary), lines, **fields)
@@ -111,7 +110,8 @@ class LinkBuilder:
 
 def printable(line: str) -> str:
     """Shorten a line of a log or an event, and remove terminal codes and credentials in URLs."""
-    return _URL_CREDENTIALS.sub("***", _CONTROL.sub("", line))[:_LINE_LENGTH]
+    text = without_controls(line).replace("\n", "")
+    return _URL_CREDENTIALS.sub("***", text)[:_LINE_LENGTH]
 
 
 def follow(links: Iterable[Link]) -> list[Link]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from labtool.console import summarize
+from labtool.console import shell_word, summarize
 from labtool.model import Json
 
 
@@ -25,6 +25,11 @@ def kubectl(obj: Json, arguments: str) -> str:
     """Return a kubectl command for the namespace of an object."""
     option = f"-n {namespace_of(obj)} " if namespace_of(obj) else ""
     return f"kubectl {option}{arguments}"
+
+
+def describe_command(obj: Json) -> str:
+    """Return `kubectl describe`. The name of a role or binding can contain almost any character."""
+    return kubectl(obj, f"describe {shell_word(ref(obj))}")
 
 
 def in_namespace(namespace: str) -> str:

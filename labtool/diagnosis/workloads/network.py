@@ -8,7 +8,12 @@ from labtool.diagnosis.workloads import policies
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.labels import format_labels, labels_of
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, is_true
-from labtool.diagnosis.workloads.names import kubectl, listed, name_of, namespace_of, ref
+from labtool.diagnosis.workloads.names import (
+    describe_command,
+    listed,
+    name_of,
+    namespace_of,
+)
 from labtool.diagnosis.workloads.policies import Flow
 from labtool.model import Json
 from labtool.model.plan.cni import NETWORKS
@@ -76,7 +81,7 @@ def connection(facts: ObjectFacts, owner: Json, flow: Flow) -> Link:
             attempt(flow.client, address, flow.port, result) or "not confirmed by a connection",
             *(policies.describe(policy, direction) for policy in denying),
             f"pod {client} has the labels {format_labels(labels_of(flow.client))}",
-            commands=(kubectl(denying[0], f"describe {ref(denying[0])}"),),
+            commands=(describe_command(denying[0]),),
         )
     if not result:
         return check.unknown(f"no {flow.protocol} connection was made {route}")
@@ -133,7 +138,7 @@ def dns(facts: ObjectFacts, owner: Json, client: Json, service: str) -> Link:
             f"NetworkPolicy {listed(map(name_of, denying))} blocks the DNS queries of {source}",
             evidence,
             *(policies.describe(policy, direction) for policy in denying),
-            commands=(kubectl(denying[0], f"describe {ref(denying[0])}"),),
+            commands=(describe_command(denying[0]),),
             fix="allow port 53, UDP and TCP, to the pods with k8s-app=kube-dns in kube-system",
         )
     problem = "does not respond" if "error" in result else f"does not resolve {name}"

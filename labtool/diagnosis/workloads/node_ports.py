@@ -9,7 +9,7 @@ from __future__ import annotations
 from labtool.diagnosis.workloads import network, policies
 from labtool.diagnosis.workloads.facts import ObjectFacts, on_node
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, LinkStatus, is_true
-from labtool.diagnosis.workloads.names import kubectl, listed, name_of, ref
+from labtool.diagnosis.workloads.names import describe_command, kubectl, listed, name_of
 from labtool.diagnosis.workloads.policies import Flow
 from labtool.model import Json
 from labtool.model.spec.networks import host_port
@@ -102,7 +102,7 @@ def _failure(
                 + ("only some addresses" if by_address else "no client outside the cluster"),
                 *attempts.values(),
                 *(policies.describe(policy, "Ingress") for policy in isolating),
-                commands=(kubectl(isolating[0], f"describe {ref(isolating[0])}"),),
+                commands=(describe_command(isolating[0]),),
             )
     shell = f"{facts.on_lab('labtool shell {}', 'ssh')} {next(iter(attempts))}"
     return check.broken(

@@ -12,7 +12,14 @@ from labtool.diagnosis.workloads.client_pods import ClientSearch
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts, on_node
 from labtool.diagnosis.workloads.labels import format_labels, labels_of
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, LinkStatus, is_true
-from labtool.diagnosis.workloads.names import kubectl, listed, name_of, namespace_of, ref
+from labtool.diagnosis.workloads.names import (
+    describe_command,
+    kubectl,
+    listed,
+    name_of,
+    namespace_of,
+    ref,
+)
 from labtool.diagnosis.workloads.policies import Flow
 from labtool.model import Json
 from labtool.model.spec.networks import host_port
@@ -70,7 +77,7 @@ def reference_links(facts: ObjectFacts, owner: Json, backend: Json, client: Json
         yield check.broken(
             f"Service {name} has no port {port}" + (", which is its targetPort" * is_target),
             f"its ports: {listed(x[key] for x in ports for key in ('port', 'name') if key in x)}",
-            commands=(kubectl(service, f"describe {ref(service)}"),),
+            commands=(describe_command(service),),
         )
     yield check.ok(f"Service {name} has the port {port}" if port else f"Service {name} exists")
     yield from backend_links(facts, service, [find_port(service, port)] if port else ports, client)
@@ -254,7 +261,7 @@ def target_port(facts: ObjectFacts, service: Json, port: Json, backends: list[Js
         return check.broken(
             f"{route}: the endpoints exist, but {cause}",
             *results[name_of(pod)] or (),
-            commands=(kubectl(service, f"describe {ref(service)}"), _show_sockets(pod)),
+            commands=(describe_command(service), _show_sockets(pod)),
             identified=bool(problem),
         )
     if None in results.values():

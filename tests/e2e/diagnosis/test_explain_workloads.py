@@ -115,7 +115,7 @@ def test_explain_connects_to_a_node_port_on_each_node(labs):
 
 
 def shared_reader(reader):
-    """Run each query once. A recording gets whole lists instead of streams, so tests can vary it."""
+    """Run each query once. A recording gets whole lists, so that tests can vary them."""
 
     @functools.cache
     def read(method, *arguments):

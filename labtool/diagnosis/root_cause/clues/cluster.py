@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labtool.console import summarize
+from labtool.console import shell_word, summarize
 from labtool.diagnosis.commands import kubectl
 from labtool.diagnosis.root_cause import upstream_errors
 from labtool.diagnosis.root_cause.clues.parsing import Edit, edits, mapping
@@ -45,7 +45,7 @@ def clues(topology: Topology, observation: Observation) -> Iterator[Clue]:
             f"ordinary pods cannot be created: an expression of the admission policy {policy} "
             "fails to evaluate, and its failurePolicy is Fail"
         )
-        command = kubectl(topology, f"get validatingadmissionpolicy {policy} -o yaml")
+        command = kubectl(topology, f"get validatingadmissionpolicy {shell_word(policy)} -o yaml")
         yield Clue(Weight.FAULT, what, (Part(ADMISSION),), "", command, terms=(policy,))
     yield from _out_of_memory(topology, api.out_of_memory or [])
     hooks = [hook for hook in api.webhook_rules or () if hook["name"] != webhook]
@@ -64,7 +64,8 @@ def clues(topology: Topology, observation: Observation) -> Iterator[Clue]:
             f"the CSR {request['name']} of {request['user']} ({request['signer']}) is not approved"
         )
         command, fix = (
-            kubectl(topology, c) for c in ("get csr", f"certificate approve {request['name']}")
+            kubectl(topology, c)
+            for c in ("get csr", f"certificate approve {shell_word(request['name'])}")
         )
         yield Clue(
             Weight.CHANGE,
@@ -134,7 +135,9 @@ def _object(topology: Topology, managed: Json) -> Iterator[Clue]:
     kind, _, qualified = managed["name"].partition("/")
     namespace, _, name = qualified.rpartition("/")
     where, parts = f"{kind} {qualified}", _owners(topology, namespace, name)
-    command = kubectl(topology, f"get {kind} {name} -o yaml" + (namespace and f" -n {namespace}"))
+    command = kubectl(
+        topology, f"get {kind} {shell_word(name)} -o yaml" + (namespace and f" -n {namespace}")
+    )
     if managed["deleted"]:
         weight = Weight.CHANGE if parts == (Part(KUBEADM),) else Weight.DEFECT
         terms: tuple[str, ...] = (name, "is forbidden: User") if "role" in kind else (name,)
