@@ -8,6 +8,7 @@ from dataclasses import replace
 from labtool.console import shell_word, summarize
 from labtool.diagnosis.commands import kubectl
 from labtool.diagnosis.root_cause import upstream_errors
+from labtool.diagnosis.root_cause.clues.credentials import kubelet_client_has_group
 from labtool.diagnosis.root_cause.clues.parsing import Edit, edits, mapping
 from labtool.diagnosis.root_cause.model import (
     ADMISSION,
@@ -28,6 +29,8 @@ from labtool.model.plan.components import ELECTED, RunsAs
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
 from labtool.model.spec import node_settings
+
+_KUBELET_BINDING = "kubeadm:apiserver-kubelet-client"
 
 
 def clues(topology: Topology, observation: Observation) -> Iterator[Clue]:
@@ -83,7 +86,7 @@ def clues(topology: Topology, observation: Observation) -> Iterator[Clue]:
         command = kubectl(topology, f"describe networkpolicy {name} -n {namespace}")
         parts = _in_namespace(topology, namespace)
         yield Clue(Weight.CHANGE, what, parts, "", command, is_note=topology.is_lab)
-    for managed in api.objects or ():
+    for managed in _relevant_objects(observation, api.objects or []):
         yield from _object(topology, managed)
     for clue in _nodes(topology, api.nodes) if api.nodes else ():
         # Taints, and Nodes without a pod CIDR, are normal in a user's own cluster.
@@ -131,6 +134,14 @@ def _unready(topology: Topology, namespace: str, name: str) -> Clue:
     return Clue(Weight.CHANGE, what, (), "", command, loaded=False, is_state=True)
 
 
+def _relevant_objects(observation: Observation, objects: list[Json]) -> Iterator[Json]:
+    """Leave out a missing binding that the cluster does not need, and may never have had."""
+    for managed in objects:
+        lacks_binding = managed["deleted"] and managed["name"].endswith(_KUBELET_BINDING)
+        if not (lacks_binding and kubelet_client_has_group(observation)):
+            yield managed
+
+
 def _object(topology: Topology, managed: Json) -> Iterator[Clue]:
     kind, _, qualified = managed["name"].partition("/")
     namespace, _, name = qualified.rpartition("/")
@@ -141,6 +152,8 @@ def _object(topology: Topology, managed: Json) -> Iterator[Clue]:
     if managed["deleted"]:
         weight = Weight.CHANGE if parts == (Part(KUBEADM),) else Weight.DEFECT
         terms: tuple[str, ...] = (name, "is forbidden: User") if "role" in kind else (name,)
+        if name == _KUBELET_BINDING:
+            parts, terms = (Part(API),), (name, "user=kube-apiserver-kubelet-client")
         fix = "rerun the original `labtool create` command, which restores it"
         if not topology.configures_cluster:
             fix = "create it again; `kubeadm init phase --help` lists what kubeadm can recreate"

@@ -25,6 +25,7 @@ from labtool.diagnosis.root_cause.model import (
     Part,
     Weight,
 )
+from labtool.diagnosis.root_cause.observation import Observation
 from labtool.diagnosis.root_cause.parts import (
     HOME_CERTIFICATE,
     HOME_KUBECONFIG,
@@ -69,6 +70,22 @@ def client_name(view: NodeView, path: str) -> str:
     pems = view.facts.kubeconfigs.get(path, {}).get("pem", ())[:1]
     chain = _certificates(view, path) if "client" in PurePosixPath(path).name else _parse(pems)
     return x509_info.common_name(chain[0]) if chain else ""
+
+
+def kubelet_client_has_group(observation: Observation) -> bool:
+    """Return whether every API server's certificate for the kubelets names a group.
+
+    An older kubeadm grants access that way, even if it installs a newer control plane.
+    """
+    subjects = [
+        certificate.subject
+        for facts in observation.nodes.values()
+        for path, file in facts.certificates.items()
+        if path.endswith("/apiserver-kubelet-client.crt")
+        for certificate in _parse(file.get("pem", ()))[:1]
+    ]
+    groups = [name.get_attributes_for_oid(x509.NameOID.ORGANIZATION_NAME) for name in subjects]
+    return bool(groups) and all(groups)
 
 
 def shared(views: Sequence[NodeView]) -> Iterator[Clue]:
