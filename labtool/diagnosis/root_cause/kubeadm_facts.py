@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import json
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,6 +10,7 @@ from string import Template
 from typing import TYPE_CHECKING, Any
 
 from labtool import parallel
+from labtool.diagnosis.root_cause import managed_fields
 from labtool.diagnosis.root_cause.clues.parsing import mapping
 from labtool.diagnosis.root_cause.parts import namespaces
 from labtool.model import Json
@@ -29,6 +29,7 @@ _API_VERSIONS = {
     **dict.fromkeys(("clusterrole", "clusterrolebinding"), "rbac.authorization.k8s.io/v1"),
 }
 _SYSTEM_MANAGER = re.compile(r"kubeadm|kube-.*|operator|.*-controller")
+_IRRELEVANT_FIELD = re.compile(r"^(metadata|status)|restartedAt")
 _INIT_SECONDS = 30
 _KUBEADM_DNS = "service/kube-system/kube-dns"
 _KUBESPRAY_DNS = "service/kube-system/coredns"
@@ -116,77 +117,77 @@ def _minor_and_patch(version: str) -> tuple[int, int]:
 
 def plugin_objects(api: JsonClient, topology: Topology) -> list[Json]:
     """Return the CNI plugin's custom resources that a user created or edited."""
-    if not (store := topology.cni.datastore):
+    store = topology.cni.datastore
+    if not store:
         return []
     served = api.plurals(store.api_version)
     plurals = [plural for plural in store.plurals if plural in served]
-    lists = parallel.each(lambda plural: api.items(store.api_version, plural), plurals)
     objects = []
-    for obj in (obj for items in lists for obj in items):
-        kind, name, changes = obj["kind"], obj["metadata"]["name"], _edits(api, topology, obj)
-        edited = {path.removeprefix("spec."): value for path, _, value in changes["fields"]}
-        created = {
+    for items in parallel.each(lambda plural: api.items(store.api_version, plural), plurals):
+        objects += [_user_settings(api, topology, obj, store.defaults) for obj in items]
+    return [obj for obj in objects if obj["spec"]]
+
+
+def _user_settings(api: JsonClient, topology: Topology, obj: Json, default_fields: str) -> Json:
+    """Return an object's edited fields, or else those that the plugin does not set itself."""
+    kind, name = obj["kind"], obj["metadata"]["name"]
+    edits = _edits(api, topology, obj)
+    if edits["fields"]:
+        age = edits["age"]
+        spec = {path.removeprefix("spec."): value for path, _, value in edits["fields"]}
+    else:
+        age = api.age(obj["metadata"]["creationTimestamp"])
+        spec = {
             field: value
             for field, value in obj.get("spec", {}).items()
-            if not re.fullmatch(store.defaults, f"{kind}/{name}/{field}")
+            if not re.fullmatch(default_fields, f"{kind}/{name}/{field}")
         }
-        age = changes["age"] if edited else api.age(obj["metadata"]["creationTimestamp"])
-        objects.append({"kind": kind, "name": name, "age": age, "spec": edited or created})
-    return [obj for obj in objects if obj["spec"]]
+    return {"kind": kind, "name": name, "age": age, "spec": spec}
 
 
 def _edits(api: JsonClient, topology: Topology, obj: Json) -> Json:
     """Return the fields that a client set after the object was created, and when it did."""
-    created = obj["metadata"]["creationTimestamp"]
+    metadata = obj["metadata"]
     entries = [
         entry
-        for entry in obj["metadata"].get("managedFields", ())
-        if entry.get("time") != created and not _SYSTEM_MANAGER.fullmatch(entry.get("manager", ""))
-        # A lab's kubeadm wrapper replaces kube-proxy's ConfigMap as the last step of `init`.
-        if entry.get("manager") != "kubectl-replace"
-        or api.age(created) - api.age(entry["time"]) > _INIT_SECONDS
+        for entry in metadata.get("managedFields", ())
+        if _is_manual(api, entry, metadata["creationTimestamp"])
     ]
-    values = {
-        "dnsDomain": topology.domain,
-        "podSubnet": topology.pod_cidr,
-        "endpoint": topology.endpoint,
-    }
-    fields: list[list[Any]] = []
-    for path, value in (f for entry in entries for f in _changed(entry.get("fieldsV1", {}), obj)):
-        if default := defaults()["default_lines"].get(path.removeprefix("data.")):
-            pattern = Template(default).substitute({k: re.escape(v) for k, v in values.items()})
-            lines = filter(None, (line.strip(" \t{}[],") for line in value.splitlines()))
-            added = "\n".join(line for line in lines if not re.fullmatch(pattern, line))
-            fields.append([path, None, f"{added}\n"])
-        elif not re.search(r"^(metadata|status)|restartedAt", path):
-            fields.append([path, None, value])
+    fields = [field for entry in entries for field in _edited_fields(topology, obj, entry)]
+    if not fields:
+        return {"fields": [], "age": None}
     ages = [api.age(entry["time"]) for entry in entries if "time" in entry]
-    return {"fields": fields, "age": min(ages, default=None) if fields else None}
+    return {"fields": fields, "age": min(ages, default=None)}
 
 
-def _changed(owned: Json, obj: Json) -> list[tuple[str, Any]]:
-    """Return the fields that a client changed, or one empty path if they are unknown.
-
-    A client that applies its manifest again owns all fields, whichever of them it changed.
-    """
-    fields = list(_owned(owned, obj, ""))
-    if "template" in obj.get("spec", ()) and "f:selector" in owned.get("f:spec", ()):  # immutable
-        return [("", None)]
-    if "." in owned.get("f:data", ()) and len(obj.get("data", ())) > 1:
-        comparable = {f"data.{key}" for key in defaults()["default_lines"]}
-        return [field for field in fields if field[0] in comparable] or [("", None)]
-    return fields
+def _is_manual(api: JsonClient, entry: Json, created: str) -> bool:
+    """Return whether an entry of `managedFields` records a user's later change."""
+    manager = entry.get("manager", "")
+    if entry.get("time") == created or _SYSTEM_MANAGER.fullmatch(manager):
+        return False
+    if manager == "kubectl-replace":
+        # A lab's kubeadm wrapper replaces kube-proxy's ConfigMap as the last step of `init`.
+        seconds_after_creation = api.age(created) - api.age(entry["time"])
+        return seconds_after_creation > _INIT_SECONDS
+    return True
 
 
-def _owned(owned: Json, value: Any, path: str) -> Iterator[tuple[str, Any]]:
-    """Yield the path and value of each field in a `fieldsV1` set."""
-    if path and (not owned or ("." in owned and path not in {".data", ".spec"})):
-        yield path.removeprefix("."), value
-        return
-    for key, children in owned.items():
-        prefix, _, name = key.partition(":")
-        if prefix == "f" and name in value:
-            yield from _owned(children, value[name], f"{path}.{name}")
-        elif prefix == "k":  # a list item, identified by some of its fields
-            for item in (item for item in value if json.loads(name).items() <= item.items()):
-                yield from _owned(children, item, f"{path}.{item.get('name', '')}".rstrip("."))
+def _edited_fields(topology: Topology, obj: Json, entry: Json) -> Iterator[list[Any]]:
+    """Yield the path, the unknown former value and the new value of an entry's fields."""
+    patterns = {f"data.{key}": pattern for key, pattern in defaults()["default_lines"].items()}
+    for path, value in managed_fields.changed(entry.get("fieldsV1", {}), obj, patterns):
+        if path in patterns:
+            yield [path, None, _added_lines(topology, value, patterns[path])]
+        elif not _IRRELEVANT_FIELD.search(path):
+            yield [path, None, value]
+
+
+def _added_lines(topology: Topology, text: str, default_lines: str) -> str:
+    pattern = Template(default_lines).substitute(
+        dnsDomain=re.escape(topology.domain),
+        podSubnet=re.escape(topology.pod_cidr),
+        endpoint=re.escape(topology.endpoint),
+    )
+    lines = (line.strip(" \t{}[],") for line in text.splitlines())
+    added = [line for line in lines if line and not re.fullmatch(pattern, line)]
+    return "\n".join(added) + "\n"
