@@ -10,6 +10,7 @@ from lightkube.utils.quantity import parse_quantity
 from labtool.clients.kube.json_client import JsonClient
 from labtool.diagnosis.root_cause.model import ADMISSION, CONTROLLER_MANAGER, SCHEDULER
 from labtool.diagnosis.root_cause.upstream_errors import failed_policy, failed_webhook
+from labtool.diagnosis.workloads.names import is_custom_group
 from labtool.diagnosis.workloads.network import full_name
 from labtool.model import Json
 
@@ -101,7 +102,7 @@ def webhook_rules(api: JsonClient) -> list[Json]:
 
 def _built_in(rule: Json) -> list[str]:
     """Return a rule's resources, unless they are an operator's own."""
-    is_custom = all("." in group and not group.endswith(".k8s.io") for group in rule["apiGroups"])
+    is_custom = all(map(is_custom_group, rule["apiGroups"]))
     return [] if is_custom else rule["resources"]
 
 
@@ -111,7 +112,8 @@ def _dead_service(api: JsonClient, service: Json | None) -> str:
     namespace, name = service["namespace"], service["name"]
     selector = f"kubernetes.io/service-name={name}"
     slices = api.items("discovery.k8s.io/v1", "endpointslices", namespace, labelSelector=selector)
-    if any(e["conditions"].get("ready", True) for s in slices for e in s["endpoints"] or ()):
+    endpoints = [endpoint for item in slices for endpoint in item["endpoints"] or ()]
+    if any(endpoint["conditions"].get("ready", True) for endpoint in endpoints):
         return ""
     services = api.items("v1", "services", namespace, fieldSelector=f"metadata.name={name}")
     return "" if any("externalName" in s["spec"] for s in services) else f"{namespace}/{name}"

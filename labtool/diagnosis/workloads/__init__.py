@@ -7,7 +7,8 @@ link.py         the result; names.py formats the names in it
 labels.py       label selectors
 controllers.py  Deployments and other controllers
 pods.py         a pod, with scheduling.py, references.py and containers.py
-services.py     a Service, with client_pods.py, network.py, node_ports.py and policies.py
+services.py     a Service, with target_ports.py, node_ports.py and client_pods.py
+network.py      real requests between pods; policies.py evaluates NetworkPolicies for them
 ingresses.py    an Ingress
 claims.py       a PersistentVolumeClaim
 rbac.py         roles and bindings; access.py evaluates them for a ServiceAccount

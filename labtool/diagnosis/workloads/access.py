@@ -56,24 +56,35 @@ def _unused(facts: ObjectFacts, account: Json) -> Links:
 
 
 def _concerns(facts: ObjectFacts, binding: Json, account: Json) -> bool:
-    named = (item for item in binding.get("subjects", ()) if item["name"] == name_of(account))
-    homes = (item.get("namespace", namespace_of(binding)) for item in named)
-    return any(facts.get("serviceaccounts", x, name_of(account)) in (account, {}) for x in homes)
+    """Return whether a binding names this account, or a missing one with the same name."""
+    for subject in binding.get("subjects", ()):
+        if subject["name"] != name_of(account):
+            continue
+        namespace = subject.get("namespace", namespace_of(binding))
+        bound_account = facts.get("serviceaccounts", namespace, subject["name"])
+        if bound_account == account or not bound_account:
+            return True
+    return False
 
 
 def pod_links(facts: ObjectFacts, pod: Json) -> Links:
     """Explain the denied requests in a pod's log, unless RBAC allows them by now."""
-    check, account = LinkBuilder("access", pod), pod["spec"].get("serviceAccountName")
+    check = LinkBuilder("access", pod)
+    account = _account_of(pod)
     has_token = any("projected" in volume for volume in pod["spec"].get("volumes", ()))
     for line in pods.output(facts, pod):
         if _NO_TOKEN.search(line) and account and not has_token:
             yield check.broken("it has no token: automountServiceAccountToken is false", line)
-        match = _FORBIDDEN.search(line.replace("\\", ""))
-        if match and (match["home"], match["account"]) == (namespace_of(pod), account):
-            request = match.groupdict("")
-            if obstacles := min(_obstacles(facts, request), key=len, default=["no role allows it"]):
-                summary = "ServiceAccount {account} cannot {verbs} {resources}".format(**request)
-                yield check.broken(f"{summary}: {'; '.join(obstacles)}", match[0])
+        denial = _FORBIDDEN.search(line.replace("\\", ""))
+        if not denial:
+            continue
+        request = denial.groupdict("")
+        if request["home"] != namespace_of(pod) or request["account"] != account:
+            continue
+        obstacles = min(_obstacles(facts, request), key=len, default=["no role allows it"])
+        if obstacles:
+            summary = f"ServiceAccount {account} cannot {request['verbs']} {request['resources']}"
+            yield check.broken(f"{summary}: {'; '.join(obstacles)}", denial[0])
 
 
 def _obstacles(facts: ObjectFacts, request: dict[str, str]) -> Iterator[list[str]]:
@@ -128,9 +139,12 @@ def _has_similar_subject(binding: Json, request: dict[str, str]) -> bool:
 
 
 def _subjects(binding: Json) -> Iterator[str]:
-    for item in binding.get("subjects", ()):
-        prefix = f"{item.get('namespace', namespace_of(binding))}/"
-        yield f"{item['kind']} {prefix if item['kind'] == 'ServiceAccount' else ''}{item['name']}"
+    for subject in binding.get("subjects", ()):
+        if subject["kind"] == "ServiceAccount":
+            namespace = subject.get("namespace", namespace_of(binding))
+            yield f"ServiceAccount {namespace}/{subject['name']}"
+        else:
+            yield f"{subject['kind']} {subject['name']}"
 
 
 def _gaps(rule: Json, request: dict[str, str]) -> Iterator[str]:

@@ -15,13 +15,20 @@ from labtool.model import Json
 
 def links(facts: ObjectFacts, budget: Json) -> Links:
     """Check that a budget selects pods, and allows one of them to be evicted."""
-    check, spec, status = LinkBuilder("disruptions", budget), budget["spec"], budget["status"]
+    check, spec = LinkBuilder("disruptions", budget), budget["spec"]
     if "selector" not in spec:
         yield check.broken("it has no selector, so it protects no pod")
     selected = yield from objects.select_pods(facts, budget, spec["selector"])
     for pod in selected:
-        if len(names := [name_of(item) for item in _covering(facts, pod)]) > 1:
+        names = [name_of(item) for item in _covering(facts, pod)]
+        if len(names) > 1:
             yield check.broken(f"{ref(pod)} cannot be evicted: the budgets {listed(names)} overlap")
+    yield from _evictions(facts, budget, selected)
+
+
+def _evictions(facts: ObjectFacts, budget: Json, selected: list[Json]) -> Links:
+    check = LinkBuilder("disruptions", budget)
+    spec, status = budget["spec"], budget["status"]
     field = "minAvailable" if "minAvailable" in spec else "maxUnavailable"
     summary = f"{field} {spec.get(field)} with {counted(status['currentHealthy'], 'healthy pod')}"
     if status["disruptionsAllowed"] or not selected:

@@ -24,7 +24,7 @@ from labtool.diagnosis.workloads import (
 )
 from labtool.diagnosis.workloads.facts import ObjectFacts, Reader
 from labtool.diagnosis.workloads.link import Link, Links, follow
-from labtool.diagnosis.workloads.names import in_namespace, namespace_of, ref
+from labtool.diagnosis.workloads.names import in_namespace, is_custom_group, namespace_of, ref
 from labtool.errors import UsageError
 from labtool.model import Json
 
@@ -102,19 +102,22 @@ def _links(facts: ObjectFacts, target: ObjectTarget) -> Links:
     }
     # A custom resource can have the same kind as one of Kubernetes, such as Knative's Service.
     group = facts.resource(target.kind)["group"]
-    is_custom = "." in group and not group.endswith(".k8s.io")
-    chain = objects.links if is_custom else chains.get(obj["kind"], objects.links)
+    chain = objects.links if is_custom_group(group) else chains.get(obj["kind"], objects.links)
     if obj["kind"] not in {"Pod", "PersistentVolumeClaim"}:  # their chains explain a deletion
         yield from objects.deletion(facts, obj)
     yield from dependencies.with_cause(facts, chain(facts, obj))
 
 
 def _workload(facts: ObjectFacts, obj: Json) -> Links:
-    is_pod = obj["kind"] == "Pod"
-    yield from pods.links(facts, obj) if is_pod else controllers.links(facts, obj)
-    for pod in [obj] if is_pod else controllers.current_pods(facts, obj)[:1]:
-        yield from network.pod_dns(facts, pod)
-        yield from dependencies.links(facts, pod)
+    if obj["kind"] == "Pod":
+        yield from pods.links(facts, obj)
+        own_pods = [obj]
+    else:
+        yield from controllers.links(facts, obj)
+        own_pods = controllers.current_pods(facts, obj)
+    if own_pods:
+        yield from network.pod_dns(facts, own_pods[0])
+        yield from dependencies.links(facts, own_pods[0])
 
 
 def _client(facts: ObjectFacts, target: ObjectTarget) -> Json:

@@ -51,7 +51,9 @@ _STABLE_SECONDS = 600
 
 def has_sandbox(pod: Json) -> bool:
     """Return whether the kubelet has mounted the pod's volumes and set up its network."""
-    return (bool(pod["status"].get("podIP")) and not pod["spec"].get("hostNetwork")) or any(
+    if pod["status"].get("podIP") and not pod["spec"].get("hostNetwork"):
+        return True
+    return any(
         status["state"].get("waiting", {}).get("reason") not in _STARTING
         for _, status in _pairs(pod, "initContainer") + _pairs(pod, "container")
     )
@@ -67,7 +69,9 @@ def _pairs(pod: Json, kind: str) -> list[tuple[Json, Json]]:
 def links(facts: ObjectFacts, pod: Json) -> Links:
     """Follow the images, the init containers in their order, the containers and the probes."""
     init, main = _pairs(pod, "initContainer"), _pairs(pod, "container")
-    yield from (link for pair in init + main if (link := _image(facts, pod, *pair)))
+    for spec, status in init + main:
+        if failure := _image(facts, pod, spec, status):
+            yield failure
     if all(status.get("imageID") for _, status in init + main):
         yield LinkBuilder("image", pod).ok(
             f"the node has {listed(s['image'] for s, _ in init + main)}"
@@ -196,7 +200,8 @@ class _Container:
                 return check.ok(f"{title} has completed")
             return self._exit(ended, previous=False)
         # After a restart of the node, the reason is Unknown.
-        if last and last.get("reason") != "Unknown" and (waiting or self._in_crash_loop(last)):
+        has_exited = last and last.get("reason") != "Unknown"
+        if has_exited and (waiting or self._in_crash_loop(last)):
             return self._exit(last, previous=True)
         if waiting:
             event = self._event("Pulling") or self._facts.event(self._pod)

@@ -43,18 +43,9 @@ def links(facts: ObjectFacts, controller: Json) -> Links:
         yield check.ok("the Job has completed")
         return
     yield creation(facts, controller)
-    if name := controller["spec"].get("serviceName"):
-        service = facts.get("services", namespace_of(controller), name)
-        if not service or service["spec"].get("clusterIP") != "None":
-            problem = "is not headless" if service else "does not exist"
-            yield check.warning(f"Service {name} (serviceName), for the pods' DNS names, {problem}")
+    yield from _governing_service(facts, controller)
     if current:
-        rolling = controller["spec"].get("strategy", {}).get("rollingUpdate")
-        is_blocked = "anti-affinity" in condition(current[0], "PodScheduled").get("message", "")
-        is_available = controller["status"].get("availableReplicas", 0) >= _desired(controller)
-        if rolling and is_blocked and is_available:
-            summary = f"maxUnavailable {rolling['maxUnavailable']} lets no old pod free its node"
-            yield check.warning(summary, fix="set strategy.rollingUpdate.maxUnavailable to 1")
+        yield from _blocked_rollout(controller, current[0])
         yield from pods.links(facts, current[0])
     if is_true(controller, "Failed"):
         yield _failed_job(controller)
@@ -65,10 +56,33 @@ def links(facts: ObjectFacts, controller: Json) -> Links:
         )
 
 
+def _governing_service(facts: ObjectFacts, controller: Json) -> Links:
+    name = controller["spec"].get("serviceName")
+    if not name:
+        return
+    service = facts.get("services", namespace_of(controller), name)
+    if service and service["spec"].get("clusterIP") == "None":
+        return
+    problem = "is not headless" if service else "does not exist"
+    summary = f"Service {name} (serviceName), for the pods' DNS names, {problem}"
+    yield LinkBuilder("controller", controller).warning(summary)
+
+
+def _blocked_rollout(controller: Json, new_pod: Json) -> Links:
+    rolling = controller["spec"].get("strategy", {}).get("rollingUpdate")
+    is_blocked = "anti-affinity" in condition(new_pod, "PodScheduled").get("message", "")
+    is_available = controller["status"].get("availableReplicas", 0) >= _desired(controller)
+    if rolling and is_blocked and is_available:
+        yield LinkBuilder("controller", controller).warning(
+            f"maxUnavailable {rolling['maxUnavailable']} lets no old pod free its node",
+            fix="set strategy.rollingUpdate.maxUnavailable to 1",
+        )
+
+
 def creation(facts: ObjectFacts, controller: Json) -> Link:
     """Check that a controller is able to create its pods."""
     check = LinkBuilder("controller", controller)
-    spec, status = controller["spec"], controller["status"]
+    spec = controller["spec"]
     current, desired = current_pods(facts, controller), _desired(controller)
     if rejected := _rejection(facts, controller, missing=len(current) < desired):
         return rejected
@@ -76,14 +90,21 @@ def creation(facts: ObjectFacts, controller: Json) -> Link:
         field = "paused" if spec.get("paused") else "suspend"
         state = LinkStatus.WARNING if current else LinkStatus.BROKEN
         return check.link(state, f"spec.{field} is true, so changes create no new pods")
-    seen = status.get("observedGeneration", 0) >= controller["metadata"]["generation"]
-    behind = not status if controller["kind"] == "Job" else not seen
-    if (behind or len(current) < desired) and (error := facts.inactive("kube-controller-manager")):
+    behind = not _is_reconciled(controller)
+    has_work = behind or len(current) < desired
+    if has_work and (error := facts.inactive("kube-controller-manager")):
         return check.broken(error, cluster=True)
     if current:
         ready = sum(is_true(pod, "Ready") for pod in current)
         return check.ok(f"created {counted(len(current), 'pod')}, {ready} ready")
     return _without_pods(facts, controller, waiting=behind or desired > 0)
+
+
+def _is_reconciled(controller: Json) -> bool:
+    status = controller["status"]
+    if controller["kind"] == "Job":  # it has no observedGeneration
+        return bool(status)
+    return bool(status.get("observedGeneration", 0) >= controller["metadata"]["generation"])
 
 
 def _without_pods(facts: ObjectFacts, controller: Json, *, waiting: bool) -> Link:

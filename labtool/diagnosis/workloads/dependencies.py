@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from labtool.diagnosis.workloads import access, network, pods, services
 from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
-from labtool.diagnosis.workloads.link import LinkBuilder, Links, LinkStatus, follow, is_true
+from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, LinkStatus, follow, is_true
 from labtool.diagnosis.workloads.names import listed, name_of, namespace_of
 from labtool.model import Json
 
@@ -35,14 +35,23 @@ _DEFAULT_PORTS = {"http": 80, "https": 443}
 def with_cause(facts: ObjectFacts, chain: Links) -> Links:
     """Continue a chain that ends at a container or probe, if a dependency of the pod is broken."""
     for link in chain:
-        if link.stops and link.id in {"init", "containers", "probes"} and "OOM" not in link.summary:
-            pod = facts.get("pods", link.namespace, link.subject.removeprefix("pod/"))
-            suspected = bool(_SILENT.search(link.summary))
-            causes = follow(links(facts, pod, suspected=suspected)) if pod else []
-            if causes and causes[-1].stops and causes[-1] != link:
-                yield replace(link, state=LinkStatus.WARNING)
-                yield from causes
+        if causes := _broken_dependency(facts, link):
+            yield replace(link, state=LinkStatus.WARNING)
+            yield from causes
         yield link
+
+
+def _broken_dependency(facts: ObjectFacts, link: Link) -> list[Link]:
+    """Return the links that lead from a container's failure to another one, if there are any."""
+    is_container_failure = link.stops and link.id in {"init", "containers", "probes"}
+    if not is_container_failure or "OOM" in link.summary:
+        return []
+    pod = facts.get("pods", link.namespace, link.subject.removeprefix("pod/"))
+    if not pod:
+        return []
+    causes = follow(links(facts, pod, suspected=bool(_SILENT.search(link.summary))))
+    has_other_failure = any(cause.stops and cause != link for cause in causes)
+    return causes if has_other_failure else []
 
 
 def links(facts: ObjectFacts, pod: Json, *, suspected: bool = False) -> Links:
@@ -56,8 +65,12 @@ def links(facts: ObjectFacts, pod: Json, *, suspected: bool = False) -> Links:
         yield from network.pod_dns(facts, pod)
     # An error with only an IP address, or without a host, does not show which name was used.
     is_named = any(host[0].isalpha() for host, _ in logged)
-    for host, port in logged if is_named else configured + logged:
-        yield from _dependency(facts, pod, host, port)
+    addresses = logged if is_named else configured + logged
+    for host, port in addresses:
+        if host in {"localhost", "127.0.0.1"}:
+            yield from _loopback(facts, pod, host, port)
+        else:
+            yield from _dependency(facts, pod, host, port)
 
 
 def _settings(pod: Json) -> Iterator[str]:
@@ -74,28 +87,48 @@ def _addresses(text: str) -> list[tuple[str, int]]:
     return list(dict.fromkeys(pairs))
 
 
-def _dependency(facts: ObjectFacts, pod: Json, host: str, port: int) -> Links:
-    check, spec = LinkBuilder("dependency", pod), pod["spec"]
-    if host in {"localhost", "127.0.0.1"}:
-        names = facts.scan(
-            Listing("services"),
-            f"with port {port}",
-            lambda stream: (name_of(item) for item in stream if services.find_port(item, port)),
+def _loopback(facts: ObjectFacts, pod: Json, host: str, port: int) -> Links:
+    """Report a pod that connects to itself, if a Service was probably meant."""
+    sockets = facts.listeners(pod) if network.is_running(pod) else []
+    if sockets is None or any(socket["port"] == port for socket in sockets):
+        return
+    names = facts.scan(
+        Listing("services"),
+        f"with port {port}",
+        lambda stream: (name_of(item) for item in stream if services.find_port(item, port)),
+    )
+    if names:
+        yield LinkBuilder("dependency", pod).broken(
+            f"it uses {host}:{port}, which is the pod itself, and nothing listens there",
+            f"Services with that port: {listed(names)}",
         )
-        sockets = facts.listeners(pod) if network.is_running(pod) else []
-        if names and sockets is not None and all(item["port"] != port for item in sockets):
-            summary = f"it uses {host}:{port}, which is the pod itself, and nothing listens there"
-            yield check.broken(summary, f"Services with that port: {listed(names)}")
-    elif backend := _service(facts, pod, host):
-        is_custom = facts.lab["dns_address"] in spec.get("dnsConfig", {}).get("nameservers", ())
-        if host[0].isalpha() and not (network.uses_cluster_dns(pod) or is_custom):
-            setting = spec["dnsPolicy"] + " with hostNetwork" * spec.get("hostNetwork", False)
-            yield check.broken(f"it uses {host}, but dnsPolicy {setting} bypasses cluster DNS")
-        service = facts.get("services", backend["namespace"], backend["name"])
-        if service and service["spec"].get("clusterIP") != "None":
-            backend["port"] = port
-        client = pod if network.is_running(pod) else None
-        yield from services.reference_links(facts, pod, backend, client)
+
+
+def _dependency(facts: ObjectFacts, pod: Json, host: str, port: int) -> Links:
+    """Follow the Service that a host name or address belongs to."""
+    backend = _service(facts, pod, host)
+    if not backend:
+        return
+    if host[0].isalpha():
+        yield from _dns_policy(facts, pod, host)
+    service = facts.get("services", backend["namespace"], backend["name"])
+    # The clients of a headless Service use the ports of its pods.
+    if service and service["spec"].get("clusterIP") != "None":
+        backend["port"] = port
+    client = pod if network.is_running(pod) else None
+    yield from services.reference_links(facts, pod, backend, client)
+
+
+def _dns_policy(facts: ObjectFacts, pod: Json, host: str) -> Links:
+    spec = pod["spec"]
+    nameservers = spec.get("dnsConfig", {}).get("nameservers", ())
+    if network.uses_cluster_dns(pod) or facts.lab["dns_address"] in nameservers:
+        return
+    setting = spec["dnsPolicy"]
+    if spec.get("hostNetwork"):
+        setting += " with hostNetwork"
+    summary = f"it uses {host}, but dnsPolicy {setting} bypasses cluster DNS"
+    yield LinkBuilder("dependency", pod).broken(summary)
 
 
 def _service(facts: ObjectFacts, pod: Json, host: str) -> Json:
@@ -104,10 +137,14 @@ def _service(facts: ObjectFacts, pod: Json, host: str) -> Json:
     if is_address and (service := _with_cluster_ip(facts, host)):
         return {"name": name_of(service), "namespace": namespace_of(service)}
     relative, qualified, _ = f"{host}.".partition(".svc.")
-    *names, last = relative.rstrip(".").split(".")
-    if names and (qualified or (len(names) == 1 and facts.get("namespaces", "", last))):
-        return {"name": names[-1], "namespace": last}
-    return {} if names or last.isdigit() else {"name": last, "namespace": namespace_of(pod)}
+    match relative.rstrip(".").split("."):
+        case [name] if not name.isdigit():
+            return {"name": name, "namespace": namespace_of(pod)}
+        case [*_, name, namespace] if qualified:
+            return {"name": name, "namespace": namespace}
+        case [name, namespace] if facts.get("namespaces", "", namespace):
+            return {"name": name, "namespace": namespace}
+    return {}
 
 
 def _with_cluster_ip(facts: ObjectFacts, address: str) -> Json:

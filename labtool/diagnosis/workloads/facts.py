@@ -131,11 +131,9 @@ class ObjectFacts:
     def event(self, obj: Json, *reasons: str, container: str = "", containing: str = "") -> str:
         """Quote the latest event with one of these reasons, or by default the latest warning."""
         for event in reversed(self._query("events", namespace_of(obj), runtime_uid(obj)) or ()):
-            if (
-                (event["reason"] in reasons if reasons else event["type"] == "Warning")
-                and container in {"", event["container"]}
-                and containing in event["message"]
-            ):
+            is_wanted = event["reason"] in reasons if reasons else event["type"] == "Warning"
+            concerns_container = container in {"", event["container"]}
+            if is_wanted and concerns_container and containing in event["message"]:
                 return f"event {event['reason']}: {event['message']}"
         return ""
 
@@ -181,11 +179,13 @@ def find_resource(resources: list[Json], kind: str) -> Json:
     """Resolve a name such as `svc` or `Deployment.v1.apps`. The first match wins, as in kubectl."""
     name, _, group = kind.lower().partition(".")
     for item in resources:
-        names = (item["resource"], item["responseKind"]["kind"].lower())
+        names = (
+            item["resource"],
+            item["responseKind"]["kind"].lower(),
+            *item.get("shortNames", ()),
+        )
         groups = (item["group"], f"{item['version']}.{item['group']}")
-        if name in {*names, *item.get("shortNames", ())} and any(
-            g.startswith(group) for g in groups
-        ):
+        if name in names and any(g.startswith(group) for g in groups):
             return item
     return {}
 

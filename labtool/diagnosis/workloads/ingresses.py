@@ -31,6 +31,14 @@ class _Route:
     service: str
     port: int | str
 
+    @property
+    def host_header(self) -> str:
+        return self.host.replace("*", "any") or "labtool.invalid"
+
+    @property
+    def url_path(self) -> str:
+        return quote(self.path, "/%:@")
+
 
 def links(facts: ObjectFacts, ingress: Json) -> Links:
     """Follow an Ingress from its class to a response through its controller."""
@@ -38,7 +46,8 @@ def links(facts: ObjectFacts, ingress: Json) -> Links:
     yield _class(facts, ingress, ingress_class)
     candidates = controller_pods(facts, ingress_class)
     yield from _controller(facts, ingress, ingress_class, candidates)
-    controller, routes = candidates[-1] if candidates else None, list(_routes(ingress))
+    controller = candidates[-1] if candidates else None
+    routes = list(_routes(ingress))
     for name, port in dict.fromkeys((route.service, route.port) for route in routes):
         yield from services.reference_links(
             facts, ingress, {"name": name, "port": port}, controller
@@ -106,9 +115,12 @@ def controller_pods(facts: ObjectFacts, ingress_class: Json) -> list[Json]:
 
 
 def _port(controller: Json, scheme: str) -> int | None:
-    declared = (x for item in controller["spec"]["containers"] for x in item.get("ports", ()))
-    ports = (x for x in declared if {x.get("name"), x["containerPort"]} & {*_PORT_NAMES[scheme]})
-    return next((int(item["containerPort"]) for item in ports), None)
+    usual = _PORT_NAMES[scheme]
+    for container in controller["spec"]["containers"]:
+        for port in container.get("ports", ()):
+            if port.get("name") in usual or port["containerPort"] in usual:
+                return int(port["containerPort"])
+    return None
 
 
 def _controller(
@@ -152,25 +164,19 @@ def _certificates(facts: ObjectFacts, ingress: Json) -> Links:
 
 def _request(facts: ObjectFacts, ingress: Json, route: _Route, controller: Json) -> Link:
     """Send a request to the controller's pod. The host is only a header, and is never resolved."""
-    check, address = LinkBuilder("request", ingress), controller["status"]["podIP"]
-    host, path = route.host.replace("*", "any") or "labtool.invalid", quote(route.path, "/%:@")
-    hosts = [name for item in ingress["spec"].get("tls", ()) for name in item.get("hosts", "*")]
-    scheme = "https" if any(fnmatchcase(host, name) for name in hosts) else "http"
-    request, port = f"GET {scheme}://{route.host or '*'}{path}", _port(controller, scheme)
-    url = f"{scheme}://{host_port(address, port or 0)}{path}"
-    result = facts.http(on_node(controller["spec"]["nodeName"]), url, host) if port else {}
+    check = LinkBuilder("request", ingress)
+    scheme = _scheme(ingress, route)
+    request = f"GET {scheme}://{route.host or '*'}{route.url_path}"
+    port = _port(controller, scheme)
+    result = _send(facts, route, scheme, controller, port) if port else {}
     if not result:
         return check.unknown(f"{request} could not be sent")
     status = result.get("status", 0)
     if status and status != HTTPStatus.NOT_FOUND and status < HTTPStatus.INTERNAL_SERVER_ERROR:
         return check.ok(f"{request} returns {status} through the controller")
-    evidence = (
-        f"{request}: {result.get('error') or status} {' '.join(result.get('body', '').split())}"
-    )
-    service, direct = facts.get("services", namespace_of(ingress), route.service), {}
-    for flow in services.flows_to(facts, service, [services.find_port(service, route.port)]):
-        url = f"http://{host_port(flow.server['status']['podIP'], flow.port)}{path}"
-        direct = facts.http(on_node(flow.server["spec"]["nodeName"]), url, host)
+    body = " ".join(result.get("body", "").split())
+    evidence = f"{request}: {result.get('error') or status} {body}"
+    direct = _send_to_backend(facts, ingress, route)
     if status and direct.get("status") == status:
         return _application_error(ingress, route, controller, status, evidence)
     lines = facts.logs(controller, controller["spec"]["containers"][0]["name"]) or ()
@@ -182,6 +188,24 @@ def _request(facts: ObjectFacts, ingress: Json, route: _Route, controller: Json)
         commands=(kubectl(controller, f"logs {name_of(controller)}"),),
         identified=False,
     )
+
+
+def _scheme(ingress: Json, route: _Route) -> str:
+    hosts = [name for item in ingress["spec"].get("tls", ()) for name in item.get("hosts", "*")]
+    return "https" if any(fnmatchcase(route.host_header, name) for name in hosts) else "http"
+
+
+def _send(facts: ObjectFacts, route: _Route, scheme: str, pod: Json, port: int) -> Json:
+    url = f"{scheme}://{host_port(pod['status']['podIP'], port)}{route.url_path}"
+    return facts.http(on_node(pod["spec"]["nodeName"]), url, route.host_header)
+
+
+def _send_to_backend(facts: ObjectFacts, ingress: Json, route: _Route) -> Json:
+    service = facts.get("services", namespace_of(ingress), route.service)
+    flows = services.flows_to(facts, service, [services.find_port(service, route.port)])
+    if not flows:
+        return {}
+    return _send(facts, route, "http", flows[0].server, flows[0].port)
 
 
 def _application_error(

@@ -45,3 +45,8 @@ def is_condition_taint(key: str) -> bool:
     """Return whether Kubernetes itself sets a taint, as a symptom of a node's problem."""
     problems = ("not-ready", "unreachable", "network-unavailable", "-pressure")
     return key.startswith("node.kubernetes.io/") and key.endswith(problems)
+
+
+def is_custom_group(group: str) -> bool:
+    """Return whether an API group comes from outside the Kubernetes project."""
+    return "." in group and not group.endswith(".k8s.io")

@@ -16,7 +16,14 @@ from labtool.diagnosis.workloads.labels import (
     selects,
 )
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, condition
-from labtool.diagnosis.workloads.names import in_namespace, listed, name_of, namespace_of, ref
+from labtool.diagnosis.workloads.names import (
+    in_namespace,
+    is_custom_group,
+    listed,
+    name_of,
+    namespace_of,
+    ref,
+)
 from labtool.model import Json
 
 # The endings of the condition types that are normally true, and of those that are normally false.
@@ -33,7 +40,7 @@ def links(facts: ObjectFacts, obj: Json) -> Links:
         yield LinkBuilder("phase", obj).broken(f"its phase is {status['phase']}")
     yield from conditions(obj, status)
     group = obj.get("apiVersion", "").partition("/")[0]
-    if not status and "." in group and not group.endswith(".k8s.io"):
+    if not status and is_custom_group(group):
         summary = "it has no status; if a controller should act on it, check that one is running"
         yield LinkBuilder("controller", obj).warning(summary)
 
@@ -43,10 +50,15 @@ def conditions(obj: Json, status: Json, *evidence: str) -> Links:
     check, states = LinkBuilder("conditions", obj), []
     for item in status.get("conditions") or ():
         states.append(f"{item.get('type')} is {item.get('status')}")
-        if (_NEGATIVE if item.get("status") == "True" else _POSITIVE).search(item.get("type", "")):
+        if _is_abnormal(item):
             parts = filter(None, (states[-1], item.get("reason"), item.get("message")))
             yield check.broken(": ".join(parts), *evidence, cluster=obj["kind"] == "Node")
     yield check.ok(listed(states) if states else "it reports no conditions")
+
+
+def _is_abnormal(item: Json) -> bool:
+    abnormal_types = _NEGATIVE if item.get("status") == "True" else _POSITIVE
+    return bool(abnormal_types.search(item.get("type", "")))
 
 
 def deletion(facts: ObjectFacts, obj: Json) -> Links:

@@ -22,11 +22,15 @@ def links(facts: ObjectFacts, pod: Json) -> Links:
     yield _readiness(facts, pod)
 
 
+def works(pod: Json) -> bool:
+    """Return whether a pod is ready or has completed."""
+    return is_true(pod, "Ready") or pod["status"].get("phase") == "Succeeded"
+
+
 def health(pod: Json) -> tuple[bool, int, str]:
     """Return a sort key that puts unready pods first, and then those that restart most."""
-    works = is_true(pod, "Ready") or pod["status"].get("phase") == "Succeeded"
     restarts = sum(item["restartCount"] for item in pod["status"].get("containerStatuses", ()))
-    return works, -restarts, name_of(pod)
+    return works(pod), -restarts, name_of(pod)
 
 
 def output(facts: ObjectFacts, pod: Json) -> list[str]:

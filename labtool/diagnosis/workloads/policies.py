@@ -47,13 +47,19 @@ def denying(facts: ObjectFacts, flow: Flow) -> tuple[str, list[Json]]:
         ("Ingress", flow.server, flow.client),
     ):
         policies = isolating(facts, pod, direction)
-        peer_lists = (rule.get(_PEERS[direction]) for rule in rules(policies, direction, flow))
-        if policies and not any(
-            not peers or any(matches(facts, item, namespace_of(pod), peer) for item in peers)
-            for peers in peer_lists
-        ):
+        is_admitted = any(
+            _admits(facts, rule.get(_PEERS[direction]), namespace_of(pod), peer)
+            for rule in rules(policies, direction, flow)
+        )
+        if policies and not is_admitted:
             return direction, policies
     return "", []
+
+
+def _admits(facts: ObjectFacts, peers: list[Json] | None, namespace: str, pod: Json) -> bool:
+    if not peers:  # such a rule admits everything
+        return True
+    return any(matches(facts, peer, namespace, pod) for peer in peers)
 
 
 def is_denied(facts: ObjectFacts, flow: Flow) -> bool:
@@ -70,25 +76,30 @@ def rules(policies: list[Json], direction: str, flow: Flow) -> Iterator[Json]:
 
 def limits_dns_to_pods(policy: Json) -> bool:
     """Return whether a policy admits all pods to CoreDNS, but not the nodes."""
+    if namespace_of(policy) != "kube-system":
+        return False
+    if not selects(policy["spec"].get("podSelector", {}), {"k8s-app": "kube-dns"}):
+        return False
     server = {"spec": {"containers": [{"ports": [{"name": "dns", "containerPort": 53}]}]}}
-    peers = [rule.get("from") for rule in rules([policy], "Ingress", Flow({}, server, 53, "UDP"))]
-    return (
-        namespace_of(policy) == "kube-system"
-        and selects(policy["spec"].get("podSelector", {}), {"k8s-app": "kube-dns"})
-        and all(peers)
-        and any("namespaceSelector" in p and not any(p.values()) for x in peers for p in x or ())
-    )
+    dns_rules = list(rules([policy], "Ingress", Flow({}, server, 53, "UDP")))
+    if not all(rule.get("from") for rule in dns_rules):
+        return False  # a rule without peers admits the nodes too
+    return any(_is_every_pod(peer) for rule in dns_rules for peer in rule["from"])
+
+
+def _is_every_pod(peer: Json) -> bool:
+    return "namespaceSelector" in peer and not any(peer.values())
 
 
 def port_number(containers: list[Json], port: int | str, protocol: str) -> int | None:
     """Resolve a port's name with the ports that these containers declare."""
     if isinstance(port, int):
         return port
-    declared = (item for container in containers for item in container.get("ports", ()))
-    matches = (
-        x for x in declared if (x.get("name"), x.get("protocol", protocol)) == (port, protocol)
-    )
-    return next((int(item["containerPort"]) for item in matches), None)
+    for container in containers:
+        for declared in container.get("ports", ()):
+            if declared.get("name") == port and declared.get("protocol", protocol) == protocol:
+                return int(declared["containerPort"])
+    return None
 
 
 def covers(rule: Json, flow: Flow) -> bool:

@@ -40,19 +40,28 @@ def links(facts: ObjectFacts, policy: Json) -> Links:
                 yield from _ingress_rule(facts, policy, rule, running)
             else:
                 yield from _egress_rule(facts, policy, rule, running)
-    for pod in running[:_MAX_PODS] if "Egress" in spec["policyTypes"] else ():
+    if "Egress" not in spec["policyTypes"]:
+        return
+    for pod in running[:_MAX_PODS]:
         yield from network.pod_dns(facts, pod)
         yield from dependencies.links(facts, pod)
 
 
 def _effect(facts: ObjectFacts, policy: Json, direction: str, selected: list[Json]) -> Link:
     check = LinkBuilder("rules", policy)
-    applied = [policies.isolating(facts, pod, direction) for pod in selected]
-    for other in applied[0] if applied else ():
+    for other in _common_policies(facts, selected, direction):
         allows_all = {} in other["spec"].get(direction.lower(), ())
-        if allows_all and name_of(other) != name_of(policy) and all(other in x for x in applied):
+        if allows_all and name_of(other) != name_of(policy):
             return check.warning(f"it has no effect: {policies.describe(other, direction)}")
     return check.ok(policies.describe(policy, direction))
+
+
+def _common_policies(facts: ObjectFacts, pods: list[Json], direction: str) -> list[Json]:
+    """Return the policies that apply to each of the pods."""
+    if not pods:
+        return []
+    first, *rest = (policies.isolating(facts, pod, direction) for pod in pods)
+    return [policy for policy in first if all(policy in applied for applied in rest)]
 
 
 def _peers(facts: ObjectFacts, policy: Json, peers: list[Json]) -> Links:

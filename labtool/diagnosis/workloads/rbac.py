@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from labtool.diagnosis.workloads import objects
@@ -36,36 +36,48 @@ def role_of(binding: Json) -> tuple[str, str, str]:
 
 def role_links(facts: ObjectFacts, role: Json) -> Links:
     """Check a role's rules and the bindings that refer to it."""
+    own_bindings = list(_bindings_of(facts, role))
+    if own_bindings:
+        for binding in own_bindings:
+            yield from binding_links(facts, binding)
+        return
+    is_namespaced = role["kind"] == "Role"
+    yield _rules(facts, role, namespaced=is_namespaced)
+    if is_namespaced:
+        yield LinkBuilder("bindings", role).warning("no RoleBinding refers to the Role")
+
+
+def _bindings_of(facts: ObjectFacts, role: Json) -> Iterator[Json]:
     name = name_of(role)
-    named = bindings(facts, f"of role {name}", lambda binding: binding["roleRef"]["name"] == name)
-    # A binding whose role does not exist was probably meant for this one.
-    own = [item for item in named if facts.get(*role_of(item)) in (role, {})]
-    for binding in own:
-        yield from binding_links(facts, binding)
-    if not own:
-        yield _rules(facts, role, namespaced=role["kind"] == "Role")
-        if role["kind"] == "Role":
-            yield LinkBuilder("bindings", role).warning("no RoleBinding refers to the Role")
+    for binding in bindings(facts, f"of role {name}", lambda item: item["roleRef"]["name"] == name):
+        bound_role = facts.get(*role_of(binding))
+        # A binding whose role does not exist was probably meant for this one.
+        if bound_role == role or not bound_role:
+            yield binding
 
 
 def binding_links(facts: ObjectFacts, binding: Json) -> Links:
     """Check a binding's subjects and its role."""
-    check, subjects = LinkBuilder("subjects", binding), binding.get("subjects", ())
-    for subject in () if _is_built_in(binding) else subjects:
-        name, namespace = subject["name"], subject.get("namespace", namespace_of(binding))
-        if subject["kind"] == "ServiceAccount":
-            yield from objects.require(facts, check, "ServiceAccount", namespace, name)
-        elif facts.named("serviceaccounts", name):
-            yield check.warning(f"{name} is bound as a {subject['kind']}, not as a ServiceAccount")
+    if not _is_built_in(binding):
+        yield from _subjects(facts, binding)
     role = yield from objects.require(facts, LinkBuilder("role", binding), *role_of(binding))
     link = _rules(facts, role, namespaced=binding["kind"] == "RoleBinding")
     # Operators bind one ClusterRole with many rules both in namespaces and cluster-wide.
     is_shared = role["kind"] == "ClusterRole" and len(role.get("rules") or ()) > 1
-    yield (
-        replace(link, state=LinkStatus.WARNING)
-        if is_shared and "cluster-scoped" in link.summary
-        else link
-    )
+    if is_shared and "cluster-scoped" in link.summary:
+        link = replace(link, state=LinkStatus.WARNING)
+    yield link
+
+
+def _subjects(facts: ObjectFacts, binding: Json) -> Links:
+    check = LinkBuilder("subjects", binding)
+    for subject in binding.get("subjects", ()):
+        name = subject["name"]
+        if subject["kind"] == "ServiceAccount":
+            namespace = subject.get("namespace", namespace_of(binding))
+            yield from objects.require(facts, check, "ServiceAccount", namespace, name)
+        elif facts.named("serviceaccounts", name):
+            yield check.warning(f"{name} is bound as a {subject['kind']}, not as a ServiceAccount")
 
 
 def _is_built_in(obj: Json) -> bool:
@@ -73,36 +85,70 @@ def _is_built_in(obj: Json) -> bool:
 
 
 def _rules(facts: ObjectFacts, role: Json, *, namespaced: bool) -> Link:
-    check, rules = LinkBuilder("rules", role), role.get("rules") or []
-    for rule in () if _is_built_in(role) else rules:
-        if verbs := list(filter(_WRONG_VERB.fullmatch, rule["verbs"])):
-            return check.broken(f"the API has no verb {listed(verbs)}")
+    check = LinkBuilder("rules", role)
+    rules = role.get("rules") or []
+    mistake = "" if _is_built_in(role) else _first_mistake(facts, rules, namespaced=namespaced)
+    if mistake:
+        return check.broken(mistake)
+    return check.ok(f"allows {listed(map(_describe, rules))}")
+
+
+def _describe(rule: Json) -> str:
+    verbs = "/".join(rule["verbs"])
+    resources = rule.get("resources", ["URLs"])
+    return f"{verbs} on {listed(resources)}"
+
+
+def _first_mistake(facts: ObjectFacts, rules: list[Json], *, namespaced: bool) -> str:
+    for rule in rules:
+        wrong_verbs = [verb for verb in rule["verbs"] if _WRONG_VERB.fullmatch(verb)]
+        if wrong_verbs:
+            return f"the API has no verb {listed(wrong_verbs)}"
         if any("*" in name for name in rule.get("resourceNames", ())):
-            return check.broken("resourceNames does not support wildcards")
+            return "resourceNames does not support wildcards"
         for name in rule.get("resources", ()):
-            if mistake := _mistake(facts, rules, name, namespaced=namespaced):
-                return check.broken(mistake)
-    allowed = (f"{'/'.join(r['verbs'])} on {listed(r.get('resources', ['URLs']))}" for r in rules)
-    return check.ok(f"allows {listed(allowed)}")
+            if mistake := _resource_mistake(facts, rules, name, namespaced=namespaced):
+                return mistake
+    return ""
 
 
-def _mistake(facts: ObjectFacts, rules: list[Json], name: str, *, namespaced: bool) -> str:
-    """Explain why no rule grants a resource. It is no mistake that an API is not installed."""
-    rules = [rule for rule in rules if name in rule.get("resources", ())]
-    groups, base = [g for rule in rules for g in rule["apiGroups"]], name.partition("/")[0]
+def _resource_mistake(
+    facts: ObjectFacts, all_rules: list[Json], name: str, *, namespaced: bool
+) -> str:
+    """Explain why none of the rules that name a resource grants it."""
+    rules = [rule for rule in all_rules if name in rule.get("resources", ())]
+    groups = [group for rule in rules for group in rule["apiGroups"]]
     if name in _SUBRESOURCES and groups == [""]:
         return f"the resource {name} must be written {_SUBRESOURCES[name]}"
-    candidates = (facts.resource(f"{base}.{group}") for group in groups)
-    served = next((item for item in candidates if item.get("group") in groups), {})
-    optional = base in _UNLISTED or any("." in group and "/" not in group for group in groups)
-    if not (resource := served or facts.resource(base)) or (optional and not served):
-        return ""
-    if resource["resource"] != base:
-        return f"the resource {base} must be written {resource['resource']}"
-    if not served and "*" not in groups:
+    plural = name.partition("/")[0]
+    resource = _intended_resource(facts, plural, groups)
+    if not resource:
+        return ""  # it is no mistake that an API is not installed
+    if resource["resource"] != plural:
+        return f"the resource {plural} must be written {resource['resource']}"
+    if resource["group"] not in groups and "*" not in groups:
         return f'{name} are in API group "{resource["group"]}", but apiGroups has {groups}'
-    # A RoleBinding can grant access to its own Namespace object.
-    is_own = base == "namespaces" and not any("list" in rule["verbs"] for rule in rules)
-    if namespaced and resource["scope"] == "Cluster" and not is_own:
+    if namespaced and _needs_cluster_binding(resource, rules):
         return f"{name} are cluster-scoped, so only a ClusterRoleBinding can grant them"
     return ""
+
+
+def _intended_resource(facts: ObjectFacts, plural: str, groups: list[str]) -> Json:
+    """Return the discovery entry that a rule most likely means, even if its group is wrong."""
+    for group in groups:
+        resource = facts.resource(f"{plural}.{group}")
+        if resource.get("group") in groups:
+            return resource
+    names_extension = any("." in group and "/" not in group for group in groups)
+    if names_extension or plural in _UNLISTED:
+        return {}
+    return facts.resource(plural)
+
+
+def _needs_cluster_binding(resource: Json, rules: list[Json]) -> bool:
+    if resource["scope"] != "Cluster":
+        return False
+    if resource["resource"] == "namespaces":
+        # A RoleBinding can grant access to its own Namespace object.
+        return any("list" in rule["verbs"] for rule in rules)
+    return True

@@ -82,23 +82,26 @@ def _problem(facts: ObjectFacts, pod: Json, item: _Reference) -> Link | None:
 
 
 def _references(spec: Json) -> Iterator[_Reference]:
-    sources = [
-        (f"volume {volume['name']}", source)
-        for volume in spec.get("volumes", ())
-        for source in volume.get("projected", {}).get("sources") or [volume]
-        # Kubernetes adds this volume to every pod.
-        if not volume["name"].startswith("kube-api-access-")
-    ]
-    for container in (*spec.get("initContainers", ()), *spec["containers"]):
-        sources += [(f"container {container['name']}", s) for s in container.get("envFrom", ())]
-        sources += [
-            (f"variable {variable['name']}", variable.get("valueFrom", {}))
-            for variable in container.get("env", ())
-        ]
-    for used_by, source in sources:
+    """Yield the ConfigMaps and Secrets that a pod cannot start without."""
+    for used_by, source in _sources(spec):
         for kind, field in (("ConfigMap", "configMap"), ("Secret", "secret")):
             target = source.get(field) or source.get(f"{field}Ref") or source.get(f"{field}KeyRef")
-            if target and not target.get("optional"):
-                keys = tuple(item["key"] for item in target.get("items", [target]) if "key" in item)
-                name = target.get("name") or target.get("secretName", "")
-                yield _Reference(kind, name, keys, used_by)
+            if not target or target.get("optional"):
+                continue
+            keys = tuple(item["key"] for item in target.get("items", [target]) if "key" in item)
+            name = target.get("name") or target.get("secretName", "")
+            yield _Reference(kind, name, keys, used_by)
+
+
+def _sources(spec: Json) -> Iterator[tuple[str, Json]]:
+    """Yield the description and content of each field that can refer to another object."""
+    for volume in spec.get("volumes", ()):
+        if volume["name"].startswith("kube-api-access-"):  # Kubernetes adds it to every pod
+            continue
+        for source in volume.get("projected", {}).get("sources") or [volume]:
+            yield f"volume {volume['name']}", source
+    for container in (*spec.get("initContainers", ()), *spec["containers"]):
+        for source in container.get("envFrom", ()):
+            yield f"container {container['name']}", source
+        for variable in container.get("env", ()):
+            yield f"variable {variable['name']}", variable.get("valueFrom", {})

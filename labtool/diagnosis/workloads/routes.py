@@ -16,24 +16,40 @@ _GROUP = "gateway.networking.k8s.io"
 
 def links(facts: ObjectFacts, route: Json) -> Links:
     """Follow a route from its Gateways to its backends."""
-    check, client, listeners = LinkBuilder("parent", route), None, []
-    if not (parents := route["spec"].get("parentRefs")):
+    check = LinkBuilder("parent", route)
+    parents = route["spec"].get("parentRefs")
+    if not parents:
         yield check.broken("it has no parentRefs, so no Gateway serves it")
-    for parent in (item for item in parents if item["kind"] == "Gateway"):
+    client = None
+    listeners = []
+    for parent in parents:
+        if parent["kind"] != "Gateway":
+            continue
         location = parent.get("namespace", namespace_of(route)), parent["name"]
         gateway = yield from objects.require(facts, check, f"Gateway.{_GROUP}", *location)
         client = yield from gateway_links(facts, gateway, parent)
         listeners += gateway["spec"]["listeners"]
-    for backend in (b for rule in route["spec"]["rules"] for b in rule.get("backendRefs", ())):
-        if backend["kind"] == "Service" and backend["weight"]:
-            yield from services.reference_links(facts, route, backend, client)
-    if not (statuses := route.get("status", {}).get("parents")):
-        yield check.waiting("no controller has accepted the route", *map(_describe, listeners))
+    yield from _backends(facts, route, client)
+    yield from _acceptance(route, listeners)
+
+
+def _backends(facts: ObjectFacts, route: Json, client: Json | None) -> Links:
+    for rule in route["spec"]["rules"]:
+        for backend in rule.get("backendRefs", ()):
+            if backend["kind"] == "Service" and backend["weight"]:
+                yield from services.reference_links(facts, route, backend, client)
+
+
+def _acceptance(route: Json, listeners: list[Json]) -> Links:
+    offered = [_describe(listener) for listener in listeners]
+    statuses = route.get("status", {}).get("parents")
+    if not statuses:
+        yield LinkBuilder("parent", route).waiting("no controller has accepted the route", *offered)
+    hosts = listed(route["spec"].get("hostnames", "*"))
     for status in statuses:
         section = status["parentRef"].get("sectionName") or status["parentRef"].get("port", "*")
-        hosts = listed(route["spec"].get("hostnames", "*"))
         wanted = f"the route requests listener {section} and the hostnames {hosts}"
-        yield from objects.conditions(route, status, wanted, *map(_describe, listeners))
+        yield from objects.conditions(route, status, wanted, *offered)
 
 
 def gateway_links(

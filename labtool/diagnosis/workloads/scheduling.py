@@ -98,15 +98,21 @@ def _obstacles(spec: Json, node: Json) -> Iterator[str]:
     terms = required.get("nodeSelectorTerms", ())
     if terms and not any(selects(term, labels) for term in terms):
         yield f"its node affinity requires {' or '.join(map(format_selector, terms))}"
+    yield from _untolerated_taints(spec, node)
+    yield from _oversized_requests(spec, node["status"].get("allocatable", {}))
+
+
+def _untolerated_taints(spec: Json, node: Json) -> Iterator[str]:
     for taint in node["spec"].get("taints", ()):
         if taint["effect"] == "PreferNoSchedule" or is_condition_taint(taint["key"]):
             continue
-        if not any(_tolerates(item, taint) for item in spec.get("tolerations", ())):
+        if any(_tolerates(item, taint) for item in spec.get("tolerations", ())):
+            continue
+        if taint["key"] == "node.kubernetes.io/unschedulable":
+            yield "the node is cordoned"
+        else:
             value = f"={taint['value']}" if taint.get("value") else ""
-            untolerated = f"it does not tolerate the taint {taint['key']}{value}:{taint['effect']}"
-            cordoned = taint["key"] == "node.kubernetes.io/unschedulable"
-            yield "the node is cordoned" if cordoned else untolerated
-    yield from _oversized_requests(spec, node["status"].get("allocatable", {}))
+            yield f"it does not tolerate the taint {taint['key']}{value}:{taint['effect']}"
 
 
 def _volume_obstacles(facts: ObjectFacts, pod: Json, node: Json) -> Iterator[str]:
@@ -125,9 +131,12 @@ def _volume_obstacles(facts: ObjectFacts, pod: Json, node: Json) -> Iterator[str
 
 
 def _tolerates(toleration: Json, taint: Json) -> bool:
-    return all(
-        toleration.get(field) in {None, "", taint[field]} for field in ("key", "effect")
-    ) and (toleration.get("operator") == "Exists" or toleration.get("value") == taint.get("value"))
+    for field in ("key", "effect"):
+        if toleration.get(field) and toleration[field] != taint[field]:
+            return False
+    if toleration.get("operator") == "Exists":
+        return True
+    return toleration.get("value") == taint.get("value")
 
 
 def _oversized_requests(spec: Json, allocatable: Json) -> Iterator[str]:
@@ -135,5 +144,6 @@ def _oversized_requests(spec: Json, allocatable: Json) -> Iterator[str]:
     for resource in dict.fromkeys(key for request in requests for key in request):
         amounts = [request[resource] for request in requests if resource in request]
         total = sum(parse_quantity(amount) or Decimal() for amount in amounts)
-        if total > (parse_quantity(available := allocatable.get(resource, "0")) or 0):
+        available = allocatable.get(resource, "0")
+        if total > (parse_quantity(available) or 0):
             yield f"it requests {resource} {' + '.join(amounts)}, and the node has {available}"

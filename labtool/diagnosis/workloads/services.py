@@ -7,9 +7,17 @@ from contextlib import suppress
 from dataclasses import replace
 
 from labtool.console import counted
-from labtool.diagnosis.workloads import controllers, network, node_ports, objects, pods, policies
+from labtool.diagnosis.workloads import (
+    controllers,
+    network,
+    node_ports,
+    objects,
+    pods,
+    policies,
+    target_ports,
+)
 from labtool.diagnosis.workloads.client_pods import ClientSearch
-from labtool.diagnosis.workloads.facts import Listing, ObjectFacts, on_node
+from labtool.diagnosis.workloads.facts import Listing, ObjectFacts
 from labtool.diagnosis.workloads.labels import format_labels, labels_of
 from labtool.diagnosis.workloads.link import Link, LinkBuilder, Links, LinkStatus, is_true
 from labtool.diagnosis.workloads.names import (
@@ -73,9 +81,11 @@ def reference_links(facts: ObjectFacts, owner: Json, backend: Json, client: Json
         return
     ports = service["spec"].get("ports", [])
     if port and not find_port(service, port):
-        is_target = any(item["targetPort"] == port for item in ports)
+        summary = f"Service {name} has no port {port}"
+        if any(item["targetPort"] == port for item in ports):
+            summary += ", which is its targetPort"
         yield check.broken(
-            f"Service {name} has no port {port}" + (", which is its targetPort" * is_target),
+            summary,
             f"its ports: {listed(x[key] for x in ports for key in ('port', 'name') if key in x)}",
             commands=(describe_command(service),),
         )
@@ -93,7 +103,7 @@ def backend_links(
     yield from _selector(facts, service)
     yield from _endpoints(facts, service)
     for port in ports:
-        yield target_port(facts, service, port, _serving(facts, service)[:_MAX_PODS])
+        yield target_ports.link(facts, service, port, _serving(facts, service)[:_MAX_PODS])
     for flow in flows_to(facts, service, ports):
         yield from _connection(facts, service, flow, client)
 
@@ -225,77 +235,22 @@ def _endpoints(facts: ObjectFacts, service: Json) -> Links:
         yield check.link(
             state, summary, facts.event(service), commands=commands, cluster=bool(error)
         )
-    if unready := [pod for pod in selected if not pods.health(pod)[0] and pod not in serving]:
+    unready = [pod for pod in selected if not pods.works(pod) and pod not in serving]
+    if unready:
         summary = f"ready: {listed(addresses)}; not ready: {listed(map(ref, unready))}"
         yield check.warning(summary, commands=(facts.explain_command(unready[0]),))
     else:
         yield check.ok(f"ready: {listed(addresses)}")
 
 
-def _number(pod: Json, port: Json) -> int | None:
-    containers = pod["spec"]["containers"] + pod["spec"].get("initContainers", [])
-    return policies.port_number(containers, port["targetPort"], port["protocol"])
-
-
-def target_port(facts: ObjectFacts, service: Json, port: Json, backends: list[Json]) -> Link:
-    """Check that something listens on the targetPort of a Service's port in each of these pods."""
-    check, target, protocol = LinkBuilder("port", service), port["targetPort"], port["protocol"]
-    route = f"port {port['port']}/{protocol} has targetPort {target}"
-    numbered = [(pod, number) for pod in backends if (number := _number(pod, port))]
-    if not numbered:
-        declared = (x for c in backends[0]["spec"]["containers"] for x in c.get("ports", ()))
-        names = listed(f"{x['name']} ({x['protocol']})" for x in declared if "name" in x)
-        summary = f"{route}, but the pods declare no {protocol} port with that name"
-        return check.broken(summary, f"named ports of {ref(backends[0])}: {names}")
-    results = {name_of(pod): _closed(facts, pod, number, protocol) for pod, number in numbered}
-    if closed := [(pod, number) for pod, number in numbered if results[name_of(pod)]]:
-        pod, number = closed[0]
-        some = f"{len(closed)} of those {len(numbered)} pods"
-        where = "those pods" if len(closed) == len(numbered) else some
-        problem = network.listener_problem(facts.listeners(pod), number, protocol, where)
-        cause = problem or f"that port accepts no connection in {where}"
-        labels = {format_labels(labels_of(p)) for p, _ in numbered if results[name_of(p)] == []}
-        if len(labels) == 1 and format_labels(labels_of(pod)) not in labels:
-            selector = format_labels(service["spec"]["selector"])
-            cause += f"; the selector {selector} may be too wide: the others have {labels.pop()}"
-        return check.broken(
-            f"{route}: the endpoints exist, but {cause}",
-            *results[name_of(pod)] or (),
-            commands=(describe_command(service), _show_sockets(pod)),
-            identified=bool(problem),
-        )
-    if None in results.values():
-        return check.unknown(f"{route}, which could not be checked in every pod")
-    return check.ok(f"{route}, which is open in {counted(len(numbered), 'pod')}")
-
-
-def _show_sockets(pod: Json) -> str:
-    return kubectl(pod, f"exec {name_of(pod)} -- sh -c 'ss -lntu || cat /proc/net/tcp*'")
-
-
-def _closed(facts: ObjectFacts, pod: Json, port: int, protocol: str) -> list[str] | None:
-    """Return the evidence that a pod's port is closed: empty if it is open, None if unknown."""
-    address, node, attempts = pod["status"]["podIP"], on_node(pod["spec"]["nodeName"]), []
-    if protocol == "TCP":
-        result = facts.connect(node, address, port)
-        if "error" not in result:
-            return [] if result else None
-        attempts.append(network.attempt(node, address, port, result))
-    listeners = facts.listeners(pod) if protocol != "SCTP" else None
-    if not attempts and not network.listener_problem(listeners, port, protocol, ""):
-        return None if listeners is None else []
-    sockets = (f"{host_port(x['address'], x['port'])}/{x['protocol']}" for x in listeners or ())
-    return (
-        attempts if listeners is None else [*attempts, f"{ref(pod)} listens on: {listed(sockets)}"]
-    )
-
-
 def flows_to(facts: ObjectFacts, service: Json, ports: list[Json]) -> list[Flow]:
     """Return a flow, still without a client, to one pod for each port."""
     flows = []
     for port in ports:
-        numbered = ((pod, _number(pod, port)) for pod in _serving(facts, service))
-        flows += [Flow({}, pod, number, port["protocol"]) for pod, number in numbered if number][:1]
+        for pod in _serving(facts, service):
+            if number := target_ports.number_in(pod, port):
+                flows.append(Flow({}, pod, number, port["protocol"]))
+                break
     return flows
 
 
