@@ -66,10 +66,8 @@ def clues(topology: Topology, observation: Observation) -> Iterator[Clue]:
         what = (
             f"the CSR {request['name']} of {request['user']} ({request['signer']}) is not approved"
         )
-        command, fix = (
-            kubectl(topology, c)
-            for c in ("get csr", f"certificate approve {shell_word(request['name'])}")
-        )
+        command = kubectl(topology, "get csr")
+        fix = kubectl(topology, f"certificate approve {_csr_argument(request['name'])}")
         yield Clue(
             Weight.CHANGE,
             what,
@@ -91,6 +89,11 @@ def clues(topology: Topology, observation: Observation) -> Iterator[Clue]:
     for clue in _nodes(topology, api.nodes) if api.nodes else ():
         # Taints, and Nodes without a pod CIDR, are normal in a user's own cluster.
         yield replace(clue, is_note=topology.is_lab or clue.weight > Weight.CHANGE)
+
+
+def _csr_argument(name: str) -> str:
+    """Quote a name that a node chose. It must not be taken for an option either."""
+    return shell_word(f"csr/{name}" if name.startswith("-") else name)
 
 
 def _webhook(topology: Topology, observation: Observation, hook: Json) -> Clue:
