@@ -111,6 +111,7 @@ def test_inventory_commands_only_read_a_healthy_cluster(kubeadm_lab, run):
         status = run(lab, "status", "--strict", code=0).data
         run(lab, "explain", "service/kube-dns", "-n", "kube-system", code=0)
         run(lab, "explain", "secret/s", code=0)
+        assert "s has a similar name" in run(lab, "explain", "secret/ss", code=2).err
         diagram = run(lab, "diagram", code=0).data
         assert sorted(map(str, before ^ state(lab))) == []
         lines = [

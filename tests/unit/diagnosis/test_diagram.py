@@ -176,6 +176,15 @@ def test_certificate_names_are_escaped_in_svg_and_mermaid():
     assert "#34;#93;#124;#60;/title#62;" in as_mermaid(snapshot)
 
 
+def test_control_characters_in_a_certificate_name_reach_no_diagram():
+    topology = plan("1-node")
+    samples = healthy(topology)
+    samples["m1"].common_names["etcd-certfile"] = "client\x1bc"
+    snapshot = survey(topology, samples, {})
+    assert "clientc" in as_svg(snapshot)
+    assert "client#27;c" in as_mermaid(snapshot)
+
+
 def test_node_names_are_listed_as_ranges():
     names = ["w10", "w9", "w8", "m1", "m2", "w2", "db"]
     assert node_list(names) == "db, m1, m2, w2, w8-w10"
