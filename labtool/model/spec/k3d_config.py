@@ -17,11 +17,20 @@ def error(source: str, values: dict[str, Any]) -> UsageError:
 
     def take(key: str, pattern: str) -> list[str]:
         """Remove the matching values of a field, and return the pattern's group in each."""
-        keys = [name for name in fields if re.fullmatch(key, name)]
-        matches = {name: re.fullmatch(pattern, str(fields[name]), re.ASCII) for name in keys}
-        return [match[1] for name, match in matches.items() if match and fields.pop(name)]
+        taken = []
+        for name in list(fields):
+            if not re.fullmatch(key, name):
+                continue
+            match = re.fullmatch(pattern, str(fields[name]), re.ASCII)
+            if not match:
+                continue
+            value = fields.pop(name)
+            if value:
+                taken.append(match[1])
+        return taken
 
-    servers, agents = take("servers", "([1-9])") or ["1"], take("agents", r"(\d\d?)") or ["0"]
+    servers = take("servers", "([1-9])") or ["1"]
+    agents = take("agents", r"(\d\d?)") or ["0"]
     command = ["labtool", "create", kind_config.topology_name(int(servers[0]), int(agents[0]))]
     for name in take(r"(metadata\.)?name", r"([a-zA-Z0-9][\w.-]*)"):
         command += ["--name", names.suggestion(name)]
@@ -33,7 +42,8 @@ def error(source: str, values: dict[str, Any]) -> UsageError:
         "mounts": take(r"volumes\.\d+\.volume", r"([/.~][^\s:,$]*:/[^\s:,]+(?::r[ow])?)"),
     }
     for field, items in settings.items():
-        command += ["--set", f"{field}={','.join(items)}"] if items else []
+        if items:
+            command += ["--set", f"{field}={','.join(items)}"]
     omitted = dict.fromkeys(re.sub(r"\.\d+\.(port|volume)$|\.\d+\b", "", name) for name in fields)
     return UsageError(
         f"{source} is a k3d configuration, and a lab does not run k3s",

@@ -43,7 +43,8 @@ def translate(result: Translation, values: dict[str, Any], given: Collection[str
     _topology(result, [name[0] for name in nodes], report="topology" not in given)
     _networking(result, config.networking)
     kind_gates.add(result, ("featureGates",), config.featureGates)
-    if apis := ",".join(f"{api}={str(on).lower()}" for api, on in config.runtimeConfig.items()):
+    if config.runtimeConfig:
+        apis = ",".join(f"{api}={str(on).lower()}" for api, on in config.runtimeConfig.items())
         result.set(("runtimeConfig",), ("extra_args", "apiserver", "runtime-config"), apis)
     for name, (source, node) in nodes.items():
         _node(result, source, name, node)
@@ -53,7 +54,8 @@ def translate(result: Translation, values: dict[str, Any], given: Collection[str
     kind_kubeadm.translate(result, list(_patches(result, (), config)), patches_by_node)
     kind_containerd.translate(result, config.containerdConfigPatches)
     select_version(result, overridden="kubernetes" in given)
-    if (mode := result.values["proxy_mode"]) not in _PROXY_MODES and "proxy_mode" not in given:
+    mode = result.values["proxy_mode"]
+    if mode not in _PROXY_MODES and "proxy_mode" not in given:
         problem = f"{mode} is not supported; to use iptables instead, add --proxy-mode iptables"
         result.reject(result.sources["proxy_mode",], problem, "--proxy-mode", "iptables")
         result.values["proxy_mode"] = None

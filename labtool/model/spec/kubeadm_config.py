@@ -70,13 +70,18 @@ class Cluster:
         kind_kubeadm.share_common_flags(result, self.nodes)
         kind_kubeadm.keep_etcd_probe_port(result)
         del result.values["topology"]
-        release = versions.resolve(str((result.values | {**self.given}).get("kubernetes")))
-        for source, name in result.skipped:
-            section, _, flag = name.partition(" --")
-            version = removed.since(section, flag, release or versions.DEFAULT)
-            if version and flag not in removed.RENAMED:
-                result.skipped[source, name] = f"removed in {version}"
+        self._explain_removed_flags()
         result.report_unused()
+
+    def _explain_removed_flags(self) -> None:
+        """Report a skipped flag as removed if the lab's version does not have it anyway."""
+        requested = self.given.get("kubernetes", self.result.values.get("kubernetes"))
+        release = versions.resolve(str(requested)) or versions.DEFAULT
+        for source, name in self.result.skipped:
+            section, _, flag = name.partition(" --")
+            version = removed.since(section, flag, release)
+            if version and flag not in removed.RENAMED:
+                self.result.skipped[source, name] = f"removed in {version}"
 
     def _read(self, documents: list[yaml_file.Document], parent: Field = ()) -> Iterator[Patch]:
         """Yield the documents of the file, or those in the ConfigMap key `parent`."""
@@ -115,70 +120,108 @@ class Cluster:
         if sum(len(str(p)) for p in patches if p.kind in KINDS) > _SETTINGS_MAX_KIB * 1024:
             self.result.reject((), f"the kubeadm settings are larger than {_SETTINGS_MAX_KIB} KiB")
             return
-        roles = [p.kind == JOIN and ("m" if "controlPlane" in p.fields else "w") for p in patches]
-        for index, (patch, role) in enumerate(zip(patches, roles, strict=True)):
-            nodes = ["m1"]
-            if role:
-                free = [n for n in self.nodes[1:] if n[0] == role][roles[:index].count(role) :]
-                nodes = free[:1] if role in roles[index + 1 :] else free
-            if patch.kind not in KINDS or not nodes:
-                reason = "ignored, because the topology has no such node" if role else NO_EQUIVALENT
-                self.result.skip(
-                    patch.source, f"a document of kind {patch.kind or '(none)'}", reason
-                )
+        roles = [_joining_role(patch) for patch in patches]
+        for index, patch in enumerate(patches):
+            document = f"a document of kind {patch.kind or '(none)'}"
+            if patch.kind not in KINDS:
+                self.result.skip(patch.source, document, NO_EQUIVALENT)
                 continue
+            nodes = self._readers(index, roles)
+            if not nodes:
+                reason = "ignored, because the topology has no such node"
+                self.result.skip(patch.source, document, reason)
             for node in nodes:
                 _Applier(self.result, patch, node, patch.source, self).apply()
 
+    def _readers(self, index: int, roles: list[str]) -> list[str]:
+        """Return the nodes that read one document, given the joining role of each document."""
+        role = roles[index]
+        if not role:
+            return [kind_kubeadm.FIRST_NODE]
+        joining = [node for node in self.nodes[1:] if node.startswith(role)]
+        assigned = roles[:index].count(role)
+        remaining = joining[assigned:]
+        is_last = role not in roles[index + 1 :]
+        return remaining if is_last else remaining[:1]
+
     def _select_network(self) -> None:
         """Derive the IP family from the CIDRs, and replace those that do not fit a lab."""
-        cidrs, problem = self.result.values.setdefault("network", {}), ""
-        given = {name: cidrs.pop(name) for name in ("pods", "services") if name in cidrs}
-        for kept in (given, *({name: cidr} for name, cidr in given.items()), {}):
-            family, *second = networks.families(next(iter(kept.values()), "127.0.0.1"))
-            if taken := [r for r in self.routes for c in kept.values() if networks.overlap(c, r)]:
-                problem = problem or f"it overlaps the host route {taken[0]}"
-                continue
-            values = kept | {"family": "dual" if second else family}
-            try:
-                cidrs |= Network.model_validate(values).model_dump(exclude_unset=True)
+        network = self.result.values.setdefault("network", {})
+        given = {name: network.pop(name) for name in ("pods", "services") if name in network}
+        single_cidrs = [{name: cidr} for name, cidr in given.items()]
+        problems = []
+        for cidrs in (given, *single_cidrs, {}):
+            values, problem = self._network_with(cidrs)
+            if not problem:
+                network.update(values)
                 break
-            except ValidationError as error:
-                problem = problem or error.errors()[0]["msg"].removeprefix("Value error, ")
-        for name in sorted(given.keys() - cidrs.keys()):
+            problems.append(problem)
+        for name in sorted(given.keys() - network.keys()):
             source = self.result.sources["network", name]
-            self.result.skip(
-                source, f"networking.{name[:-1]}Subnet", f"{rules.REPLACED} ({problem})"
-            )
+            field = f"networking.{name.removesuffix('s')}Subnet"
+            self.result.skip(source, field, f"{rules.REPLACED} ({problems[0]})")
+        self._drop_node_masks(network)
+
+    def _network_with(self, cidrs: dict[str, str]) -> tuple[dict[str, Any], str]:
+        """Return the `network` values for these CIDRs, or the reason why a lab cannot use them."""
+        families = networks.families(next(iter(cidrs.values()), "127.0.0.1"))
+        for route in self.routes:
+            if any(networks.overlap(cidr, route) for cidr in cidrs.values()):
+                return {}, f"it overlaps the host route {route}"
+        family = "dual" if len(families) > 1 else families[0]
+        try:
+            network = Network.model_validate(cidrs | {"family": family})
+        except ValidationError as error:
+            return {}, error.errors()[0]["msg"].removeprefix("Value error, ")
+        return network.model_dump(exclude_unset=True), ""
+
+    def _drop_node_masks(self, network: dict[str, Any]) -> None:
+        """Remove the mask sizes that belong to a replaced pod CIDR, or conflict with the lab's."""
         flags = self.result.get("extra_args", "controller_manager") or {}
-        for flag in [flag for flag in flags if flag.startswith("node-cidr-mask-size")]:
+        masks = [flag for flag in flags if flag.startswith("node-cidr-mask-size")]
+        for flag in masks:
             # With IPv6, labtool sets the flags for each family, which exclude the plain one.
-            if "pods" not in cidrs or (cidrs["family"] != "ipv4" and flag.endswith("size")):
+            conflicts = network["family"] != "ipv4" and flag.endswith("size")
+            if conflicts or "pods" not in network:
                 del flags[flag]
                 source = self.result.sources["extra_args", "controller_manager", flag]
                 self.result.skip(source, f"controller_manager --{flag}", rules.REPLACED)
 
     def _apply_external(self, confirm: Callable[[list[str]], bool]) -> None:
         """Apply the settings that may point outside the lab, if the user confirms them."""
-        blocked = {name: reason for name in self.external if (reason := self._block(name))}
-        if reason := next((f"ignored without {n}" for n in blocked if "--oidc-" in n), ""):
-            blocked = {n: reason for n in self.external if "--oidc-" in n} | blocked
-        asked = {}
+        blocked = self._blocked_settings()
+        questions = {}
         for name, (source, _, value) in self.external.items():
             if name in blocked:
                 self.result.skip(source, name, blocked[name])
-            elif (file := self._file(name)) and file.is_symlink():
+                continue
+            file = self._file(name)
+            if file and file.is_symlink():
                 link = f"{file.name} is a link to {str(file.resolve())!r}"
-                asked[name] = f"{name}={value} ({link})"
+                questions[name] = f"{name}={value} ({link})"
                 self.result.skip(source, name, f"requires --allow-external, because {link}")
             elif name != "apiserver --audit-policy-file":
-                asked[name] = f"{name}={_text(value)}"
-        confirmed = asked and not self.result.errors and confirm(list(asked.values()))
+                questions[name] = f"{name}={_text(value)}"
+        unconfirmed = set(questions)
+        should_ask = questions and not self.result.errors
+        if should_ask and confirm(list(questions.values())):
+            unconfirmed.clear()
         for name, (source, target, value) in self.external.items():
-            if name not in blocked and (confirmed or name not in asked):
-                del self.result.skipped[source, name]
-                file = self._file(name)
-                self.result.set(source, target, self._mount(name, file) if file else value)
+            if name in blocked or name in unconfirmed:
+                continue
+            del self.result.skipped[source, name]
+            file = self._file(name)
+            self.result.set(source, target, self._mount(name, file) if file else value)
+
+    def _blocked_settings(self) -> dict[str, str]:
+        """Return the reason for each blocked setting. The OIDC flags only work together."""
+        reasons = {name: self._block(name) for name in self.external}
+        blocked = {name: reason for name, reason in reasons.items() if reason}
+        oidc = [name for name in self.external if "--oidc-" in name]
+        blocked_oidc = [name for name in oidc if name in blocked]
+        if not blocked_oidc:
+            return blocked
+        return dict.fromkeys(oidc, f"ignored without {blocked_oidc[0]}") | blocked
 
     def _file(self, name: str) -> Path | None:
         """Return where the user's copy is expected, if a flag's value is a file."""
@@ -201,8 +244,10 @@ class Cluster:
                 return f"ignored ({file.name}: {error})"
             if re.search(r"(?m)^[^#\n]*[\s\"'/]/(etc|opt|run|srv|var)/", text):
                 return f"ignored, because {file.name} refers to other files of the real nodes"
-        real = [h for h in self.hosts & {*_HOST.findall(text.lower())} if not _COMMON.fullmatch(h)]
-        return rules.REAL_CLUSTER if real or re.search(r"//[^/]*@", value) else ""
+        mentioned = self.hosts.intersection(_HOST.findall(text.lower()))
+        names_real_host = any(not _COMMON.fullmatch(host) for host in mentioned)
+        has_password = re.search(r"//[^/]*@", value)
+        return rules.REAL_CLUSTER if names_real_host or has_password else ""
 
     def _mount(self, name: str, file: Path) -> str:
         """Mount the user's copy of a flag's file, and return its path in the lab."""
@@ -221,11 +266,22 @@ class Cluster:
         """Remove the authorizers and admission plugins whose configuration file is missing."""
         flags = self.result.get("extra_args", "apiserver") or {}
         for (flag, item), file_flag in rules.NEED_FILES.items():
-            if item in (items := str(flags.get(flag)).split(",")) and file_flag not in flags:
-                source = self.result.sources["extra_args", "apiserver", flag]
-                self.result.skip(source, f"{item} in --{flag}", f"ignored without --{file_flag}")
-                del flags[flag]
-                flags |= {flag: rest} if (rest := ",".join(i for i in items if i != item)) else {}
+            items = str(flags.get(flag)).split(",")
+            if item not in items or file_flag in flags:
+                continue
+            source = self.result.sources["extra_args", "apiserver", flag]
+            self.result.skip(source, f"{item} in --{flag}", f"ignored without --{file_flag}")
+            del flags[flag]
+            remaining = ",".join(other for other in items if other != item)
+            if remaining:
+                flags[flag] = remaining
+
+
+def _joining_role(patch: Patch) -> str:
+    """Return "m" or "w" for a JoinConfiguration, and "" for any other document."""
+    if patch.kind != JOIN:
+        return ""
+    return "m" if "controlPlane" in patch.fields else "w"
 
 
 def _text(value: Any) -> str:

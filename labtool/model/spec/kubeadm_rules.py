@@ -64,6 +64,10 @@ def reason(name: str, value: object) -> str:
     for pattern, allowed in _PORTABLE.items():
         if re.fullmatch(pattern, name):
             return "" if re.fullmatch(allowed, str(value), re.IGNORECASE) else REPLACED
-    matches = (text for text, names in _REASONS.items() if re.fullmatch(names, name, re.VERBOSE))
-    screened = " --" in name or name in {"staticPodURL", "tracing.endpoint"}
-    return next(matches, UNCONFIRMED if screened and _EXTERNAL.search(f"{name}={value}") else "")
+    for text, names in _REASONS.items():
+        if re.fullmatch(names, name, re.VERBOSE):
+            return text
+    can_point_outside = " --" in name or name in {"staticPodURL", "tracing.endpoint"}
+    if can_point_outside and _EXTERNAL.search(f"{name}={value}"):
+        return UNCONFIRMED
+    return ""

@@ -397,9 +397,12 @@ class LabSpec(Strict):
 
     @model_validator(mode="after")
     def _check_cri_o_mirrors(self) -> LabSpec:
-        mirrors = (m for r in self.registries.values() for m in r.mirrors if self.uses_cri_o)
+        if not self.uses_cri_o:
+            return self
+        mirrors = (mirror for registry in self.registries.values() for mirror in registry.mirrors)
         for mirror in mirrors:
-            if not f"{urlsplit(mirror).path.rstrip('/') or '/v2'}/".startswith("/v2/"):
+            path = urlsplit(mirror).path.rstrip("/")
+            if path and not f"{path}/".startswith("/v2/"):
                 raise ValueError(
                     f"registries: CRI-O cannot use the mirror {mirror}, because its API is not at "
                     "/v2; use https://HOST or https://HOST/v2/NAMESPACE"
@@ -418,13 +421,13 @@ class LabSpec(Strict):
         mode = "blank" if self.blank else "stock"
         if self.provider != "docker" or self.etcd:
             raise ValueError(f"{mode} requires provider docker and a topology with stacked etcd")
-        fields = (*(("addons", "network_policies") if self.blank else ()), *_MANAGED_FIELDS)
-        if changed := [f for f in fields if getattr(self, f) != LabSpec.model_fields[f].default]:
-            advice = (
-                "configure the cluster yourself with kubeadm and kubectl"
-                if self.blank
-                else "a stock lab has kubeadm's defaults; omit stock, or change the cluster later"
-            )
+        fields = list(_MANAGED_FIELDS)
+        advice = "a stock lab has kubeadm's defaults; omit stock, or change the cluster later"
+        if self.blank:
+            fields = ["addons", "network_policies", *fields]
+            advice = "configure the cluster yourself with kubeadm and kubectl"
+        changed = [f for f in fields if getattr(self, f) != LabSpec.model_fields[f].default]
+        if changed:
             raise ValueError(f"{mode} cannot be combined with {', '.join(changed)}: {advice}")
         return self
 
@@ -444,7 +447,9 @@ class LabSpec(Strict):
 
     @model_validator(mode="after")
     def _check_node_names(self) -> LabSpec:
-        for name in self.nodes if self.provider == "docker" else ():
+        if self.provider != "docker":
+            return self
+        for name in self.nodes:
             prefix = node_names.prefix_of(node_names.default_of(self.node_names, name))
             if prefix not in {node_names.MASTER, node_names.WORKER}:
                 custom = ", or one from node_names" if self.node_names else ""

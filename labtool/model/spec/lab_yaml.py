@@ -71,18 +71,14 @@ def load(
         return _from_translation(translation, given, source, console)
     if not isinstance(values, dict | None):
         raise SpecError(source, ["1:1: the file must be a mapping, such as `topology: 3-master`"])
-    duplicates = record_positions(root, (), positions := translation.positions)
+    positions = translation.positions
+    duplicates = record_positions(root, (), positions)
     if console and not values:
         console.warn(f"{source} contains no configuration, so the defaults apply")
     if values and {"kind", "apiVersion"} & values.keys():
-        from labtool.model.spec import k3d_config, kind_config  # noqa: PLC0415 - as above
+        from labtool.model.spec import kind_config  # noqa: PLC0415 - as above
 
-        if str(values.get("apiVersion")).startswith("k3d.io/"):
-            raise k3d_config.error(source, values)
-        if str(values.get("apiVersion")).startswith("kubeadm."):
-            raise SpecError(source, ["expected a kubeadm ClusterConfiguration, v1beta3 or v1beta4"])
-        if values.get("kind") in ("List", "ConfigMap"):
-            raise UsageError(f"{source} contains no configuration for kubeadm", next_step=_EXPORT)
+        _reject_other_formats(source, values)
         kind_config.translate(translation, values, given)
         translation.errors += duplicates
         return _from_translation(translation, given, source, console)
@@ -114,6 +110,37 @@ def _is_kubeadm(document: Any) -> bool:
     return bool(re.search(r"(Cluster|Init|Join|Kubelet|KubeProxy)Configuration", str(text)))
 
 
+def _reject_other_formats(source: str, values: dict[str, Any]) -> None:
+    """Explain the files that resemble a kind or kubeadm configuration, but are neither."""
+    from labtool.model.spec import k3d_config  # noqa: PLC0415 - models are slow to define
+
+    api_version = str(values.get("apiVersion"))
+    if api_version.startswith("k3d.io/"):
+        raise k3d_config.error(source, values)
+    if api_version.startswith("kubeadm."):
+        raise SpecError(source, ["expected a kubeadm ClusterConfiguration, v1beta3 or v1beta4"])
+    if values.get("kind") in ("List", "ConfigMap"):
+        raise UsageError(f"{source} contains no configuration for kubeadm", next_step=_EXPORT)
+
+
+def _advice(
+    error: SpecError, translation: Translation, source: str, console: Console | None
+) -> str:
+    """Return the next step for an invalid file, with the options that avoid its errors."""
+    schema = "see docs/reference/kind.md for the supported settings"
+    remedies = dict.fromkeys(translation.remedies.get(line, ()) for line in error.mistakes)
+    options = [argument for remedy in remedies for argument in remedy]
+    if not options:
+        return f"fix the file and run the command again ({schema})"
+    if console:
+        command = console.command_line(*options)
+    else:
+        command = shlex.join(["labtool", "create", "--config", source, *options])
+    if all(remedies):
+        return command
+    return f"fix the file ({schema}), then run: {command}"
+
+
 def _from_translation(
     translation: Translation, overrides: dict[str, Any], source: str, console: Console | None
 ) -> LabSpec:
@@ -121,21 +148,17 @@ def _from_translation(
     # As in kind, paths are relative to the working directory, and missing directories are created.
     context = {"base_dir": Path.cwd(), host_access.ALLOW_MISSING: True}
     sources = translation.sources.items()
+    lists_from_file = {"ports", "mounts"} - overrides.keys()
     entries = {
-        k: v for k, v in sources if k[0] in {"ports", "mounts"} - {*overrides} and k[1:] and v
+        target: field
+        for target, field in sources
+        if field and len(target) > 1 and target[0] in lists_from_file
     }
     origins = {target: position_of(field, translation.positions) for target, field in sources}
     try:
         spec = _validated(values, source, context, origins, translation.errors, entries)
     except SpecError as error:
-        schema = "see docs/reference/kind.md for the supported settings"
-        error.next_step = f"fix the file and run the command again ({schema})"
-        remedies = dict.fromkeys(translation.remedies.get(line, ()) for line in error.mistakes)
-        if options := [argument for remedy in remedies for argument in remedy]:
-            command = shlex.join(["labtool", "create", "--config", source, *options])
-            command = console.command_line(*options) if console else command
-            first = "" if all(remedies) else f"fix the file ({schema}), then run: "
-            error.next_step = first + command
+        error.next_step = _advice(error, translation, source, console)
         raise
     if console:
         for warning in translation.warnings.values():

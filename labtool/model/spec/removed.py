@@ -22,62 +22,98 @@ RENAMED = dict(pair.split("=") for row in _ROWS if row[0] == "renamed" for pair 
 def since(section: str, name: str, kubernetes: str) -> str:
     """Return the version that removed a name from a section, or "" if `kubernetes` is older."""
     sections = {section, "logging"} if section in _WITH_LOGGING_FLAGS else {section}
-    for _, minor, *names in (row for row in _ROWS if row[0] in sections):
-        listed = name in names or any(n[-1] == "*" and name.startswith(n[:-1]) for n in names)
-        if listed and int(minor) <= versions.minor(kubernetes):
-            return f"Kubernetes v1.{minor}" + (" or earlier" if int(minor) == OLDEST else "")
+    for row_section, minor, *patterns in _ROWS:
+        if row_section not in sections:
+            continue
+        is_listed = any(_matches(name, pattern) for pattern in patterns)
+        if is_listed and int(minor) <= versions.minor(kubernetes):
+            suffix = " or earlier" if int(minor) == OLDEST else ""
+            return f"Kubernetes v1.{minor}{suffix}"
     return ""
 
 
+def _matches(name: str, pattern: str) -> bool:
+    if pattern.endswith("*"):
+        return name.startswith(pattern.removesuffix("*"))
+    return name == pattern
+
+
 def omit(spec: LabSpec, kubernetes: str) -> tuple[LabSpec, list[str]]:
-    """Return the spec without the settings that a version rejects, and a warning for each."""
-    reasons: dict[str, str] = {}
+    """Return the spec without the settings that a version rejects, and a warning for each.
 
-    def keep(section: str, label: str, values: dict[str, Any]) -> dict[str, Any]:
-        kept = {}
-        for name, value in values.items():
-            version, new = since(section, name, kubernetes), RENAMED.get(name, name)
-            if version and section == "etcd" and new[0].isupper():
-                reason = f"became the etcd feature gate {new}, so the lab omits the flag"
-                reasons[label + name] = f"{reason}; {settings.ETCD_GATES}"
-            elif version and new not in values:
-                kept[new], reasons[label + name] = value, f"was renamed, so the lab uses --{new}"
-            elif version:
-                reasons[label + name] = f"was removed in {version}, so the lab omits it"
-            elif version := since("locked", f"{name}={str(value).lower()}", kubernetes):
-                state = "disabled" if value else "enabled"
-                reasons[label + name] = f"is locked since {version}, so it stays {state}"
-            else:
-                kept[name] = value
-        return kept
-
-    flags = {s: keep(s, f"{s.replace('_', '-')} --", values) for s, values in spec.extra_args}
-    for flag in [flag for flag in flags["apiserver"] if flag.endswith("-admission-plugins")]:
-        plugins = dict.fromkeys(flags["apiserver"][flag].split(","))
-        flags["apiserver"][flag] = ",".join(keep("admission", "the admission plugin ", plugins))
-    if apis := flags["apiserver"].get("runtime-config"):
-        flags["apiserver"]["runtime-config"] = _existing_apis(apis, kubernetes, reasons)
-    flags["apiserver"] = {flag: value for flag, value in flags["apiserver"].items() if value}
+    Unknown gates and plugins also get a warning, but they stay in the spec.
+    """
+    accepted = _Filter(kubernetes)
+    flags = {section: accepted.flags(section, values) for section, values in spec.extra_args}
+    flags["apiserver"] = accepted.list_items(flags["apiserver"])
     nodes = {
-        name: n.model_copy(update={"kubelet_args": keep("kubelet", "kubelet --", n.kubelet_args)})
-        for name, n in spec.nodes.items()
+        name: node.model_copy(update={"kubelet_args": accepted.flags("kubelet", node.kubelet_args)})
+        for name, node in spec.nodes.items()
     }
-    gates = keep("feature_gates", "the feature gate ", spec.feature_gates)
-    extra_args = spec.extra_args.model_copy(update=flags)
-    changes = {"extra_args": extra_args, "nodes": nodes, "feature_gates": gates}
-    warnings = [f"{name} {reason}" for name, reason in reasons.items()]
-    if reasons:
+    gates = accepted.names("feature_gates", "the feature gate ", spec.feature_gates)
+    if accepted.reasons:
+        extra_args = spec.extra_args.model_copy(update=flags)
+        changes = {"extra_args": extra_args, "nodes": nodes, "feature_gates": gates}
         spec = spec.model_copy(update=changes)
+    warnings = [f"{name} {reason}" for name, reason in accepted.reasons.items()]
     return spec, [*warnings, *known_names.warnings(spec, kubernetes)]
 
 
-def _existing_apis(runtime_config: str, kubernetes: str, reasons: dict[str, str]) -> str:
-    """Return --runtime-config without the APIs that a version lacks, and add them to `reasons`."""
-    kept = []
-    for entry in runtime_config.split(","):
-        key = entry.partition("=")[0]
-        if reason := known_names.missing_api(key, kubernetes):
-            reasons[f"the API {key}"] = f"{reason}, so the lab omits it from --runtime-config"
-        else:
-            kept.append(entry)
-    return ",".join(kept)
+class _Filter:
+    """Returns the settings that a version accepts, and records why it changed the others."""
+
+    def __init__(self, kubernetes: str) -> None:
+        self.kubernetes = kubernetes
+        self.reasons: dict[str, str] = {}
+
+    def flags(self, section: str, values: dict[str, Any]) -> dict[str, Any]:
+        return self.names(section, f"{section.replace('_', '-')} --", values)
+
+    def names(self, section: str, label: str, values: dict[str, Any]) -> dict[str, Any]:
+        """Filter by one section of removed.tsv. `label` precedes a name in its warning."""
+        kept = {}
+        for name, value in values.items():
+            removed_in = since(section, name, self.kubernetes)
+            locked_in = since("locked", f"{name}={str(value).lower()}", self.kubernetes)
+            if not removed_in and not locked_in:
+                kept[name] = value
+                continue
+            new_name = RENAMED.get(name, name)
+            if not removed_in:
+                state = "disabled" if value else "enabled"
+                reason = f"is locked since {locked_in}, so it stays {state}"
+            elif section == "etcd" and new_name[0].isupper():
+                reason = (
+                    f"became the etcd feature gate {new_name}, so the lab omits the flag; "
+                    f"{settings.ETCD_GATES}"
+                )
+            elif new_name not in values:
+                kept[new_name] = value
+                reason = f"was renamed, so the lab uses --{new_name}"
+            else:
+                reason = f"was removed in {removed_in}, so the lab omits it"
+            self.reasons[label + name] = reason
+        return kept
+
+    def list_items(self, flags: dict[str, Any]) -> dict[str, Any]:
+        """Filter the plugins and APIs in the API server's flags, and omit the emptied flags."""
+        filtered = dict(flags)
+        for flag, value in flags.items():
+            if flag.endswith("-admission-plugins"):
+                plugins = dict.fromkeys(value.split(","))
+                filtered[flag] = ",".join(self.names("admission", "the admission plugin ", plugins))
+        if "runtime-config" in flags:
+            filtered["runtime-config"] = self._apis(flags["runtime-config"])
+        return {flag: value for flag, value in filtered.items() if value}
+
+    def _apis(self, runtime_config: str) -> str:
+        kept = []
+        for entry in runtime_config.split(","):
+            key = entry.partition("=")[0]
+            if reason := known_names.missing_api(key, self.kubernetes):
+                self.reasons[f"the API {key}"] = (
+                    f"{reason}, so the lab omits it from --runtime-config"
+                )
+            else:
+                kept.append(entry)
+        return ",".join(kept)

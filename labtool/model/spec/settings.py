@@ -155,10 +155,18 @@ def _gate(name: str) -> str:
 
 def _check_each_value(flags: Any, validate: Callable[[Any], dict[str, str]]) -> dict[str, Any]:
     """Validate flags, of which those that can be repeated may have a list of values."""
-    items = flags.items() if isinstance(flags, dict) else ()
-    lists = {k: v for k, v in items if k in REPEATED and isinstance(v, list) and v}
-    others = validate(flags | {k: v[0] for k, v in lists.items()} if lists else flags)
-    return others | {k: [validate({k: item})[k] for item in v] for k, v in lists.items()}
+    if not isinstance(flags, dict):
+        return validate(flags)
+    repeated = {
+        name: values
+        for name, values in flags.items()
+        if name in REPEATED and isinstance(values, list) and values
+    }
+    first_values = {name: values[0] for name, values in repeated.items()}
+    validated: dict[str, Any] = validate(flags | first_values)
+    for name, values in repeated.items():
+        validated[name] = [validate({name: value})[name] for value in values]
+    return validated
 
 
 Flags: TypeAlias = dict[

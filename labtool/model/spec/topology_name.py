@@ -42,8 +42,10 @@ def parse_topology(text: str) -> Counts:
         raise ValueError(
             f"invalid topology {text!r}: use 1-node, 3-master, 3-master-2-worker or 3-master-3-etcd"
         )
-    counts = Counts(int(match[1]), int(match[3] or 0), int(match[4] or 0))
-    if match[2] == "node" and (counts.masters != 1 or match[3] or match[4]):
+    masters, noun, workers, etcd = match.groups()
+    counts = Counts(int(masters), int(workers or 0), int(etcd or 0))
+    is_single_node = counts.masters == 1 and not workers and not etcd
+    if noun == "node" and not is_single_node:
         raise ValueError(f"{text!r}: -node is valid only in 1-node; use {counts.masters}-master")
     if counts.masters < 1:
         raise ValueError(f"{text!r}: a cluster needs at least one control-plane node")
@@ -51,8 +53,8 @@ def parse_topology(text: str) -> Counts:
         raise ValueError(
             f"{text!r}: at most {MASTERS_MAX} control-plane nodes and {ETCD_MAX} etcd members"
         )
-    if match[4] and not counts.etcd:
-        raise ValueError(f"{text!r}: for stacked etcd, omit -{match[4]}-etcd")
+    if etcd and not counts.etcd:
+        raise ValueError(f"{text!r}: for stacked etcd, omit -{etcd}-etcd")
     # With external etcd, the control-plane nodes need no quorum, so any number is valid.
     members = counts.etcd or counts.masters
     if members % 2 == 0:

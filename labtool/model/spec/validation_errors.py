@@ -15,12 +15,19 @@ Positions: TypeAlias = dict[tuple[str, ...], str]
 
 def record_positions(node: object, parent: tuple[str, ...], positions: Positions) -> list[str]:
     """Record the position of every key and list item, and return an error for each duplicate."""
+    if not isinstance(node, yaml.CollectionNode):
+        return []
+    is_mapping = isinstance(node, yaml.MappingNode)
     duplicates: list[str] = []
-    for index, item in enumerate(node.value if isinstance(node, yaml.CollectionNode) else ()):
-        key, value = item if isinstance(item, tuple) else (item, item)
-        path = (*parent, str(index if key is item else key.value))
+    for index, item in enumerate(node.value):
+        if is_mapping:
+            key, value = item
+            path = (*parent, str(key.value))
+        else:
+            key = value = item
+            path = (*parent, str(index))
         position = f"{key.start_mark.line + 1}:{key.start_mark.column + 1}"
-        if path in positions and key is not item:
+        if is_mapping and path in positions:
             duplicates.append(
                 f"{position}: {'.'.join(path)}: duplicate key; first at {positions[path]}"
             )
