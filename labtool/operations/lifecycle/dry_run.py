@@ -178,11 +178,12 @@ def _ssh_ip(host: hosts.RemoteHost, inventory: Sequence[hosts.RemoteHost]) -> st
 
 def _nodes(topology: Topology) -> tuple[PlannedNode, ...]:
     def roles(node: Node) -> tuple[str, ...]:
-        also = {
-            "etcd": node.role is Role.MASTER and not topology.etcd_external,
-            "worker": node.schedulable,
-        }
-        return (_ROLE_NAMES.get(node.role, node.role.value), *filter(also.get, also))
+        names = [_ROLE_NAMES.get(node.role, node.role.value)]
+        if node.role is Role.MASTER and not topology.etcd_external:
+            names.append("etcd")
+        if node.schedulable:
+            names.append("worker")
+        return tuple(names)
 
     return tuple(
         PlannedNode(node.name, roles(node), tuple(filter(None, node.addresses)), node.machine)

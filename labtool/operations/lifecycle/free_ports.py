@@ -12,19 +12,27 @@ def assign(spec: LabSpec) -> LabSpec:
     """Replace each host port 0. An existing lab keeps the ports that were chosen for it."""
     if all(port.host_port for port in spec.ports):
         return spec
-    stored = next((t.spec.get("ports", ()) for t in lab.known() if t.name == spec.lab_name), ())
-    unmatched = [
-        port for port in map(PublishedPort.model_validate, stored) if port not in spec.ports
-    ]
-    ports = []
+    reusable = [port for port in _stored_ports(spec.lab_name) if port not in spec.ports]
     taken = {spec.api_port, *(port.host_port for port in spec.ports)}
+    ports = []
     for port in spec.ports:
-        previous = next(
-            (p for p in unmatched if p.model_copy(update={"host_port": 0}) == port), None
-        )
-        if previous:
-            unmatched.remove(previous)
-        number = port.host_port or (previous.host_port if previous else host_ports.choose(taken))
+        number = port.host_port or _reuse(port, reusable) or host_ports.choose(taken)
         taken.add(number)
         ports.append(port.model_copy(update={"host_port": number}))
     return spec.model_copy(update={"ports": tuple(ports)})
+
+
+def _stored_ports(name: str) -> list[PublishedPort]:
+    for topology in lab.known():
+        if topology.name == name:
+            return [PublishedPort.model_validate(port) for port in topology.spec.get("ports", ())]
+    return []
+
+
+def _reuse(requested: PublishedPort, reusable: list[PublishedPort]) -> int:
+    """Remove the stored port that satisfies a request. Return its host port, or 0 if none does."""
+    for stored in reusable:
+        if stored.model_copy(update={"host_port": 0}) == requested:
+            reusable.remove(stored)
+            return stored.host_port
+    return 0

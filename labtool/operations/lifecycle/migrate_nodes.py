@@ -104,12 +104,8 @@ class _Migration:
         Nodes that serve no traffic are recreated together, and the rest one at a time.
         """
         provider, old_topology = self.provider, journal.with_pending_nodes(self.stored)
-        current, states = provider.host_access(old_topology), provider.states(old_topology)
-        if self.unfinished:  # a killed process leaves a node paused, with its host paths unmounted
-            provider.stop(
-                old_topology, [n for n in old_topology.nodes if states[n.name] == "paused"]
-            )
-            states = provider.states(old_topology)
+        current = provider.host_access(old_topology)
+        states = self._stop_paused_nodes(old_topology)
         target = _without_ports_in_use(journal.with_pending_nodes(self.topology), current)
         wanted = {node.name: HostAccess.planned(target, node) for node in target.nodes}
         changed = {name for name in current if current[name] != wanted[name]}
@@ -126,20 +122,32 @@ class _Migration:
             # network's label. So a missing network must be recreated from the old topology.
             provider.connect(old_topology)
         if self.postpone_unmounts:
-            # Leave out the serving nodes whose new mounts are a proper subset of their old ones.
-            changed = {
-                n for n in changed if n in not_serving or not wanted[n].mounts < current[n].mounts
-            }
+            only_lose_mounts = {n for n in changed if wanted[n].mounts < current[n].mounts}
+            changed -= only_lose_mounts - not_serving
         nodes = [n for n in target.nodes if n.name in {*changed, *outdated, *backed_up}]
         if changed:
             self._record_unfinished()
             lab.save(self.topology)
-        if stopped := [node for node in nodes if node.name in not_serving]:
+        stopped = [node for node in nodes if node.name in not_serving]
+        running = [node for node in nodes if node.name not in not_serving]
+        if stopped:
             reason = "with host isolation, once" if outdated else "with changed ports or mounts"
             self._recreate(target, stopped, backed_up, f"Recreate nodes {reason}")
-        if running := [node for node in nodes if node.name not in not_serving]:
+        if running:
             self._replace_running(target, running)
         return {node.name for node in nodes}
+
+    def _stop_paused_nodes(self, topology: Topology) -> dict[str, str]:
+        """Stop the nodes that a killed migration left paused, and return all nodes' states.
+
+        The host paths of such a node are unmounted.
+        """
+        states = self.provider.states(topology)
+        if not self.unfinished:
+            return states
+        paused = [node for node in topology.nodes if states[node.name] == "paused"]
+        self.provider.stop(topology, paused)
+        return self.provider.states(topology)
 
     def _require_startable(
         self,
@@ -187,7 +195,8 @@ class _Migration:
         from labtool.operations.nodes import retire  # noqa: PLC0415
         from labtool.operations.restart import pods_and_units  # noqa: PLC0415
 
-        provider, console, was_ready = self.provider, self.console, self._wait_for_cluster()
+        provider, console = self.provider, self.console
+        was_ready = self._wait_for_cluster()
         for node in nodes:
             self._record_unfinished(node.name)
             is_redundant = node in target.masters and len(target.masters) > 1

@@ -88,35 +88,36 @@ def replace_lost_members(
     """
     if not lost:
         return
-    removed, replacement = (
-        provider.removed(topology),
-        operations.find(topology.name, OperationKind.MEMBER),
-    )
+    removed = provider.removed(topology)
+    replacement = operations.find(topology.name, OperationKind.MEMBER)
     if replacement and [*lost] == [replacement.data["member"]] and not removed.nodes:
         console.warn(str(replacement))
         return
     from labtool.clients.kube.drain import DrainOptions  # noqa: PLC0415 - slow to import
     from labtool.operations.nodes import change, remove  # noqa: PLC0415 - slow to import
 
-    name, (first, *other_lost) = topology.name, lost
+    name = topology.name
+    first, *other_lost = lost
     with_volumes = [member for member in lost if member not in removed.without_volumes]
     yes_option = "" if with_volumes else " --yes"
     command = f"labtool node replace {name} {first}{yes_option}"
-    if other_lost or with_volumes:
-        steps = [
-            *(f"labtool node remove {name} {other}{yes_option}" for other in other_lost),
-            command,
-        ]
-        if other_lost:
-            role = topology.node(first).role
-            steps.append(f"labtool node add {name} {role} --count {len(other_lost)}")
+    if not other_lost and not with_volumes:
+        context = change.ChangeContext(provider, console)
+        remove.replace(topology, context, first, DrainOptions(command))
+        return
+    steps = [f"labtool node remove {name} {other}{yes_option}" for other in other_lost]
+    steps.append(command)
+    if other_lost:
+        role = topology.node(first).role
+        steps.append(f"labtool node add {name} {role} --count {len(other_lost)}")
+    cause = ""
+    if with_volumes:
         cause = (
             f"the volumes of {', '.join(with_volumes)} still contain pod data; "
             "the command below removes them"
         )
-        raise LabtoolError(
-            f"lab {name} is running without {', '.join(lost)}: etcd data is missing or incomplete",
-            cause=cause if with_volumes else "",
-            next_step="; ".join(steps),
-        )
-    remove.replace(topology, change.ChangeContext(provider, console), first, DrainOptions(command))
+    raise LabtoolError(
+        f"lab {name} is running without {', '.join(lost)}: etcd data is missing or incomplete",
+        cause=cause,
+        next_step="; ".join(steps),
+    )

@@ -118,18 +118,22 @@ def report_interrupted_operations(run: Run) -> None:
 
 def fetch_addon_images(run: Run) -> None:
     """Fetch add-on images first, so that a failed download is reported before any node exists."""
+    requested = run.addons or ()
     with _release_new_lab_on_failure(run):
-        run.own_addons = own_addons.read(run.addons or (), run.topology.versions, run.console)
-        for own in run.own_addons if run.new else ():
-            image_load.pull(own.record.images, run.console)
-    available = ADD_ONS.keys() - {addon.name for addon in run.topology.addons}
-    if missing := [ADD_ONS[name] for name in run.addons or () if name in available]:
-        from labtool.provision.artifacts.addons import addon_images
+        run.own_addons = own_addons.read(requested, run.topology.versions, run.console)
+        if run.new:
+            for own in run.own_addons:
+                image_load.pull(own.record.images, run.console)
+    not_installed = ADD_ONS.keys() - {addon.name for addon in run.topology.addons}
+    missing = [ADD_ONS[name] for name in requested if name in not_installed]
+    if not missing:
+        return
+    from labtool.provision.artifacts.addons import addon_images
 
-        with _release_new_lab_on_failure(run):
-            image_access.require_for_add_ons(run.topology, missing)
-            for addon in missing:
-                addon_images.ensure_all(addon, run.console)
+    with _release_new_lab_on_failure(run):
+        image_access.require_for_add_ons(run.topology, missing)
+        for addon in missing:
+            addon_images.ensure_all(addon, run.console)
 
 
 def pull_images(run: Run) -> None:

@@ -165,40 +165,19 @@ def apply_changes(
     # Use the defaults for fields that the lab's labtool release did not have.
     stored = settings.with_defaults(existing.spec, LabSpec().model_dump(mode="json"))
     unchanged = {field: stored[field] for field in _satisfied_fields(spec, existing, stored)}
-    requested = settings.flatten(spec.model_dump(mode="json") | unchanged)
+    requested = _comparable(spec.model_dump(mode="json") | unchanged)
     requested.pop("node_names", None)
-    current = settings.flatten(stored)
-    for fields in (requested, current):
-        fields.setdefault("vm", None)  # stored only if the lab has VMs
-        fields.setdefault("limits", None)
-        fields.setdefault("runtime", runtime_names.DEFAULT)
+    current = _comparable(stored)
     # `create` adds and removes add-ons later, once the cluster is ready.
     requested["addons"] = current["addons"]
-    # The default version changes between labtool releases, so it is not a requested change.
-    requests_original = bool(original_version) and satisfies(spec.kubernetes, original_version)
-    if (
-        requests_original
-        or "kubernetes" not in spec.model_fields_set
-        or satisfies(spec.kubernetes, current["kubernetes"])
-    ):
+    if _keeps_version(spec, current["kubernetes"], original_version):
         requested["kubernetes"] = current["kubernetes"]
     differing = {
         key: "\n".join(describe_changes(key, current[key], value))
         for key, value in requested.items()
         if value != current[key]
     }
-    if immutable := [key for key in differing if key not in settings.CHANGEABLE]:
-        advice = "use --name to create a second lab; only "
-        if immutable == ["kubernetes"] and is_later(requested["kubernetes"], current["kubernetes"]):
-            advice = (
-                f"labtool upgrade {existing.name} --to {requested['kubernetes']}; "
-                "with create, only "
-            )
-        raise UsageError(
-            f"lab {existing.name} already exists and differs in {', '.join(immutable)}",
-            cause="\n".join(differing[key] for key in immutable),
-            next_step=f"{advice}{', '.join(settings.CHANGEABLE)} can be changed",
-        )
+    _require_changeable(existing, differing, requested["kubernetes"], current["kubernetes"])
     if requested["proxy_mode"] == "ipvs":
         _require_ipvs_settings(spec, existing)
     updated = with_spec(existing, spec)
@@ -207,6 +186,41 @@ def apply_changes(
     if differing:
         console.info(f"Updating lab {existing.name}:\n" + "\n".join(differing.values()))
     return replace(updated, spec=updated.spec | unchanged)
+
+
+def _comparable(values: dict[str, Any]) -> dict[str, Any]:
+    """Flatten a spec, and add the fields that are stored only if they are used."""
+    fields = settings.flatten(values)
+    fields.setdefault("vm", None)
+    fields.setdefault("limits", None)
+    fields.setdefault("runtime", runtime_names.DEFAULT)
+    return fields
+
+
+def _keeps_version(spec: LabSpec, current: str, original: str) -> bool:
+    # The default version changes between labtool releases, so it is not a requested change.
+    if "kubernetes" not in spec.model_fields_set:
+        return True
+    if original and satisfies(spec.kubernetes, original):
+        return True
+    return satisfies(spec.kubernetes, current)
+
+
+def _require_changeable(
+    existing: Topology, differing: dict[str, str], requested_version: str, current_version: str
+) -> None:
+    """Fail if an immutable field is among `differing`, which describes each field's change."""
+    immutable = [key for key in differing if key not in settings.CHANGEABLE]
+    if not immutable:
+        return
+    advice = "use --name to create a second lab;"
+    if immutable == ["kubernetes"] and is_later(requested_version, current_version):
+        advice = f"labtool upgrade {existing.name} --to {requested_version}; with create,"
+    raise UsageError(
+        f"lab {existing.name} already exists and differs in {', '.join(immutable)}",
+        cause="\n".join(differing[key] for key in immutable),
+        next_step=f"{advice} only {', '.join(settings.CHANGEABLE)} can be changed",
+    )
 
 
 def _require_ipvs_settings(spec: LabSpec, existing: Topology) -> None:
@@ -271,11 +285,15 @@ def _unordered(items: Iterable[dict[str, Any]]) -> list[str]:
 
 def describe_changes(field: str, old: object, new: object) -> Iterator[str]:
     """Yield a `field: old -> new` line for each changed value, with nested fields as in --set."""
-    before, after = ({} if value is None else value for value in (old, new))
+    before = {} if old is None else old
+    after = {} if new is None else new
     if isinstance(before, dict) and isinstance(after, dict) and (before or after):
         for key in {**before, **after}:
             yield from describe_changes(f"{field}.{key}", before.get(key), after.get(key))
-    elif before != after or (old != new and field.startswith("kubelet_config.")):
+        return
+    # Only for the kubelet does an empty map differ from an unset one.
+    differs = old != new if field.startswith("kubelet_config.") else before != after
+    if differs:
         yield f"{field}: {_format_value(old)} -> {_format_value(new)}"
 
 
