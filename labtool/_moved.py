@@ -6,15 +6,10 @@ import importlib
 import sys
 import warnings
 from importlib.machinery import ModuleSpec
-from pathlib import Path
 from types import CodeType, ModuleType
 
-_CHECKED_ADD_ONS = ("cloud_controller", "dashboard", "gateway", "metrics", "monitoring", "storage")
-_OTHER_ADD_ONS = ("builder", "gvisor", "load_balancer", "registry", "security_tools", "tools")
 # Names below `labtool`. A package's entry also applies to those of its modules that have none.
 MOVED = {
-    **{f"model.plan.addons.{n}": "model.plan.addons" for n in (*_CHECKED_ADD_ONS, *_OTHER_ADD_ONS)},
-    **{f"verify.suite.test_{name}": f"addons.{name}.checks" for name in _CHECKED_ADD_ONS},
     "ansible": "provision.ansible",
     "artifacts": "provision.artifacts",
     "certs": "operations.certs",
@@ -24,7 +19,26 @@ MOVED = {
     "commands._lab_argument": "cli.commands._labs",
     "controller": "provision.in_container",
     "courses": "training.courses",
+    "diagnosis.api_facts": "diagnosis.root_cause.api_facts",
+    "diagnosis.attribution": "diagnosis.root_cause.attribution",
+    "diagnosis.clues": "diagnosis.root_cause.clues",
+    "diagnosis.collect": "diagnosis.root_cause.collect",
+    "diagnosis.diagnose": "diagnosis.root_cause.diagnose",
+    "diagnosis.display": "diagnosis.root_cause.display",
+    "diagnosis.examine": "diagnosis.root_cause.examine",
+    "diagnosis.follow_up": "diagnosis.root_cause.follow_up",
+    "diagnosis.kubeadm_facts": "diagnosis.root_cause.kubeadm_facts",
+    "diagnosis.localization": "diagnosis.root_cause.localization",
+    "diagnosis.messages": "diagnosis.root_cause.messages",
+    "diagnosis.model": "diagnosis.root_cause.model",
+    "diagnosis.observation": "diagnosis.root_cause.observation",
+    "diagnosis.parts": "diagnosis.root_cause.parts",
+    "diagnosis.probe_request": "diagnosis.root_cause.probe_request",
     "diagnosis.probes": "node_scripts",
+    "diagnosis.summary": "diagnosis.root_cause.summary",
+    "diagnosis.symptoms": "diagnosis.root_cause.symptoms",
+    "diagnosis.upstream_errors": "diagnosis.root_cause.upstream_errors",
+    "diagnosis.work_facts": "diagnosis.root_cause.work_facts",
     "drift": "diagnosis.drift",
     "drift.keys": "operations.manual_changes.keys",
     "drift.members": "operations.manual_changes.members",
@@ -33,11 +47,47 @@ MOVED = {
     "drift.repair": "operations.manual_changes.repair",
     "drift.signers": "operations.manual_changes.signers",
     "etcd.backup": "operations.etcd.backup",
+    "etcd.drill.background": "etcd.drill.workloads.background",
+    "etcd.drill.command_line": "etcd.drill.settings.command_line",
+    "etcd.drill.consistency": "etcd.drill.checkers.consistency",
+    "etcd.drill.deployment": "etcd.drill.settings.deployment",
+    "etcd.drill.disk_stall": "etcd.drill.injectors.disk_stall",
+    "etcd.drill.drill_result": "etcd.drill.reports.drill_result",
+    "etcd.drill.effects": "etcd.drill.faults.effects",
+    "etcd.drill.history": "etcd.drill.checkers.history",
+    "etcd.drill.injector": "etcd.drill.injectors.injector",
     "etcd.drill.judge": "etcd.drill.checkers.consistency",
+    "etcd.drill.lab_injector": "etcd.drill.injectors.lab_injector",
+    "etcd.drill.lab_network": "etcd.drill.injectors.lab_network",
+    "etcd.drill.leadership": "etcd.drill.workloads.leadership",
+    "etcd.drill.ledger": "etcd.drill.workloads.ledger",
+    "etcd.drill.linearizability": "etcd.drill.checkers.linearizability",
+    "etcd.drill.link_proxy": "etcd.drill.injectors.link_proxy",
+    "etcd.drill.links": "etcd.drill.injectors.links",
+    "etcd.drill.local": "etcd.drill.injectors.local",
+    "etcd.drill.local_faults": "etcd.drill.faults.local_faults",
+    "etcd.drill.local_injector": "etcd.drill.injectors.local_injector",
+    "etcd.drill.log_filler": "etcd.drill.workloads.log_filler",
+    "etcd.drill.observations": "etcd.drill.checkers.observations",
+    "etcd.drill.registers": "etcd.drill.workloads.registers",
     "etcd.drill.rehearsal": "etcd.drill.comparison",
+    "etcd.drill.repairs": "etcd.drill.faults.repairs",
+    "etcd.drill.report": "etcd.drill.reports.report",
+    "etcd.drill.revisions": "etcd.drill.checkers.revisions",
+    "etcd.drill.seed": "etcd.drill.settings.seed",
+    "etcd.drill.settings_file": "etcd.drill.settings.settings_file",
     "etcd.drill.shaper": "node_scripts.shaper",
+    "etcd.drill.sites": "etcd.drill.settings.sites",
     "etcd.drill.stages": "etcd.drill.clusters",
+    "etcd.drill.store_checks": "etcd.drill.checkers.store_checks",
+    "etcd.drill.store_client": "etcd.drill.workloads.store_client",
+    "etcd.drill.store_workload": "etcd.drill.workloads.store_workload",
     "etcd.drill.timed_faults": "operations.timed_faults",
+    "etcd.drill.violations": "etcd.drill.checkers.violations",
+    "etcd.drill.vm_faults": "etcd.drill.faults.vm_faults",
+    "etcd.drill.watch_checks": "etcd.drill.checkers.watch_checks",
+    "etcd.drill.watching": "etcd.drill.workloads.watching",
+    "etcd.drill.workload": "etcd.drill.workloads.workload",
     "etcd.executables": "operations.etcd.executables",
     "etcd.health.node_probe": "node_scripts.etcd_probe",
     "etcd.health.observe": "clients.etcd.cluster_status",
@@ -66,12 +116,31 @@ MOVED = {
     "lifecycle": "operations.lifecycle",
     "machines": "provision.providers",
     "machines.remote.probe": "node_scripts.host_probe",
+    "model.plan.addons.builder": "model.plan.addons",
+    "model.plan.addons.cloud_controller": "model.plan.addons",
+    "model.plan.addons.dashboard": "model.plan.addons",
+    "model.plan.addons.gateway": "model.plan.addons",
+    "model.plan.addons.gvisor": "model.plan.addons",
+    "model.plan.addons.load_balancer": "model.plan.addons",
+    "model.plan.addons.metrics": "model.plan.addons",
+    "model.plan.addons.monitoring": "model.plan.addons",
+    "model.plan.addons.registry": "model.plan.addons",
+    "model.plan.addons.security_tools": "model.plan.addons",
+    "model.plan.addons.storage": "model.plan.addons",
+    "model.plan.addons.tools": "model.plan.addons",
     "nodes": "operations.nodes",
     "nodes.etcd_members": "clients.etcd.etcd_members",
     "observe": "diagnosis",
     "observe.agent": "clients.nodes.agent",
     "observe.api": "clients.kube.json_client",
+    "observe.diagram_svg": "diagnosis.diagram.diagram_svg",
+    "observe.diagram_text": "diagnosis.diagram.diagram_text",
+    "observe.explain": "diagnosis.diagram.explain",
+    "observe.layout": "diagnosis.diagram.layout",
+    "observe.monitor": "diagnosis.diagram.monitor",
     "observe.node_agent": "node_scripts.node_agent",
+    "observe.snapshot": "diagnosis.diagram.snapshot",
+    "observe.survey": "diagnosis.diagram.survey",
     "pki": "model.pki",
     "plan": "model.plan",
     "render": "model.render",
@@ -92,37 +161,27 @@ MOVED = {
     "verify.resources.load_balancer_services": "addons.load_balancer.objects",
     "verify.resources.routes": "addons.gateway.objects",
     "verify.resources.volumes": "addons.storage.objects",
+    "verify.suite.test_cloud_controller": "addons.cloud_controller.checks",
+    "verify.suite.test_dashboard": "addons.dashboard.checks",
+    "verify.suite.test_gateway": "addons.gateway.checks",
     "verify.suite.test_metallb": "addons.load_balancer.checks",
+    "verify.suite.test_metrics": "addons.metrics.checks",
+    "verify.suite.test_monitoring": "addons.monitoring.checks",
     "verify.suite.test_registry": "addons.registry.checks",
+    "verify.suite.test_storage": "addons.storage.checks",
     "verify.suite.test_tools": "verify.suite.test_addons",
 }
-_DRILL = ("checkers", "faults", "injectors", "reports", "settings", "workloads")
-# The packages that were split, and the packages that now have their modules under the same names.
-_SPLIT = {
-    "diagnosis": ["diagnosis.root_cause"],
-    "observe": ["diagnosis.diagram"],
-    "etcd.drill": [f"etcd.drill.{name}" for name in _DRILL],
-}
-
-
-def _exists(name: str) -> bool:
-    path = Path(__file__).parent.joinpath(*name.split("."))
-    return path.with_suffix(".py").exists() or (path / "__init__.py").exists()
-
-
-def _after_split(name: str) -> str | None:
-    package, _, module = name.rpartition(".")
-    candidates = (f"{target}.{module}" for target in _SPLIT.get(package, ()))
-    return next((new for new in candidates if not _exists(name) and _exists(new)), None)
 
 
 def current_name(former: str) -> str | None:
     """Return the name that a module has now, or None if it has not moved."""
     package, *parts = former.split(".")
-    for length in range(len(parts), 0, -1) if package == "labtool" else ():
-        name = ".".join(parts[:length])
-        if moved := MOVED.get(name) or _after_split(name):
-            return ".".join([package, moved, *parts[length:]])
+    if package != "labtool":
+        return None
+    for length in range(len(parts), 0, -1):
+        prefix = ".".join(parts[:length])
+        if prefix in MOVED:
+            return ".".join([package, MOVED[prefix], *parts[length:]])
     return None
 
 
