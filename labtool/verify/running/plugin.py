@@ -93,10 +93,10 @@ def pytest_runtestloop(session: pytest.Session) -> bool | None:
     verify_session.start(rows)
     for row in rows:
         _wait_and_report(verify_session, row)
-    if verify_session.retry_rows:
-        verify_session.emit("retrying", rows=[row.id for row in verify_session.retry_rows])
+    if verify_session.retries.rows:
+        verify_session.emit("retrying", rows=[row.id for row in verify_session.retries.rows])
         verify_session.retry()
-        for row in verify_session.retry_rows:
+        for row in verify_session.retries.rows:
             _wait_and_report(verify_session, row)
     # `labtool verify` has the results by now and does not read pytest's report.
     return True if ORDER_VARIABLE in os.environ else None

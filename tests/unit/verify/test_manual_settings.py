@@ -77,7 +77,7 @@ def run_row(topology, row_id, views):
     (row,) = check_registry.select(check_registry.rows(topology), [row_id])
     session = Session(Instructions(topology, []))
     session.functions[row.id] = getattr(import_module(row.check.module), row.check.function)
-    session.nodes = views
+    session.arguments.nodes = views
     session.run(row)
 
 
@@ -268,8 +268,10 @@ def test_vxlan_checks_apply_only_to_the_default_backend_of_flannel(
 
     (row,) = check_registry.select(check_registry.rows(three_masters), [row_id])
     session = Session(Instructions(three_masters, []))
-    session.functions[row.id], session._api = fail, MagicMock()
-    session.nodes = {"m1": fake_node("m1")}
-    session._api.get.return_value = {"data": {"net-conf.json": json.dumps({"Backend": backend})}}
+    session.functions[row.id], session.arguments._api = fail, MagicMock()
+    session.arguments.nodes = {"m1": fake_node("m1")}
+    session.arguments._api.get.return_value = {
+        "data": {"net-conf.json": json.dumps({"Backend": backend})}
+    }
     with nullcontext() if passes else pytest.raises(CheckFailed, match="no VXLAN"):
         session.run(row)

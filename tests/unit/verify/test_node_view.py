@@ -31,6 +31,7 @@ from labtool.verify.node import node_view
 from labtool.verify.node.node_view import StoppedView
 from labtool.verify.running import logs
 from labtool.verify.running import session as session_module
+from labtool.verify.running.arguments import CheckArguments
 from labtool.verify.running.child import Instructions
 from labtool.verify.running.session import Session
 from labtool.verify.suite import test_encryption, test_etcd
@@ -85,7 +86,7 @@ def test_verify_node_checks_read_only_declared_probe_jobs(
 
     rows = check_registry.rows(three_masters)
     session = session_with(three_masters, rows)
-    session.nodes = {n.name: RecordingView(three_masters, n) for n in three_masters.nodes}
+    session.arguments.nodes = {n.name: RecordingView(three_masters, n) for n in three_masters.nodes}
     for row in rows:
         if not session.uses_api(row):
             monkeypatch.setattr(check_registry, "_CHECKS", {row.check.name: row.check})
@@ -117,8 +118,8 @@ def test_small_verify_selection_runs_only_needed_probe_jobs(
         session.outcome(row)
     masters = ["m1", "m2", "m3"]
     assert sorted(probes) == [(m, {"scheduler_healthz", "proxy_healthz"}) for m in masters]
-    assert session.nodes["m2"]["kcm_healthz"]["status"] == 200
-    session.nodes["m3"].settle()
+    assert session.arguments.nodes["m2"]["kcm_healthz"]["status"] == 200
+    session.arguments.nodes["m3"].settle()
     assert sorted(name for name, requested in probes if requested == {"kcm_healthz"}) == masters
 
 
@@ -126,7 +127,7 @@ def test_verify_passes_the_address_family_of_each_row() -> None:
     lab = plan("1-node", network={"family": "dual"})
     rows = check_registry.select(check_registry.rows(lab), ["PROXY-POD"])
     session = session_with(lab, rows)
-    assert [session.fixture("family", row) for row in rows] == ["ipv4", "ipv6"]
+    assert [session.arguments.value("family", row) for row in rows] == ["ipv4", "ipv6"]
 
 
 def test_small_verify_selection_calls_each_check_once(three_masters: Topology) -> None:
@@ -156,7 +157,7 @@ def test_verify_retries_failed_api_checks_once(
         raise CheckFailed(f"{row.check.id} failed at try {tries.count(row.id)}")
 
     monkeypatch.setattr(Session, "run", run)
-    monkeypatch.setattr(Session, "api", None)
+    monkeypatch.setattr(CheckArguments, "api", None)
     monkeypatch.setattr(session_module, "Cluster", MagicMock())
     session = session_with(three_masters, rows)
     session.start(rows)
@@ -166,13 +167,13 @@ def test_verify_retries_failed_api_checks_once(
         assert session.queue_retry(row, failed.value)
     final_failure = CheckFailed("no response", got="message too long", final=True)
     assert not session.queue_retry(None, final_failure)
-    session.retry_rows.remove(not_retried)
+    session.retries.rows.remove(not_retried)
     session.retry()
     assert session.outcome(slow) > 0
     with pytest.raises(CheckFailed, match="failed at try 1"):
         session.outcome(broken)
     monkeypatch.setattr(session_module, "RETRY_ROUND_SECONDS", -1.0)
-    session.retry_rows = [not_retried]
+    session.retries.rows = [not_retried]
     session.retry()
     with pytest.raises(CheckFailed, match="failed at try 1"):
         session.outcome(not_retried)
