@@ -20,9 +20,9 @@ from labtool.etcd.drill.checkers.linearizability import Verdict
 from labtool.etcd.drill.clusters import LocalClusters
 from labtool.etcd.drill.comparison import DrillPlan, DrillSeries
 from labtool.etcd.drill.failover import FAULT_TOLERANT_SIZE
+from labtool.etcd.drill.options import Options
 from labtool.etcd.drill.reports import report as drill_report
 from labtool.etcd.drill.reports.drill_result import DrillResult
-from labtool.etcd.drill.runner import Options
 from labtool.etcd.drill.settings import deployment, seed, sites
 from labtool.etcd.health.check_report import Report
 from labtool.etcd.health.checks import AUDIT, CHECKS, rehearsal

@@ -2,7 +2,7 @@
 
 comparison.py  runs one drill for each set of settings
 clusters.py    provides the cluster for one drill
-runner.py      injects the faults while the workloads run
+runner.py      runs the phases of one drill, with options.py and fault_runner.py
 settings/      the settings, sites and data of the user's own deployment
 faults/        the faults, which use failover.py and timing.py
 injectors/     carry them out on a lab, or on a cluster of local processes

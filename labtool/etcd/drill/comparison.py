@@ -18,8 +18,8 @@ from labtool.etcd.drill import runner
 from labtool.etcd.drill.checkers.linearizability import Verdict
 from labtool.etcd.drill.faults import Fault
 from labtool.etcd.drill.injectors.injector import FaultInjector
+from labtool.etcd.drill.options import Options
 from labtool.etcd.drill.reports.drill_result import DrillResult
-from labtool.etcd.drill.runner import Options
 from labtool.etcd.drill.settings.deployment import Deployment
 from labtool.etcd.drill.settings.sites import Sites
 from labtool.etcd.drill.timing import Timing

@@ -22,13 +22,14 @@ from labtool.cli.commands.etcd.judge import EXIT_CODES
 from labtool.console import Console, table
 from labtool.errors import LabtoolError, UsageError
 from labtool.etcd import names, reporting
-from labtool.etcd.drill import faults, runner
+from labtool.etcd.drill import faults
 from labtool.etcd.drill.checkers.linearizability import Verdict
 from labtool.etcd.drill.clusters import LabClusters, LocalClusters
 from labtool.etcd.drill.comparison import DrillPlan, DrillSeries
 from labtool.etcd.drill.failover import FAULT_TOLERANT_SIZE
 from labtool.etcd.drill.faults import vm_faults
 from labtool.etcd.drill.injectors import disk_stall
+from labtool.etcd.drill.options import CALM_SECONDS, Options
 from labtool.etcd.drill.reports import report
 from labtool.etcd.drill.settings import deployment, seed, sites
 from labtool.etcd.drill.settings.deployment import Deployment
@@ -251,13 +252,13 @@ def _faults_and_options(
     layout: sites.Sites | None,
     options: dict[str, Any],
     topology: Topology | None = None,
-) -> tuple[list[faults.Fault], runner.Options]:
+) -> tuple[list[faults.Fault], Options]:
     rehearsing = _is_rehearsal(options)
     # When testing settings or sites, default to the faults that depend on timeouts and the network.
     default = faults.REHEARSAL if rehearsing else faults.STANDARD
     if options["file"]:
         default = tuple(dict.fromkeys((*(default if rehearsing else ()), *faults.runbook(size))))
-    baseline = options["baseline"] or (_BASELINE_SECONDS if rehearsing else runner.CALM_SECONDS)
+    baseline = options["baseline"] or (_BASELINE_SECONDS if rehearsing else CALM_SECONDS)
     named = [faults.find(name).id for name in args]
     if options["upgrade_to"]:
         if named and faults.UPGRADE not in named:
@@ -269,7 +270,7 @@ def _faults_and_options(
         default = tuple(name for name in default if name != faults.UPGRADE)
     selected = faults.select(named, default, size, layout, local=options["local"], lab=topology)
     defaults = [] if named else [faults.BY_ID[fault] for fault in default]
-    return selected, runner.Options(
+    return selected, Options(
         options["clients"], options["seconds"], options["max_outage"], baseline, layout, defaults
     )
 

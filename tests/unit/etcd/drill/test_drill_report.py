@@ -14,6 +14,7 @@ import pytest
 
 from labtool.cli.commands.etcd.drill import duration
 from labtool.console import Console
+from labtool.etcd.drill import fault_runner
 from labtool.etcd.drill import runner as drills
 from labtool.etcd.drill.checkers import history
 from labtool.etcd.drill.checkers.consistency import check_history
@@ -205,10 +206,10 @@ def test_failed_fault_fails_the_drill_and_appears_in_every_report() -> None:
 def test_drill_outage_limit_applies_only_to_faults_that_keep_quorum() -> None:
     faults = {f.id: f for f in FAULTS}
     stats = {"etcd": ClientStats(1, 1, 0), "API": ClientStats(34, 5, 3)}
-    exceeded = drills._excessive_outages(stats, {"etcd": 10, "API": 10})
+    exceeded = fault_runner._excessive_outages(stats, {"etcd": 10, "API": 10})
     assert exceeded == "API writes stalled for 34.0 s (limit: 10 s)"
-    assert not drills._excessive_outages(stats, {"etcd": 10, "API": 40})
-    assert not drills._excessive_outages(stats, {})
+    assert not fault_runner._excessive_outages(stats, {"etcd": 10, "API": 40})
+    assert not fault_runner._excessive_outages(stats, {})
     assert faults["X1"].rounds
     assert not faults["X6"].rounds
 
@@ -223,7 +224,7 @@ def test_keepalive_allowance_applies_only_to_api_clients_of_a_slow_external_etcd
     topology = plan("1-master-3-etcd" if external else "3-master")
     target = SimpleNamespace(patience=patience, topology=topology)
     injector = SimpleNamespace(target=target, timing=Timing(), connectors=["etcd", "API"])
-    limits = drills._outage_limits(injector, FAULTS[0], drills.Options(max_outage=max_outage))
+    limits = fault_runner._outage_limits(injector, FAULTS[0], drills.Options(max_outage=max_outage))
     expected = max_outage or Timing().outage_limit(FAULTS[0].rounds, patience)
     assert limits == {"etcd": expected, "API": expected + allowance}
 
