@@ -132,6 +132,11 @@ def lab_dir(name: str) -> Path:
     return labs_dir() / name
 
 
+def admin_kubeconfig(name: str) -> Path:
+    """Return the path of a lab's admin kubeconfig, which may not exist yet."""
+    return lab_dir(name) / "pki" / "admin.conf"
+
+
 def cached_binaries(part: str, version: str, binary: str) -> list[Path]:
     """Return the cached copies of a part's binary, whatever inputs they were built from."""
     return sorted((cache_dir() / PARTS).glob(f"{part}-{version}-*/{binary}"))

@@ -13,7 +13,7 @@ from typing import Any, Self
 
 from testinfra.host import Host
 
-from labtool import parallel, verify
+from labtool import parallel, paths, verify
 from labtool.console import Console
 from labtool.errors import UsageError
 from labtool.model.plan.node import Node
@@ -111,7 +111,7 @@ class Lab:
         """A kubeconfig file with cluster-admin permissions."""
         if self._topology.node_proxy:
             return lab.kubeconfig(self._topology)  # chooses a ready API server
-        return lab.state(self._topology) / "pki" / "admin.conf"
+        return paths.admin_kubeconfig(self._topology.name)
 
     @property
     def nodes(self) -> dict[str, Host]:

@@ -117,7 +117,9 @@ def _protocol(root: click.Group, shell: str) -> ShellComplete:
 def complete(index: Json, args: list[str], word: str) -> list[CompletionItem]:
     """Return the completions of `word`, which follows `args`."""
     # bash passes `--option=value` as three words, and the other shells pass it as one.
-    args, word, prefix = [arg for arg in args if arg != "="], word.removeprefix("="), ""
+    args = [arg for arg in args if arg != "="]
+    word = word.removeprefix("=")
+    prefix = ""
     if word.startswith("-") and "=" in word:
         option, _, word = word.partition("=")
         args, prefix = [*args, option], f"{option}="
@@ -126,14 +128,21 @@ def complete(index: Json, args: list[str], word: str) -> list[CompletionItem]:
     if option:
         slots = [command["options"][option]]
     passed_through = "kubectl..." in slots or "--" in args
-    if not passed_through and (word.startswith("-") or (command["commands"] and not option)):
+    expects_subcommand = command["commands"] and not option
+    if not passed_through and (word.startswith("-") or expects_subcommand):
         words = {n: text for n, text in command["help"].items() if word or not n.startswith("-")}
     else:
-        slots = slots[1:] if slots[:1] == ["lab?"] and "--" in args else slots
+        if slots[:1] == ["lab?"] and "--" in args:
+            slots = slots[1:]
         if slots and slots[0].endswith(","):
             listed, comma, word = word.rpartition(",")
             prefix += listed + comma
         words = _values(index, slots, lab, positionals, word)
+    return _matching(words, word, prefix)
+
+
+def _matching(words: dict[str, str], word: str, prefix: str) -> list[CompletionItem]:
+    """Return the words that start with `word`, ignoring case if none matches otherwise."""
     # bash discards the words that precede a request for paths.
     items = [CompletionItem(word, kind) for kind in ("file", "dir") if f"/{kind}" in words]
     names = [name for name in words if name not in {"/file", "/dir"}]
@@ -238,7 +247,7 @@ def _kubectl(topology: Topology, args: list[str], word: str) -> Words:
     # The cache holds Linux binaries.
     cached = paths.cached_binaries("kubernetes", topology.versions.kubernetes, "kubectl")
     binary = cached[0] if cached and sys.platform == "linux" else shutil.which("kubectl")
-    kubeconfig = paths.lab_dir(topology.name) / "pki" / "admin.conf"
+    kubeconfig = paths.admin_kubeconfig(topology.name)
     if not binary or not kubeconfig.exists():
         return {}
     if not word.startswith("-"):  # kubectl does not offer a flag that is already set

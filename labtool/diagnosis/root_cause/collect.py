@@ -18,7 +18,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from labtool import parallel
+from labtool import parallel, paths
 from labtool.clients.nodes.remote_call import json_of
 from labtool.diagnosis.root_cause import follow_up, probe_request
 from labtool.diagnosis.root_cause.observation import RUNNING, ApiFacts, NodeFacts, Observation
@@ -27,7 +27,6 @@ from labtool.model import Json, render
 from labtool.model.plan import vm_sizes
 from labtool.model.plan.node import Node
 from labtool.model.plan.topology import Topology
-from labtool.model.state import lab
 from labtool.node_scripts import components, drift_probe, files, network, unrecorded
 from labtool.node_scripts.loader import Collector, collector_command
 from labtool.provision.providers import NodeAccess
@@ -158,7 +157,7 @@ class Observer:
         self, queries: Sequence[str] | None, nodes: Sequence[Node], timeout: float
     ) -> ApiFacts | None:
         topology = self._topology
-        has_cluster = topology.creates_cluster or (lab.state(topology) / "pki/admin.conf").exists()
+        has_cluster = topology.creates_cluster or paths.admin_kubeconfig(topology.name).exists()
         if queries is None or not (self._running and has_cluster):
             return None
         from labtool.diagnosis.root_cause import api_facts  # noqa: PLC0415 - loads while the probes run

@@ -47,7 +47,7 @@ def kubeconfig(topology: Topology) -> Path:
     Raises:
         LabtoolError: creation has not yet written the kubeconfig.
     """
-    path = state(topology) / "pki" / "admin.conf"
+    path = paths.admin_kubeconfig(topology.name)
     if not path.exists():
         raise LabtoolError(
             f"lab {topology.name} has no kubeconfig yet: {path}",
@@ -72,7 +72,8 @@ def api_server(topology: Topology) -> str:
     """Return the URL that `kubeconfig` last chose for this process, without contacting the lab."""
     if len(topology.api_servers) > 1:
         with suppress(OSError, ValueError, yaml.YAMLError):
-            if (url := current_server(state(topology) / "pki/admin.conf")) in topology.api_servers:
+            url = current_server(paths.admin_kubeconfig(topology.name))
+            if url in topology.api_servers:
                 return url
     return topology.api_server
 

@@ -40,7 +40,7 @@ def delete(
         except LabtoolError as error:  # a broken kubeconfig must not block the deletion
             warnings.append(f"context labtool-{name} may still be in your kubeconfig: {error}")
         if backup := user_config.back_up_foreign_entries(
-            paths.lab_dir(name) / "pki/admin.conf", f"labtool-{name}"
+            paths.admin_kubeconfig(name), f"labtool-{name}"
         ):
             warnings.append(f"other clusters in the lab's kubeconfig were saved to {backup}")
         lab.delete_state(name)

@@ -114,7 +114,7 @@ class UserTests:
                 str(self.directory / self.target),
             ],
             order=order,
-            environment={"KUBECONFIG": str(paths.lab_dir(order.topology.name) / "pki/admin.conf")},
+            environment={"KUBECONFIG": str(paths.admin_kubeconfig(order.topology.name))},
             # Each test has its own timeout (user_plugin).
             seconds=math.inf,
             cwd=self.directory,
