@@ -43,14 +43,7 @@ _ALL_LABS = frozenset({"list", "doctor", "artifacts", "bundle", "load", "saves",
 def uses_controller(argv: Sequence[str]) -> bool:
     """Return whether the command must run in the controller container."""
     positionals, options = _parse(argv)
-    if not positionals or options & _NATIVE_OPTIONS or _NATIVE_WITH.get(positionals[0]) in options:
-        return False
-    has_inventory = any(option.startswith(("-i", "--inventory")) for option in options)
-    if has_inventory and positionals[0] in {"diagram", "etcd", "explain", "status"}:
-        return False
-    if (positionals[0] == "etcd" and _targets_external_etcd(positionals[1:], options)) or (
-        positionals[0] == "class" and ("--hosts" in options or _has_hosts(positionals[1:]))
-    ):
+    if not positionals or _always_runs_natively(positionals, options):
         return False
     from labtool.provision.host import location
 
@@ -59,7 +52,24 @@ def uses_controller(argv: Sequence[str]) -> bool:
             return False
     except PreflightError:  # an unreadable Docker context matters only to commands that use it
         return False
-    return platform.system() != "Linux" or not ("--local" in options or _targets_ssh(argv))
+    if platform.system() != "Linux":
+        return True
+    return "--local" not in options and not _targets_ssh(argv)
+
+
+def _always_runs_natively(positionals: list[str], options: set[str]) -> bool:
+    """Return whether a command runs outside the controller on every kind of host."""
+    command, *arguments = positionals
+    if options & _NATIVE_OPTIONS or _NATIVE_WITH.get(command) in options:
+        return True
+    has_inventory = any(option.startswith(("-i", "--inventory")) for option in options)
+    if has_inventory and command in {"diagram", "etcd", "explain", "status"}:
+        return True
+    if command == "etcd":
+        return _targets_external_etcd(arguments, options)
+    if command == "class":
+        return "--hosts" in options or _has_hosts(arguments)
+    return False
 
 
 def run_in_controller(argv: Sequence[str]) -> int:

@@ -152,7 +152,9 @@ class Validation:
         results = self.report.results
         ran = {r.check for r in results if all(f.level is not Level.SKIPPED for f in r.findings)}
         audit = self.report.evidence.target.nodes
-        if omitted := [c.name for c in (*CHECKS, *(AUDIT if audit else ())) if c not in ran]:
+        applicable = (*CHECKS, *AUDIT) if audit else CHECKS
+        omitted = [check.name for check in applicable if check not in ran]
+        if omitted:
             yield f"Checks, in whole or in part: {', '.join(omitted)}"
         if not audit:
             yield "Single points of failure on the nodes: audit them with --inventory"

@@ -120,11 +120,8 @@ def documents(text: str | bytes) -> list[dict[str, Any]]:
         parsed = [value for value in yaml.load_all(text, ManifestLoader) if value is not None]
     except (yaml.YAMLError, ValueError):
         return []
-    return (
-        parsed
-        if all(isinstance(document, dict) and "kind" in document for document in parsed)
-        else []
-    )
+    are_objects = all(isinstance(document, dict) and "kind" in document for document in parsed)
+    return parsed if are_objects else []
 
 
 def file(

@@ -119,7 +119,9 @@ def ensure_packages(
     Raises:
         PreflightError: a package is missing and may not be installed.
     """
-    if not resources.missing_packages() or (not for_binaries and node_image_present(spec)):
+    if not resources.missing_packages():
+        return
+    if not for_binaries and node_image_present(spec):
         return
     from labtool.provision import artifacts  # noqa: PLC0415 - slow import
     from labtool.provision.artifacts.cni import cni_images  # noqa: PLC0415 - slow import
@@ -131,17 +133,20 @@ def ensure_packages(
     needs_mmdebstrap = not artifacts.rootfs_entry().present or (
         can_build_cni_images and bool(cni_images.missing(release, spec.cni))
     )
-    # Only a pull shows whether a firewall blocks the hosts that serve the image's layers.
-    if needs_mmdebstrap and (image := base_image.available()) and not engine.has_image(image):
-        with console.step(f"Pull {image}") as step:
-            if not base_image.pull():
-                step.fail("using mmdebstrap instead")
-    needs_mmdebstrap = needs_mmdebstrap and not base_image.available()
+    if needs_mmdebstrap:
+        # Only a pull shows whether a firewall blocks the hosts that serve the image's layers.
+        image = base_image.available()
+        if image and not engine.has_image(image):
+            with console.step(f"Pull {image}") as step:
+                if not base_image.pull():
+                    step.fail("using mmdebstrap instead")
+        needs_mmdebstrap = not base_image.available()
     # A part is a group of binaries that are built from one source.
     compile_reasons = artifacts.parts_to_build(release)
-    if missing := resources.needed_packages(
+    missing = resources.needed_packages(
         compiles=bool(compile_reasons), needs_mmdebstrap=needs_mmdebstrap
-    ):
+    )
+    if missing:
         pull_problem = base_image.pull_problem() if needs_mmdebstrap else ""
         why = f"building the node image requires {', '.join(missing)}"
         cause = failures.explain([*compile_reasons.values(), pull_problem])

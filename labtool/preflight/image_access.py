@@ -119,14 +119,16 @@ def _manifest_error(url: str, config: Mapping[str, Any], topology: Topology) -> 
     from labtool.provision.artifacts.releases.http_client import ssl_context  # noqa: PLC0415 - as above
     from labtool.provision.artifacts.releases.registry import ACCEPT  # noqa: PLC0415 - as above
 
-    tls_verification: ssl.SSLContext | bool = (
-        False if config.get("skip_verify") else ssl_context(config.get("ca") or "")
-    )
+    tls_verification: ssl.SSLContext | bool = False
+    if not config.get("skip_verify"):
+        tls_verification = ssl_context(config.get("ca") or "")
     # SSH labs have no gateway, because this host is not on their network.
-    for gateway in networks.parts(topology.gateway) if topology.gateway else ():
+    gateways = networks.parts(topology.gateway) if topology.gateway else ()
+    for gateway in gateways:
         # Nodes reach this host at the gateway address, which does not exist before their network.
         if networks.in_url(gateway) in url:
-            url, tls_verification = url.replace(networks.in_url(gateway), "127.0.0.1"), False
+            url = url.replace(networks.in_url(gateway), "127.0.0.1")
+            tls_verification = False
     proxy = settings.proxies_with_login(topology.spec["proxy"]).get(url.partition(":")[0])
     try:
         with httpx2.Client(

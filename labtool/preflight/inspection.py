@@ -169,9 +169,9 @@ def apply_fixes(findings: Sequence[Finding], console: Console) -> list[Finding]:
     in_vm = location.in_dedicated_vm()
     if in_vm:  # the permanent fix would change the user's host, not the VM
         findings = [f for f in findings if f.name != root_step.NAME]
-    return [
-        _apply_fix(f, console) if f.fix and (in_vm or os.geteuid() == 0) else f for f in findings
-    ]
+    elif os.geteuid() != 0:
+        return list(findings)
+    return [_apply_fix(finding, console) if finding.fix else finding for finding in findings]
 
 
 def _apply_fix(finding: Finding, console: Console) -> Finding:

@@ -43,12 +43,10 @@ def collect(findings: Iterable[Finding], missing_packages: Sequence[str] = ()) -
         return results
     basic, complete = packages.setup_command(), packages.setup_command(install)
     if fixable_by_root or any(f.advice == basic for f in results):
-        results = [
-            replace(f, advice=complete)
-            if f.advice == basic or (install and f.name == "packages")
-            else f
-            for f in results
-        ]
+        for index, finding in enumerate(results):
+            is_installable = install and finding.name == "packages"
+            if finding.advice == basic or is_installable:
+                results[index] = replace(finding, advice=complete)
     if not fixable_by_root:
         return results
     names = ", ".join([*(f.name for f in fixable_by_root), *install])

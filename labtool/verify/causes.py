@@ -41,13 +41,7 @@ def find_causes(
     """
     built_in = [result for result in results if not result.is_opaque]
     reader = SymptomReader(topology, facts, [result for result in built_in if result.passed])
-    symptoms = [reader.symptom(result) for result in built_in if result.failure]
-    if rejected_by := next((s.suspects for s in symptoms if s.rejected_object == "Pod"), ()):
-        # The pods of Deployments and other workloads were rejected too, so their checks timed out.
-        symptoms = [
-            replace(s, suspects=(*s.suspects, *rejected_by)) if s.uses_objects else s
-            for s in symptoms
-        ]
+    symptoms = _spread_pod_rejection([reader.symptom(r) for r in built_in if r.failure])
     not_run, user_causes = analyse_user_tests(results, facts)
     symptoms += not_run
     # If a check failed on one node but passed on others, the parts involved there are less suspect.
@@ -55,7 +49,8 @@ def find_causes(
     # An ID such as `V-ETCD-HEALTH[m2]` is the check's name followed by its target.
     failed_names = {symptom.id.partition("[")[0] for symptom in symptoms}
     for result in built_in:
-        if result.passed and (name := result.id.partition("[")[0]) in failed_names:
+        name = result.id.partition("[")[0]
+        if result.passed and name in failed_names:
             passed_runs.setdefault(name, []).append(reader.involved_parts(result))
     diagnosis = diagnose(topology, observation, CheckResults(tuple(symptoms), passed_runs, facts))
     if symptoms:
@@ -71,6 +66,19 @@ def find_causes(
         for c in diagnosis.causes
     )
     return Diagnosis(user_causes, (*warnings, *diagnosis.notes))
+
+
+def _spread_pod_rejection(symptoms: list[Symptom]) -> list[Symptom]:
+    """If a pod was rejected, add its suspects to every check that uses test objects.
+
+    The pods of Deployments and other workloads were rejected too, so their checks timed out.
+    """
+    rejected_by = next((s.suspects for s in symptoms if s.rejected_object == "Pod"), ())
+    if not rejected_by:
+        return symptoms
+    return [
+        replace(s, suspects=(*s.suspects, *rejected_by)) if s.uses_objects else s for s in symptoms
+    ]
 
 
 def _with_fixes(cause: Cause, results: Sequence[Result]) -> Cause:
@@ -103,17 +111,19 @@ def analyse_user_tests(
             not_run.append(Symptom(result.id, failure.what, (node_part,), down=True))
         else:
             groups.setdefault((result.name, failure.what), []).append(result)
-    causes = [
-        Cause(
-            component="",
-            nodes=tuple(r.failure.node for r in group if r.failure and r.failure.node),
-            what=what,
-            next_step=group[0].failure.next_step if group[0].failure else "",
-            shown_by=tuple(r.id for r in group),
-        )
-        for (_, what), group in groups.items()
-    ]
-    return not_run, tuple(causes)
+    return not_run, tuple(_user_cause(group) for group in groups.values())
+
+
+def _user_cause(results: Sequence[Result]) -> Cause:
+    """Return one cause for the identical failures of a user test."""
+    failures = [result.failure for result in results if result.failure]
+    return Cause(
+        component="",
+        nodes=tuple(failure.node for failure in failures if failure.node),
+        what=failures[0].what,
+        next_step=failures[0].next_step,
+        shown_by=tuple(result.id for result in results),
+    )
 
 
 def still_working(
@@ -124,11 +134,11 @@ def still_working(
     if any(r.name == "LB-HTTPS" and r.passed for r in results):
         # The kubeconfig may bypass the load balancer.
         units = [r.passed for r in results if r.name == "LB-UNIT"]
-        sentences.append(
-            "the API is reachable through the load balancer"
-            if topology.balancers and (any(units) or not units)
-            else "the API is reachable"
-        )
+        balancers_are_down = units and not any(units)
+        if topology.balancers and not balancers_are_down:
+            sentences.append("the API is reachable through the load balancer")
+        else:
+            sentences.append("the API is reachable")
     member_health = [r.passed for r in results if r.name == "ETCD-HEALTH"]
     voters = len(etcd_clusters.find(topology, observation).main.voters or topology.etcd_members)
     healthy = min(sum(member_health), voters)

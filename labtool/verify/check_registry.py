@@ -159,11 +159,15 @@ def in_area(area: str, topology: Topology | None = None) -> Iterator[Check]:
     yield from _defined_in(f"{_PACKAGE}.test_{area}")
     if area != ADD_ON_AREA:
         return
-    for add_on in topology.addons if topology else ADD_ONS.values():
+    add_ons = topology.addons if topology else ADD_ONS.values()
+    for add_on in add_ons:
         yield from _scripts(add_on)
-        for module in (m for m, name in _ADD_ON_MODULES.items() if name == add_on.name):
-            yield from _defined_in(module)
-    for name, record in topology.own_addons.items() if topology else ():
+        for module, name in _ADD_ON_MODULES.items():
+            if name == add_on.name:
+                yield from _defined_in(module)
+    if not topology:
+        return
+    for name, record in topology.own_addons.items():
         for key, data in record["checks"].items():
             yield _script_check(f"addon-{name}-{key}", ScriptCheck(**data), component="")
 

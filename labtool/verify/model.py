@@ -75,7 +75,9 @@ class CheckFailed(AssertionError):  # noqa: N818 - a failed check is a result, n
         self.got = str(got).strip()[:1500]
         self.node = node
         self.kind = kind
-        self.subject = subject or (Part("", node) if node and not peer else None)
+        if node and not subject and not peer:
+            subject = Part("", node)
+        self.subject = subject
         self.peer = peer
         self.fix = fix
         self.rejected_object = ""

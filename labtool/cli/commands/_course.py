@@ -118,8 +118,9 @@ class Player:
         elif scenario.lesson and (text := course.question(topology, provider, scenario)):
             self.console.confirm(text, yes=yes)
         yes = yes or bool(scenario.lesson)  # a lesson's scripts are labtool's own
-        for warning in scenario.warnings if show else ():
-            self.console.warn(warning)
+        if show:
+            for warning in scenario.warnings:
+                self.console.warn(warning)
         if lacking:
             lines = "".join(f"\n  {gap}" for gap in lacking)
             self.console.warn(f"lab {topology.name} lacks what the scenario may need:{lines}")
@@ -140,12 +141,15 @@ class Player:
             block_network=bool(block_network),
             language=language,
         )
-        if not show:
-            return
+        if show:
+            self._open_first_step(scenario)
+            self._finish(gaps=[asdict(gap) for gap in lacking])
+
+    def _open_first_step(self, scenario: Scenario) -> None:
+        """Open the pages up to the first step, or the first page if there are no steps."""
         first_step = (*scenario.steps, *scenario.pages)[0]
         for page in scenario.pages[: scenario.pages.index(first_step) + 1]:
             self._enter(play.open_page(self.runner, page.name))
-        self._finish(gaps=[asdict(gap) for gap in lacking])
 
     def show(self, name: str | None, *, expand: bool = False) -> None:
         """Open a page (default: the current one), and print it."""

@@ -19,6 +19,7 @@ def show(console: Console, plan: DryRun) -> None:
     host = "HOST" if plan.provider == "ssh" else "CONTAINER"
     console.show(table(("NODE", "ROLES", "ADDRESSES", host), rows))
     port = "127.0.0.1:{host_port} -> {node}:{node_port}/{protocol}"
+    changes = plan.changes or ["none"]
     sections = {
         "Settings": [
             f"CNI plugin: {plan.cni}",
@@ -28,7 +29,7 @@ def show(console: Console, plan: DryRun) -> None:
             *(f"Port: {port.format(**published)}" for published in plan.ports),
         ],
         "Settings that differ from the defaults": plan.settings,
-        "Changed settings": () if plan.new else plan.changes or ["none"],
+        "Changed settings": () if plan.new else changes,
         "Steps": [f"{number:>2}. {name}" for number, name in enumerate(plan.steps, 1)],
         "Notes": [*plan.notes, "Nothing was changed, and no preflight checks were run."],
     }

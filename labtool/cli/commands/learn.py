@@ -83,25 +83,27 @@ def command(  # noqa: PLR0913 - one per option
         raise UsageError("specify only one scenario", next_step="labtool scenario list")
     if guided and by_hand:
         raise UsageError("--tour and --by-hand are separate courses", next_step="specify one")
-    language, name = phrases.language(lang), rest[0] if rest else ""
+    language = phrases.language(lang)
+    name = rest[0] if rest else ""
     resumes_lesson = not name and course_attempts.current_lesson(topology.name)
     course = lessons.course_of(name) if name or guided else lessons.course_for(topology)
-    course, guided = lessons.BY_HAND if by_hand else course, guided or by_hand
+    if by_hand:
+        course = lessons.BY_HAND
+    wants_course = guided or by_hand
     if not console.interactive:
+        first_lesson = f"labtool scenario start {topology.name} {course.name}/1"
         raise UsageError(
             "labtool learn requires an interactive terminal",
-            next_step=f"labtool scenario start {topology.name} {course.name}/1"
-            if guided
-            else "labtool scenario list",
+            next_step=first_lesson if wants_course else "labtool scenario list",
         )
-    if not (guided or name.startswith(lessons.PREFIXES) or resumes_lesson):
+    is_lesson = wants_course or name.startswith(lessons.PREFIXES) or resumes_lesson
+    if not is_lesson:
         screen = _Practice(console, topology, extra_dirs, language)
-        screen.open(
-            library.find(name, extra_dirs) if name else None, certification, weakest=weakest
-        )
-        while (key := _read_key()) != "t" or not screen.leave_for_tour():
-            if not screen.handle_key(key):
-                return
+        scenario = library.find(name, extra_dirs) if name else None
+        screen.open(scenario, certification, weakest=weakest)
+        wants_tour = _practice(screen)
+        if not wants_tour:
+            return
         name = ""
     elif certification or weakest:
         raise UsageError(
@@ -111,6 +113,16 @@ def command(  # noqa: PLR0913 - one per option
     exam.reject_help(topology)
     player = _tour.Tour(console, topology, provider, language, course)
     player.run(course.find(name) if name else None, _read_key)
+
+
+def _practice(screen: _Practice) -> bool:
+    """Handle keys until the user leaves the screen, and return whether they left for the tour."""
+    while True:
+        key = _read_key()
+        if key == "t" and screen.leave_for_tour():
+            return True
+        if not screen.handle_key(key):
+            return False
 
 
 def _read_key() -> str:

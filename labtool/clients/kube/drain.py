@@ -106,14 +106,14 @@ def _is_bound_to_node(pod: Pod) -> bool:
 
 def _unmanaged_pods(api: Client, name: str) -> list[str]:
     """Return the pods on a node that have no controller to recreate them."""
-    pods = [
-        pod
-        for pod in evictable_pods(api, name)
-        if workloads.should_run(pod)
-        and not any(o.controller for o in _metadata(pod).ownerReferences or [])
-    ]
+    running = filter(workloads.should_run, evictable_pods(api, name))
+    pods = [pod for pod in running if not _has_controller(pod)]
     # Pods in a terminating namespace, such as that of `labtool verify`, are going away anyway.
     return [_name(pod) for pod in pods if not _is_terminating(api, str(_metadata(pod).namespace))]
+
+
+def _has_controller(pod: Pod) -> bool:
+    return any(owner.controller for owner in _metadata(pod).ownerReferences or [])
 
 
 def _is_terminating(api: Client, namespace: str) -> bool:
@@ -180,8 +180,9 @@ def _evict(api: Client, pod: Pod) -> str:
 def rejection_reason(error: ApiError) -> str:
     """Return why an eviction was rejected, preferring the PodDisruptionBudget's message."""
     details = error.status.details
-    causes = [c.message for c in (details.causes if details else None) or [] if c.message]
-    return "; ".join(causes) or str(error.status.message)
+    causes = details.causes if details else None
+    messages = [cause.message for cause in causes or [] if cause.message]
+    return "; ".join(messages) or str(error.status.message)
 
 
 def _find_node(api: Client, name: str) -> KubeNode | None:

@@ -117,15 +117,15 @@ def _system_workloads(api: Client) -> list[DaemonSet | Deployment]:
 
 def started_before(topology: Topology, moment: dt.datetime) -> list[str]:
     """Return user pods that loaded the CA before `moment`, as `namespace/name`."""
+    names = []
     with api_client.client(topology) as api:
-        return sorted(
-            f"{pod.metadata.namespace}/{pod.metadata.name}"
-            for pod in api.list(Pod, namespace="*")
-            if pod.metadata
-            and pod.metadata.namespace not in _SYSTEM_NAMESPACES
-            and _has_token(pod)
-            and any(started and started < moment for started in workloads.start_times(pod))
-        )
+        for pod in api.list(Pod, namespace="*"):
+            if not pod.metadata or pod.metadata.namespace in _SYSTEM_NAMESPACES:
+                continue
+            start_times = filter(None, workloads.start_times(pod))
+            if _has_token(pod) and any(started < moment for started in start_times):
+                names.append(f"{pod.metadata.namespace}/{pod.metadata.name}")
+    return sorted(names)
 
 
 def _has_token(pod: Pod) -> bool:

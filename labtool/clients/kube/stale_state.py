@@ -45,13 +45,18 @@ def stale(topology: Topology, api: Client, restarted: Restarted) -> list[str]:
         return [f"a {leaderless[0]} leader"]
     if not restarted.pods:
         return []
+    return _stale_pods(topology, api, restarted)
+
+
+def _stale_pods(topology: Topology, api: Client, restarted: Restarted) -> list[str]:
+    """Describe the pods that have not restarted, or else the DNS endpoints that they outdated."""
     pods = workloads.own_pods(topology, api)
+    on_restarted_nodes = [pod for pod in pods if _node_name(pod) in restarted.nodes]
     stale_pods = {
         pod.metadata.name or "": pod
-        for pod in pods
-        if pod.spec and pod.metadata and pod.spec.nodeName in restarted.nodes
-        and not _is_ready_since(pod, restarted.since)
-    }  # fmt: skip
+        for pod in on_restarted_nodes
+        if pod.metadata and not _is_ready_since(pod, restarted.since)
+    }
     if stale_pods:
         _skip_backoff(stale_pods.values(), restarted)
         return [f"{counted(len(stale_pods), 'pod')} to restart, including {next(iter(stale_pods))}"]
@@ -87,17 +92,27 @@ def _skip_backoff(pods: Iterable[Pod], restarted: Restarted) -> None:
     cannot start before the kubelet has listed Services. The kubelet treats both as crashes
     (kubelet_pods.go, makeEnvironmentVariables; kuberuntime_manager.go, doBackOff).
     """
-    waiting = {
-        pod.spec.nodeName or ""
-        for pod in pods
-        for container in (pod.status.containerStatuses or [] if pod.status else [])
-        if pod.spec and container.state and container.state.waiting
-        and container.state.waiting.reason == "CrashLoopBackOff"
-    }  # fmt: skip
+    if not restarted.wake:
+        return
+    nodes = {_node_name(pod) for pod in pods if pod.spec and _is_backing_off(pod)}
     # `wake` restarts a node's kubelet, at most once per node.
-    if restarted.wake:
-        for name in sorted(waiting):
-            restarted.wake(name)
+    for name in sorted(nodes):
+        restarted.wake(name)
+
+
+def _is_backing_off(pod: Pod) -> bool:
+    for container in workloads.container_statuses(pod):
+        waiting = container.state.waiting if container.state else None
+        if waiting and waiting.reason == "CrashLoopBackOff":
+            return True
+    return False
+
+
+def _node_name(pod: Pod) -> str:
+    """Return the name of a pod's node, or an empty string if it is not scheduled."""
+    if not pod.spec:
+        return ""
+    return pod.spec.nodeName or ""
 
 
 def _is_ready_since(pod: Pod, since: dt.datetime) -> bool:
@@ -115,16 +130,14 @@ def dns_endpoints_stale(api: Client) -> bool:
 
 def _pod_addresses(pods: Iterable[Pod]) -> set[str]:
     """Return the IPs of scheduled CoreDNS pods that are neither terminating nor completed."""
-    return {
-        pod.status.podIP or ""
-        for pod in pods
-        if pod.status
-        and pod.metadata
-        and pod.spec
-        and pod.spec.nodeName
-        and workloads.should_run(pod)
-        and (pod.metadata.labels or {}).get("k8s-app") == "kube-dns"
-    }
+    addresses = set()
+    for pod in pods:
+        if not pod.metadata or not pod.status or not _node_name(pod):
+            continue
+        labels = pod.metadata.labels or {}
+        if labels.get("k8s-app") == "kube-dns" and workloads.should_run(pod):
+            addresses.add(pod.status.podIP or "")
+    return addresses
 
 
 def _dns_addresses(api: Client) -> set[str]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime as dt
 
 from lightkube import Client
-from lightkube.models.core_v1 import NodeStatus, PodStatus
+from lightkube.models.core_v1 import ContainerStatus, NodeStatus, PodStatus
 from lightkube.resources.apps_v1 import DaemonSet, Deployment
 from lightkube.resources.core_v1 import Node, Pod
 
@@ -41,10 +41,20 @@ def is_ready(status: PodStatus | NodeStatus | None) -> bool:
     return any(c.type == "Ready" and c.status == "True" for c in conditions)
 
 
+def container_statuses(pod: Pod) -> list[ContainerStatus]:
+    """Return the statuses of a pod's containers, which a new pod does not have yet."""
+    if not pod.status:
+        return []
+    return pod.status.containerStatuses or []
+
+
 def start_times(pod: Pod) -> list[dt.datetime | None]:
     """Return when each of a pod's containers started, or None for one that is not running."""
-    statuses = (pod.status.containerStatuses or []) if pod.status else []
-    return [s.state.running.startedAt if s.state and s.state.running else None for s in statuses]
+    times = []
+    for container in container_statuses(pod):
+        running = container.state.running if container.state else None
+        times.append(running.startedAt if running else None)
+    return times
 
 
 def names(topology: Topology, kind: RunsAs) -> list[tuple[str, str]]:
@@ -124,13 +134,15 @@ def _is_unschedulable(topology: Topology, node: Node) -> bool:
     """Return whether a node is cordoned, or has a taint outside the ignored domains."""
     if node.spec is None:
         return False
+    if node.spec.unschedulable:
+        return True
     # The CNI plugin sets its taints only during startup.
     ignored_domains = (*_IGNORED_TAINT_DOMAINS, *topology.cni.domains)
-    return bool(node.spec.unschedulable) or any(
-        taint.effect in _BLOCKING_EFFECTS
-        and not taint.key.partition("/")[0].endswith(ignored_domains)
-        for taint in node.spec.taints or []
-    )
+    for taint in node.spec.taints or []:
+        domain = taint.key.partition("/")[0]
+        if taint.effect in _BLOCKING_EFFECTS and not domain.endswith(ignored_domains):
+            return True
+    return False
 
 
 def progress(workload: DaemonSet | Deployment) -> tuple[int, int]:

@@ -86,34 +86,19 @@ def _identity(links: list[Connection]) -> str:
 def route_table(entries: Iterable[Route], t: Callable[[str], str] = str) -> RenderableType:
     """Render routes as a table; `t` translates its labels."""
     titles = ("From", "To", "Nodes", "Port", "Client identity", "State")
-    return table(
-        (Column(t(title).upper(), overflow="fold") for title in titles),
-        (
-            [
-                Text(cell, _STYLES[route.state])
-                for cell in (
-                    *(route.source, route.target, route.nodes, route.port, route.identity),
-                    f"✗ {t(route.state)}: {t(route.reason)}" if route.reason else t(route.state),
-                )
-            ]
-            for route in entries
-        ),
-    )
+    columns = [Column(t(title).upper(), overflow="fold") for title in titles]
+    rows = []
+    for route in entries:
+        state = t(route.state)
+        if route.reason:
+            state = f"✗ {state}: {t(route.reason)}"
+        cells = (route.source, route.target, route.nodes, route.port, route.identity, state)
+        rows.append([Text(cell, _STYLES[route.state]) for cell in cells])
+    return table(columns, rows)
 
 
 def as_text(snapshot: Snapshot) -> RenderableType:
     """Render the failures, leaders, connections and watches for the terminal."""
-    down = {node.name: node.state for node in snapshot.nodes if node.state != RUNNING}
-    failures = [f"node {name} is {state}" for name, state in down.items()] + [
-        f"{item.component} is {item.state} on {item.node or 'any node'}"
-        for item in snapshot.instances
-        if item.state != RUNNING and item.node not in down
-    ]
-    failures += [
-        f"{item.component} on {item.node} {item.problem}"
-        for item in snapshot.instances
-        if item.problem
-    ]
     facts = [(f"{name} leader", node or "not observed") for name, node in snapshot.leaders.items()]
     facts += [
         (f"{name} backends", ", ".join(map(" ".join, backends.items())) or "not observed")
@@ -123,13 +108,24 @@ def as_text(snapshot: Snapshot) -> RenderableType:
     for instance in snapshot.instances:
         watches[instance.component].update(instance.watches)
     rows = [(name, watch_list(resources)) for name, resources in watches.items() if resources]
-    return Group(
-        *(Text(f"✗ {failure}", "bold red") for failure in failures),
-        table(("", ""), facts),
-        "",
-        route_table(routes(snapshot.connections)),
-        *(("", table(("COMPONENT", "WATCHES"), rows)) if rows else ()),
-    )
+    parts: list[RenderableType] = [Text(f"✗ {text}", "bold red") for text in _failures(snapshot)]
+    parts += [table(("", ""), facts), "", route_table(routes(snapshot.connections))]
+    if rows:
+        parts += ["", table(("COMPONENT", "WATCHES"), rows)]
+    return Group(*parts)
+
+
+def _failures(snapshot: Snapshot) -> list[str]:
+    """Describe the nodes that are down, then the components that are down, then other problems."""
+    down = {node.name: node.state for node in snapshot.nodes if node.state != RUNNING}
+    failures = [f"node {name} is {state}" for name, state in down.items()]
+    problems = []
+    for item in snapshot.instances:
+        if item.state != RUNNING and item.node not in down:
+            failures.append(f"{item.component} is {item.state} on {item.node or 'any node'}")
+        if item.problem:
+            problems.append(f"{item.component} on {item.node} {item.problem}")
+    return failures + problems
 
 
 def watch_list(resources: Iterable[str]) -> str:

@@ -173,16 +173,21 @@ class Monitor:
         last = None
         while self._changed.wait() and not self._closed.is_set():
             self._changed.clear()
-            topology, states = self._topology, self._states
-            samples = {
-                name: sample
-                for name, state in states.items()
-                if (sample := self._samples.get(name) if state == RUNNING else Sample(state))
-            }
-            if self._leases is None or samples.keys() != {node.name for node in topology.nodes}:
-                last = None
-            elif (snapshot := survey(topology, samples, self._leases)) != last:
-                self._report(last := snapshot)
+            snapshot = self._complete_snapshot()
+            if snapshot is not None and snapshot != last:
+                self._report(snapshot)
+            last = snapshot
+
+    def _complete_snapshot(self) -> Snapshot | None:
+        topology, states = self._topology, self._states
+        samples = {}
+        for name, state in states.items():
+            sample = self._samples.get(name) if state == RUNNING else Sample(state)
+            if sample:
+                samples[name] = sample
+        if self._leases is None or samples.keys() != {node.name for node in topology.nodes}:
+            return None
+        return survey(topology, samples, self._leases)
 
     def _follow_states(self) -> None:
         followed: set[Node] = set()

@@ -190,15 +190,19 @@ def changed_fields(expected: Any, actual: Any, path: str = "") -> Iterator[tuple
     """Yield the path and both values of each field that differs."""
     if expected == actual:
         return
-    sides = [
-        (by_name(side) or side) if isinstance(side, list) else side for side in (expected, actual)
-    ]
-    old, new = sides
+    old, new = _keyed_by_name(expected), _keyed_by_name(actual)
     if isinstance(old, dict) and isinstance(new, dict) and old != new:
         for key in old | new:
             yield from changed_fields(old.get(key, ABSENT), new.get(key, ABSENT), f"{path}.{key}")
     else:
         yield path.removeprefix("."), expected, actual
+
+
+def _keyed_by_name(value: Any) -> Any:
+    """Convert a list of named items to a mapping, and leave any other value as it is."""
+    if not isinstance(value, list):
+        return value
+    return by_name(value) or value
 
 
 def _managed(applied: Object, live: Object, defaulted: Object | None) -> Managed:

@@ -96,36 +96,50 @@ def scan(topology: Topology, provider: Provider, *, wait_for_quorum: bool = True
 
 def _on_node(topology: Topology, node: Node, report: Report) -> Iterator[Difference]:
     name = node.name
-    rows = (row for row in report["files"] if not _changed_by_restore(topology, row))
-    yield from (_file(topology, node, row) for row in rows)
+    for row in report["files"]:
+        if not _changed_by_restore(topology, row):
+            yield _file(topology, node, row)
     # In a stock lab, kubeadm writes the manifests of the static pods.
     manifests = {f"/etc/kubernetes/manifests/{c.name}.yaml" for c in topology.components(node)}
-    added = (path for path in report["added"] if not (topology.stock and path in manifests))
-    yield from (Difference(name, "file", path, "added", kept=True) for path in added)
-    yield from (Difference(name, "unit", *unit) for unit in report["units"].items())
+    for path in report["added"]:
+        if not (topology.stock and path in manifests):
+            yield Difference(name, "file", path, "added", kept=True)
+    for unit, change in report["units"].items():
+        yield Difference(name, "unit", unit, change)
     for key, values in report["sysctls"].items():
         yield Difference(name, "sysctl", key, "modified", " -> ".join(values))
     yield from _installed(topology, node, report)
-    if node.role in CLUSTER and report["images"] is not None and is_offered(topology.versions):
-        expected_images = [
-            node_image.names[0]
-            for node_image in node_archive.images_for(images(topology.versions), node.role)
-        ]
-        expected_images += [image for add_on in topology.addons for image in add_on.images.values()]
-        yield from (
-            Difference(name, "image", i, "missing")
-            for i in expected_images
-            if i not in report["images"]
-        )
+    yield from _missing_images(topology, node, report)
     if topology.configures_cluster:
-        if node.role in CLUSTER and topology.pod_network and not report["cni"]:
-            yield Difference(name, "file", CNI_CONFIG, "missing")
-        if node.role is Role.WORKER and not report["kubelet_conf"]:
-            yield Difference(name, "file", KUBELET_CONF, "missing")
-        if "etcd" in report["roles"] and not report["etcd_data"]:
-            yield Difference(name, "etcd", ETCD_DATA, "missing")
-        # The CNI pod installs its binaries before it writes the configuration.
-        for path in cni_binaries(topology) if node.role in CLUSTER and report["cni"] else ():
+        yield from _missing_generated_files(topology, node, report)
+
+
+def _missing_images(topology: Topology, node: Node, report: Report) -> Iterator[Difference]:
+    if node.role not in CLUSTER or report["images"] is None or not is_offered(topology.versions):
+        return
+    preloaded = node_archive.images_for(images(topology.versions), node.role)
+    expected = [image.names[0] for image in preloaded]
+    for add_on in topology.addons:
+        expected += add_on.images.values()
+    for name in expected:
+        if name not in report["images"]:
+            yield Difference(node.name, "image", name, "missing")
+
+
+def _missing_generated_files(
+    topology: Topology, node: Node, report: Report
+) -> Iterator[Difference]:
+    """Yield the missing files that the cluster's components write themselves."""
+    name = node.name
+    if node.role in CLUSTER and topology.pod_network and not report["cni"]:
+        yield Difference(name, "file", CNI_CONFIG, "missing")
+    if node.role is Role.WORKER and not report["kubelet_conf"]:
+        yield Difference(name, "file", KUBELET_CONF, "missing")
+    if "etcd" in report["roles"] and not report["etcd_data"]:
+        yield Difference(name, "etcd", ETCD_DATA, "missing")
+    # The CNI pod installs its binaries before it writes the configuration.
+    if node.role in CLUSTER and report["cni"]:
+        for path in cni_binaries(topology):
             if path not in report["cni_binaries"]:
                 yield Difference(name, "binary", path, "missing")
 

@@ -15,8 +15,11 @@ def etcd_member(topology: Topology, api_node: str, endpoints: Sequence[str]) -> 
 
     The etcd client balances requests over several endpoints, and nothing records its choice.
     """
-    hosts = (urlsplit(url if "//" in url else f"//{url}").hostname or "" for url in endpoints)
-    members = {_node_at(host, api_node, topology.etcd_members) for host in hosts}
+    members = set()
+    for endpoint in endpoints:
+        url = endpoint if "//" in endpoint else f"//{endpoint}"
+        host = urlsplit(url).hostname or ""
+        members.add(_node_at(host, api_node, topology.etcd_members))
     return members.pop() if len(members) == 1 else ""
 
 

@@ -229,14 +229,13 @@ class Follower:
         return _stopped_by(link, "connection", may_recover=starting)
 
     def _slice_with(self, service: str, address: str) -> Json:
-        for endpoint_slice in self._api.items(
-            "discovery.k8s.io/v1", "endpointslices", self._namespace
-        ):
-            if labels_of(endpoint_slice).get("kubernetes.io/service-name") == service and any(
-                address in endpoint["addresses"] and endpoint["conditions"].get("ready")
-                for endpoint in endpoint_slice.get("endpoints") or ()
-            ):
-                return {**endpoint_slice, "kind": "EndpointSlice"}
+        slices = self._api.items("discovery.k8s.io/v1", "endpointslices", self._namespace)
+        for endpoint_slice in slices:
+            if labels_of(endpoint_slice).get("kubernetes.io/service-name") != service:
+                continue
+            for endpoint in endpoint_slice.get("endpoints") or ():
+                if address in endpoint["addresses"] and endpoint["conditions"].get("ready"):
+                    return {**endpoint_slice, "kind": "EndpointSlice"}
         return {}
 
 

@@ -240,11 +240,7 @@ class Timeline:
         if not created:
             return None
         write = self._write(created[0])
-        events = [
-            x for x in self._requests(created[0], "create") if "subresource" not in x["objectRef"]
-        ]
-        events = [x for x in events if not write or x["time"] <= write["time"]] or events
-        events = [x for x in events if "name" in x["objectRef"]] or events
+        events = self._creation_requests(created[0], write)
         if not events:
             return self._watched(write, f"creates the {created[0]['kind']}")
         if len(events) == 1:
@@ -257,6 +253,16 @@ class Timeline:
             revision=write.get("revision"),
             evidence=(f"one of {len(events)} requests; the audit log omits generated names",),
         )
+
+    def _creation_requests(self, created: Json, write: Json) -> list[Json]:
+        """Return the requests that may have created an object, narrowed down as far as possible."""
+        requests = self._requests(created, "create")
+        events = [event for event in requests if "subresource" not in event["objectRef"]]
+        if write:
+            before_write = [event for event in events if event["time"] <= write["time"]]
+            events = before_write or events
+        named = [event for event in events if "name" in event["objectRef"]]
+        return named or events
 
     def _scheduler(self) -> TraceStep | None:
         reasons = {"Scheduled", "FailedScheduling"}

@@ -174,19 +174,15 @@ def api_sans(
     service = ("kubernetes", "kubernetes.default", "kubernetes.default.svc")
     # the port published on the host is always IPv4
     families = {networks.IPV4, *networks.families(spec.network.pods)}
-    return tuple(
-        dict.fromkeys(
-            [
-                *service,
-                f"kubernetes.default.svc.{spec.network.domain}",
-                "localhost",
-                *(n.name for n in api_nodes),
-                api_service,
-                *(networks.LOOPBACK[f] for f in sorted(families)),
-                *([virtual] if virtual else []),
-                *(address for n in api_nodes for address in n.addresses),
-                *([spec.ssh.api.rpartition(":")[0]] if spec.ssh.api else []),
-                *spec.pki.extra_sans,
-            ]
-        )
-    )
+    sans = [*service, f"kubernetes.default.svc.{spec.network.domain}", "localhost"]
+    sans += [node.name for node in api_nodes]
+    sans.append(api_service)
+    sans += [networks.LOOPBACK[family] for family in sorted(families)]
+    if virtual:
+        sans.append(virtual)
+    for node in api_nodes:
+        sans += node.addresses
+    if spec.ssh.api:
+        sans.append(spec.ssh.api.rpartition(":")[0])
+    sans += spec.pki.extra_sans
+    return tuple(dict.fromkeys(sans))

@@ -129,8 +129,14 @@ class Redactor:
 
     def __init__(self, topology: Topology) -> None:
         self.problems: list[str] = []
+        self._values: list[re.Pattern[bytes]] = []
+        self._key_lines: set[bytes] = set()
+        if topology.is_lab:
+            self._read_secrets(topology)
+
+    def _read_secrets(self, topology: Topology) -> None:
         values: set[str] = set()
-        for path, read in _sources(topology) if topology.is_lab else ():
+        for path, read in _sources(topology):
             try:
                 values.update(read(path))
             except (OSError, ValueError, LookupError, TypeError):
@@ -139,13 +145,9 @@ class Redactor:
                 )
         forms = {form.encode() for value in values if value for form in _encodings(value)}
         self._values = [re.compile(re.escape(form)) for form in forms]
-        self._key_lines = {
-            line
-            for path in (lab.state(topology) / "pki").rglob("*.key")
-            if topology.is_lab
-            for body in _PRIVATE_KEY.findall(path.read_bytes())
-            for line in _KEY_TEXT.findall(body)
-        }
+        for path in (lab.state(topology) / "pki").rglob("*.key"):
+            for body in _PRIVATE_KEY.findall(path.read_bytes()):
+                self._key_lines.update(_KEY_TEXT.findall(body))
 
     def __call__(self, text: bytes) -> bytes:
         """Return the text with a mark in place of each secret."""

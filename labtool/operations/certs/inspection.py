@@ -113,12 +113,13 @@ def probe_jobs(topology: Topology, node: Node, watched: dict[str, tuple[str, ...
 
 
 def _urls(topology: Topology, node: Node) -> dict[int, str]:
-    """The URL of each TLS port, by its configured number."""
-    return {
-        port.number: urls.url(topology, node, default)
-        for default in (*SERVING_CERTS, *_SELF_SIGNED_PORTS)
-        if (port := urls.port(topology, node, default)) and port.tls
-    }
+    """Return the URL of each TLS port, by its configured number."""
+    by_number = {}
+    for default in (*SERVING_CERTS, *_SELF_SIGNED_PORTS):
+        port = urls.port(topology, node, default)
+        if port and port.tls:
+            by_number[port.number] = urls.url(topology, node, default)
+    return by_number
 
 
 def parse_results(
@@ -136,23 +137,20 @@ def parse_results(
         client, trusted[path] = kubeconfig_certificates(config)
         if client:
             files[path] = client
-    served = {
-        int(job.partition(":")[2]): next(
-            iter(parse_certificates(result.get("certificate", ""))), None
-        )
-        for job, result in results.items()
-        if job.startswith("served:")
-    }
+    served = {}
+    for job, result in results.items():
+        if job.startswith("served:"):
+            chain = parse_certificates(result.get("certificate", ""))
+            served[int(job.removeprefix("served:"))] = chain[0] if chain else None
     start_times = {c.name: results["started"].get(c.process) for c in components}
     # A file has changed if it is newer than the process. A component that is not running has no
     # start time, so it is reported as absent instead.
-    changed_files = {
-        name: tuple(
-            p for p in paths if _mtime(results["files"], p) > (start_times[name] or math.inf)
-        )
-        for name, paths in watched.items()
-    }
-    stale = {name: paths for name, paths in changed_files.items() if paths}
+    stale = {}
+    for name, paths in watched.items():
+        started = start_times.get(name) or math.inf
+        changed = tuple(path for path in paths if _mtime(results["files"], path) > started)
+        if changed:
+            stale[name] = changed
     supervised = {RunsAs.STATIC_POD, RunsAs.SYSTEMD_UNIT}
     absent = [c.name for c in components if c.runs_as in supervised and start_times[c.name] is None]
     # Follow the ports that `extra_args` moved from their default numbers.

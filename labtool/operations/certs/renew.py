@@ -160,12 +160,14 @@ def _select_leaves(topology: Topology, request: RenewalRequest) -> dict[str, dic
                 next_step=f"labtool certs show {topology.name}",
             )
     # An empty list of names or of nodes selects all of them.
-    selected = {
-        node_name: {n: leaf for n, leaf in leaves.items() if n in (request.names or leaves)}
-        for node_name, leaves in by_node.items()
-        if node_name in (request.nodes or by_node)
-    }
-    return {node_name: leaves for node_name, leaves in selected.items() if leaves}
+    names = request.names or known
+    nodes = request.nodes or by_node
+    selected = {}
+    for node_name, leaves in by_node.items():
+        matching = {name: leaf for name, leaf in leaves.items() if name in names}
+        if matching and node_name in nodes:
+            selected[node_name] = matching
+    return selected
 
 
 def _record_start(topology: Topology, request: RenewalRequest) -> dt.datetime:

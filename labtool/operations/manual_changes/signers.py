@@ -105,12 +105,14 @@ class Signers:
 
     def _service_account(self, *, repair: bool) -> Pair | None:
         lab_key = _private_key(self._store.service_account().key)
-        pairs = {
-            node: Pair(public_pem(key), pem)
-            for node, pem in self._contents(f"{_SA}.key").items()
-            if (key := _private_key(pem))
-            and not (lab_key and key.public_key() == lab_key.public_key())
-        }
+        pairs = {}
+        for node, pem in self._contents(f"{_SA}.key").items():
+            key = _private_key(pem)
+            if not key:
+                continue
+            is_lab_key = lab_key and key.public_key() == lab_key.public_key()
+            if not is_lab_key:
+                pairs[node] = Pair(public_pem(key), pem)
         if len({pair.certificate for pair in pairs.values()}) > 1:
             raise self._conflict(_SA, pairs, "copy one key to the other control-plane nodes")
         if pairs and not repair and self._holders(f"{_SA}.key") - set(pairs):
@@ -124,12 +126,14 @@ class Signers:
 
     def _holders(self, path: str) -> set[Node]:
         """Return the control-plane nodes on which a deployed file still exists."""
-        return {
-            node
-            for node, report in self._reports.items()
-            if node.role is Role.MASTER
-            and not any((r["path"], r["change"]) == (path, "missing") for r in report["files"])
-        }
+        holders = set()
+        for node, report in self._reports.items():
+            if node.role is not Role.MASTER:
+                continue
+            missing = {row["path"] for row in report["files"] if row["change"] == "missing"}
+            if path not in missing:
+                holders.add(node)
+        return holders
 
     def _conflict(self, base: str, nodes: Collection[Node], how_to_complete: str) -> LabtoolError:
         moves = (f"labtool shell {self._lab} {n.name} -- mv -b {base}.key /root" for n in nodes)

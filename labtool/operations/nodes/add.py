@@ -240,7 +240,9 @@ def prepare_etcd_for_join(context: ChangeContext, topology: Topology, node: Node
     expected = {peer_url(m): m for m in topology.etcd_members if m != node}
     other_members = [m for m in members if m.peer != peer_url(node)]
     for unknown in (m for m in other_members if m.peer not in expected):
-        if unknown.name and (unknown.name in alive or not unknown.learner):
+        never_started = not unknown.name
+        is_stopped_learner = unknown.learner and unknown.name not in alive
+        if not (never_started or is_stopped_learner):
             raise LabtoolError(
                 f"etcd has a {unknown.description} that does not belong to lab {topology.name}",
                 next_step=f"labtool shell {topology.name} {topology.masters[0].name} -- "
@@ -248,9 +250,9 @@ def prepare_etcd_for_join(context: ChangeContext, topology: Topology, node: Node
             )
         context.console.info(f"Removing unknown {unknown.description} from etcd.")
         etcd.remove(unknown)
-    if missing := [
-        m for peer, m in expected.items() if peer not in {o.peer for o in other_members}
-    ]:
+    actual_peers = {member.peer for member in other_members}
+    missing = [member for peer, member in expected.items() if peer not in actual_peers]
+    if missing:
         raise LabtoolError(
             f"{missing[0].name} belongs to lab {topology.name} but is not an etcd member",
             next_step=advice.replace_command(topology, missing[0].name),
@@ -258,7 +260,8 @@ def prepare_etcd_for_join(context: ChangeContext, topology: Topology, node: Node
     for learner in (m for m in other_members if m.learner and m.peer in expected):
         context.console.info(f"etcd member {learner.name} is still a learner; promoting it first.")
         etcd.promote(expected[learner.peer], context.seconds, lambda _: None)
-    if down := [n.name for peer, n in expected.items() if n.name not in alive]:
+    down = [member.name for member in expected.values() if member.name not in alive]
+    if down:
         raise LabtoolError(
             f"cannot add an etcd member while {', '.join(down)} is not responding",
             next_step=f"labtool start {topology.name}   or, if the node is lost: labtool node "

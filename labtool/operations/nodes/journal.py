@@ -84,7 +84,8 @@ def with_pending_nodes(topology: Topology) -> Topology:
     except UsageError:  # an unreadable journal must not break `stop` and `start`
         return topology
     known = {n.name for n in topology.nodes}
-    pending = [n for n in (change.nodes if change else ()) if n.name not in known]
+    changing = change.nodes if change else ()
+    pending = [node for node in changing if node.name not in known]
     return replace(topology, nodes=(*topology.nodes, *pending))
 
 

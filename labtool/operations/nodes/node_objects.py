@@ -133,7 +133,9 @@ def patch_node(
 
 def taints_of(node: KubeNode) -> list[dict[str, Any]]:
     """Return a Node's taints as plain data."""
-    return [t.to_dict() for t in (node.spec.taints if node.spec else None) or []]
+    if not node.spec or not node.spec.taints:
+        return []
+    return [taint.to_dict() for taint in node.spec.taints]
 
 
 def read_user_settings(topology: Topology, name: str) -> dict[str, Any]:

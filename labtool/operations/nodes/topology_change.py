@@ -71,13 +71,15 @@ def _default_name_for(
     original: Collection[str],
 ) -> str:
     """Choose the free default name, and so the address, of a node with a requested name."""
-    if known := next((d for d in free if node_names.resolve(custom, d) == name), ""):
-        return known
+    for default in free:
+        if node_names.resolve(custom, default) == name:
+            return default
     taken = [*custom.values(), *(n.name for n in topology.nodes)]
     if error := node_names.name_error(name, topology.name, taken):
         raise UsageError(error, next_step="choose another name, or omit --name")
-    if unused := next((d for d in free if d not in custom and d not in original), ""):
-        return unused
+    for default in free:
+        if default not in custom and default not in original:
+            return default
     available = ", ".join(node_names.resolve(custom, default) for default in free)
     raise UsageError(
         f"cannot add a node named {name}: every free address in lab {topology.name} is reserved "

@@ -174,8 +174,9 @@ def connect(
             topology.cni.has_own_state
         ),
     }
-    if reason := next((reason for reason, applies in uncovered.items() if applies), ""):
-        raise NeedsFullLoadError(reason)
+    for reason, applies in uncovered.items():
+        if applies:
+            raise NeedsFullLoadError(reason)
     members = target.of_lab(topology, provider)
     with members.client(members.urls[0]) as etcd, closing(Api(topology)) as api:
         yield Connection(topology, provider, save, etcd, api)
@@ -348,29 +349,34 @@ def _observe(connection: Connection) -> Checkpoint | None:
     objects = stored_objects.read(connection.etcd)
     settings = stored_objects.settings(connection.etcd)
     pods = {runtime_uid(pod): _pod(topology, pod) for pod in _scheduled_pods(connection)}
-    requests = {
-        node.name: {
-            "saves": catalog.names(topology.name),
-            "pods": {uid: asdict(pod) for uid, pod in pods.items() if pod.node == node.name},
-            "system_units": [
-                f"{c.name}." for c in topology.components(node) if c.runs_as is RunsAs.SYSTEMD_UNIT
-            ],
-            "host_paths": [mount["node_path"] for mount in topology.mounts(node)],
-            "pod_cidr": topology.pod_cidr,
-            "has_runtime": node.role in CLUSTER,
-            "balancer": topology.proxy_statistics if node in topology.api_proxies else "",
-        }
-        for node in topology.nodes
-    }
+    requests = {node.name: _record_request(topology, node, pods) for node in topology.nodes}
     results = connection.on_nodes(node_checkpoint.record_node, requests)
     if any(result["differences"] for result in results.values()):
         return None
     digests = {name: result["digest"] for name, result in results.items()}
-    contents = {f"{k} on {n}": v for n, r in results.items() for k, v in r["contents"].items()}
+    contents = {}
+    unproven = []
+    for node_name, result in results.items():
+        for name, content in result["contents"].items():
+            contents[f"{name} on {node_name}"] = content
+        unproven += [f"{name} on {node_name}" for name in result["unproven"]]
     contents["etcd's members, alarms, users and leases"] = settings
-    unproven = [f"{name} on {node}" for node, r in results.items() for name in r["unproven"]]
     identity = (topology.as_json(), _containers(topology))
     return Checkpoint(*identity, pods, objects, settings, digests, contents, unproven)
+
+
+def _record_request(topology: Topology, node: Node, pods: dict[str, Pod]) -> dict[str, Any]:
+    """Return the argument of `node_checkpoint.record_node` for one node."""
+    units = [c for c in topology.components(node) if c.runs_as is RunsAs.SYSTEMD_UNIT]
+    return {
+        "saves": catalog.names(topology.name),
+        "pods": {uid: asdict(pod) for uid, pod in pods.items() if pod.node == node.name},
+        "system_units": [f"{unit.name}." for unit in units],
+        "host_paths": [mount["node_path"] for mount in topology.mounts(node)],
+        "pod_cidr": topology.pod_cidr,
+        "has_runtime": node.role in CLUSTER,
+        "balancer": topology.proxy_statistics if node in topology.api_proxies else "",
+    }
 
 
 def _compare(

@@ -52,24 +52,15 @@ def node_images(save: Save, console: Console) -> dict[str, str]:
     """
     cni = save.topology.spec["cni"]
     missing = {image for image in save.images.values() if not engine.has_image(image)}
-    if save.topology.vm_nodes and (lost := sorted(filter(vm_image.is_vm_image, missing))):
+    lost = sorted(filter(vm_image.is_vm_image, missing))
+    if lost and save.topology.vm_nodes:
         raise LabtoolError(
             f"save {save.name} of lab {save.lab} needs the image {lost[0]}; nothing was changed",
             cause="the disks of its VMs record only their differences from that image",
             next_step=f"on the host that created the save: docker save -o vm.tar {lost[0]}, then "
             "here: docker load -i vm.tar",
         )
-    if missing and image_access.should_build(save.topology):
-        # If labtool builds the CNI's images, node images include them, and their tags depend on
-        # them.
-        cni_images.ensure(save.topology.versions, cni, console)
-    # An upgraded lab still runs on the image of the release that it was created with.
-    offered = filter(None, (*RELEASES.values(), successor(save.topology.versions)))
-    buildable = {node_image_tag(versions, cni): versions for versions in offered}
-    # Compare the tags, because a build that replaces an outdated root file system gets a new tag.
-    if missing <= buildable.keys() and all(
-        ensure_node_image(buildable[image], console, cni) == image for image in sorted(missing)
-    ):
+    if _rebuild(save, missing, console):
         return save.images
     current = _require_successor(save)
     console.info(
@@ -81,6 +72,22 @@ def node_images(save: Save, console: Console) -> dict[str, str]:
         node: image if vm_image.is_vm_image(image) else replacement
         for node, image in save.images.items()
     }
+
+
+def _rebuild(save: Save, missing: set[str], console: Console) -> bool:
+    """Build the missing node images if possible, and return whether all of them now exist."""
+    cni = save.topology.spec["cni"]
+    if missing and image_access.should_build(save.topology):
+        # If labtool builds the CNI's images, node images include them, and their tags depend on
+        # them.
+        cni_images.ensure(save.topology.versions, cni, console)
+    # An upgraded lab still runs on the image of the release that it was created with.
+    offered = filter(None, (*RELEASES.values(), successor(save.topology.versions)))
+    buildable = {node_image_tag(versions, cni): versions for versions in offered}
+    if not missing.issubset(buildable):
+        return False
+    # Compare the tags, because a build that replaces an outdated root file system gets a new tag.
+    return all(ensure_node_image(buildable[tag], console, cni) == tag for tag in sorted(missing))
 
 
 def _require_successor(save: Save) -> Versions:

@@ -85,6 +85,7 @@ def _document(api: CheckApi, name: str, key: str) -> Json:
 
 
 def _flags(section: Json | None) -> dict[str, str]:
-    return parse_flags(
-        f"--{a['name']}={a['value']}" for a in (section or {}).get("extraArgs") or ()
-    )
+    if not section:
+        return {}
+    arguments = section.get("extraArgs") or ()
+    return parse_flags(f"--{argument['name']}={argument['value']}" for argument in arguments)

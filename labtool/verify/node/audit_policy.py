@@ -24,13 +24,16 @@ def records_test_request(policy: dict[str, Any]) -> bool:
 
 
 def _matches(rule: dict[str, Any]) -> bool:
-    if any(
-        rule.get(field) and values.isdisjoint(rule[field]) for field, values in _REQUEST.items()
-    ):
+    for field, values in _REQUEST.items():
+        if rule.get(field) and values.isdisjoint(rule[field]):
+            return False
+    if not rule.get("resources"):
+        return True
+    return any(_covers_config_maps(entry) for entry in rule["resources"])
+
+
+def _covers_config_maps(entry: dict[str, Any]) -> bool:
+    if entry.get("group") or entry.get("resourceNames"):
         return False
-    return any(
-        not entry.get("group")
-        and not entry.get("resourceNames")
-        and {"configmaps", "configmaps/*", "*"} & set(entry.get("resources") or ["*"])
-        for entry in rule.get("resources") or [{}]
-    )
+    resources = entry.get("resources") or ["*"]
+    return not {"configmaps", "configmaps/*", "*"}.isdisjoint(resources)

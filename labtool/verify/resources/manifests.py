@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from importlib import import_module
+from typing import Any
 
 from labtool.model import Json
 from labtool.model.plan.addons import ADD_ONS
@@ -108,16 +109,15 @@ def node_ports(topology: Topology) -> Manifests:
 def families(topology: Topology) -> Manifests:
     """Return a Service for each ipFamilyPolicy. The SingleStack one uses the second family."""
     names = {networks.IPV4: "IPv4", networks.IPV6: "IPv6"}
-    second = {"ipFamilies": [names[topology.families[-1]]]}
-    return [
-        service(
-            name,
-            {"app": "nobody"},
-            **({"ipFamilyPolicy": policy} if policy else {}),
-            **(second if policy == "SingleStack" else {}),
-        )
-        for policy, name in FAMILIES.items()
-    ]
+    services = []
+    for policy, name in FAMILIES.items():
+        spec: dict[str, Any] = {}
+        if policy:
+            spec["ipFamilyPolicy"] = policy
+        if policy == "SingleStack":
+            spec["ipFamilies"] = [names[topology.families[-1]]]
+        services.append(service(name, {"app": "nobody"}, **spec))
+    return services
 
 
 def gate(topology: Topology) -> Manifests:

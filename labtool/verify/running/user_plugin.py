@@ -53,7 +53,8 @@ def _resolve_nodes(lab: Topology, names: Sequence[str]) -> tuple[Node, ...]:
     bare = [re.sub(r"^ansible://|\?.*$", "", name) for name in names]
     bare = [name if name in known else lab.node_name(name) for name in bare]
     if unknown := [name for name in bare if name not in known]:
-        groups = ", ".join(name for name in known if name not in {n.machine for n in lab.nodes})
+        machines = {node.machine for node in lab.nodes}
+        groups = ", ".join(name for name in known if name not in machines)
         raise pytest.Collector.CollectError(
             f"{HOSTS}: lab {lab.name} has no group or node {', '.join(unknown)} (available: "
             f"{groups})"

@@ -185,11 +185,8 @@ def test_resolv(node: NodeView) -> None:
     path = str(config.get("resolvConf", "/etc/resolv.conf"))
     if not path:
         return  # pods inherit no resolv.conf
-    servers = [
-        fields[1]
-        for line in node.text(path).splitlines()
-        if len(fields := line.split()) > 1 and fields[0] == "nameserver"
-    ]
+    lines = map(str.split, node.text(path).splitlines())
+    servers = [fields[1] for fields in lines if len(fields) > 1 and fields[0] == "nameserver"]
     for server in servers:
         try:
             loopback = ipaddress.ip_address(server).is_loopback

@@ -185,11 +185,13 @@ def test_config(node: NodeView, api: CheckApi) -> None:
 
 def _is_dns_server(api: CheckApi, address: str) -> bool:
     """Return whether an address is that of a node-local cache or of a Service with port 53."""
-    return address.startswith("169.254.") or any(
-        address in service["spec"].get("clusterIPs", ())
-        and any(port["port"] == DNS_PORT for port in service["spec"].get("ports", ()))
-        for service in api.items("/api/v1/services")
-    )
+    if address.startswith("169.254."):
+        return True
+    for service in api.items("/api/v1/services"):
+        ports = [port["port"] for port in service["spec"].get("ports", ())]
+        if address in service["spec"].get("clusterIPs", ()) and DNS_PORT in ports:
+            return True
+    return False
 
 
 @kubelet_check("KUBELET-NODE", "the Node is Ready and has the expected IP and version")

@@ -22,7 +22,7 @@ from labtool.etcd import reporting, upgrade_facts, upgrade_path, validation
 from labtool.etcd.drill.settings import seed
 from labtool.etcd.health import checks, inventory_target
 from labtool.etcd.health.check_report import Report
-from labtool.etcd.health.evidence import gather
+from labtool.etcd.health.evidence import Evidence, gather
 from labtool.etcd.health.finding import HealthFinding
 from labtool.operations.etcd.backup import contents
 
@@ -80,7 +80,8 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
     if options["only_list"]:
         _target.show_list(console, "check", checks.listing(), as_json=options["as_json"])
         return 0
-    audit, upgrading = bool(options["inventory"]), options["upgrade_to"] is not None
+    audit = bool(options["inventory"])
+    upgrading = options["upgrade_to"] is not None
     version = upgrade_path.parse_target(options["upgrade_to"]) if upgrading else None
     selected = checks.select(options["only"], options["skip"], audit=audit, upgrading=upgrading)
     names = {check.name for check in selected}
@@ -92,20 +93,21 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
         step.update(etcd.name)
         # A test restore downloads the database. Outside a lab, the user must request that.
         allowed = bool(etcd.topology or options["snapshot"] or options["only"])
-        download, hashing = allowed and "snapshot-restore" in names, "data-consistency" in names
+        download = allowed and "snapshot-restore" in names
         # The drill's download serves the test restore too.
-        shared = options["drill"] and not (options["file"] or etcd.nodes)
-        shared = shared and (download or options["snapshot"])
+        drill_can_download = options["drill"] and not options["file"] and not etcd.nodes
+        shared = drill_can_download and (download or options["snapshot"])
         evidence = gather(
             etcd,
             options["window"],
-            hashing=hashing,
+            hashing="data-consistency" in names,
             snapshot=download and not shared,
             measure=options["snapshot"] and not shared,
         )
         if version:
             evidence = upgrade_facts.add(evidence, version, options["settings"])
-        if (file := options["file"]) and not options["drill"]:
+        file = options["file"]
+        if file and not options["drill"]:
             step.update(f"reading {file}")
             evidence = replace(evidence, contents=contents.measure(file, str(file)))
             seed.verify_checksum(file)
@@ -117,15 +119,26 @@ def command(console: Console, /, name: str | None, **options: Any) -> int:
         result = result.report if version else result
     else:
         result = Report.of(evidence, selected)
-    for path in result.write(options["report"]) if options["report"] else ():
-        console.info(f"   report: {path}")
+    _report(console, result, evidence, options)
+    return 0 if result.passed else 1
+
+
+def _report(
+    console: Console,
+    result: Report | validation.Validation,
+    evidence: Evidence,
+    options: dict[str, Any],
+) -> None:
+    """Write the requested report files, and print the result."""
+    if options["report"]:
+        for path in result.write(options["report"]):
+            console.info(f"   report: {path}")
     if options["as_json"]:
         console.data(result.as_dict())
     else:
         console.show(Group(*_render(result, everything=options["everything"])))
         if quorum.quorum(evidence.cluster).unknown or evidence.cluster.diverged:
             console.show(Text("\n".join(quorum.describe(evidence.cluster)), style="red"))
-    return 0 if result.passed else 1
 
 
 def _check_drill_options(options: dict[str, Any]) -> None:

@@ -16,7 +16,7 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from itertools import pairwise
+from itertools import accumulate, pairwise
 
 from labtool.etcd.drill.checkers.history import Operation
 
@@ -140,17 +140,21 @@ def _stale_reads(reads: list[Operation], writes: list[Operation]) -> Iterator[Co
     # Sort the writes by completion time. `newest[i]` is the write with the highest revision among
     # those up to index i, so one binary search finds what each read must reflect.
     by_end = sorted(writes, key=lambda w: w.returned)
-    newest: list[Operation] = []
-    for write in by_end:
-        higher = not newest or (write.revision or 0) > (newest[-1].revision or 0)
-        newest.append(write if higher else newest[-1])
+    newest = list(accumulate(by_end, _newer))
     ends = [w.returned for w in by_end]
     for read in reads:
         # If the times are equal, either operation may have come first, so skip such writes.
         index = bisect_left(ends, read.start) - 1
-        if read.header is not None and index >= 0 and read.header < (newest[index].revision or 0):
+        if index < 0 or read.header is None:
+            continue
+        if read.header < (newest[index].revision or 0):
             yield Contradiction(
                 f"a linearizable read returned revision {read.header}, older than an "
                 "acknowledged write",
                 (newest[index], read),
             )
+
+
+def _newer(first: Operation, second: Operation) -> Operation:
+    """Return the write with the higher revision, or the first if they are equal."""
+    return max(first, second, key=lambda write: write.revision or 0)

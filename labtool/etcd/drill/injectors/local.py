@@ -174,10 +174,12 @@ class LocalCluster:
 
         seconds = START_SECONDS + transfer_seconds(self.seed.status.size if self.seed else 0)
         for _ in poll(seconds, every=_POLL_SECONDS):
-            if not (unready := [m for m in self.members if m.process and not is_ready(m)]):
+            unready = [member for member in self.members if member.process and not is_ready(member)]
+            if not unready:
                 return
-            if exited := next((member for member in unready if not member.running), None):
-                raise self._failure(f"etcd member {exited.name} exited", exited)
+            for member in unready:
+                if not member.running:
+                    raise self._failure(f"etcd member {member.name} exited", member)
         raise WaitTimeoutError(f"{unready[0].name} did not become ready within {seconds:.0f} s")
 
     def install(self, snapshot: Path, *flags: str) -> None:

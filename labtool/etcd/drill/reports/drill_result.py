@@ -307,18 +307,10 @@ class DrillResult:
             "known_bugs": [bug.number for bug in self.known_bugs],
             "versions": list(self.versions),
             "durability_tested": self.durability_tested,
-            "data_loss": loss
-            and {
-                "what": loss.what,
-                "lost_writes": [
-                    {"key": w.key, "value": w.value, "revision": w.revision} for w in loss.lost
-                ],
-                "member_errors": loss.cause.splitlines(),
-                "next_step": loss.next_step,
-            },
+            "data_loss": _loss_as_dict(loss) if loss else None,
             "unsafe_flags": [str(flag) for flag in self.unsafe_flags],
             "caveats": self.caveats,
-            "snapshot": seed and {"source": seed.source, **asdict(seed.status)},
+            "snapshot": {"source": seed.source, **asdict(seed.status)} if seed else None,
             "runbook": self.runbook,
             "extended_load": dict(self.extended_load),
             "summary": self._headline(lambda faults: ", ".join(w.fault for w in faults)),
@@ -333,6 +325,17 @@ class DrillResult:
             "unforced_elections": self.unforced_elections,
             "round_trips": [{**asdict(r), "accurate": r.accurate} for r in self.round_trips],
         }
+
+
+def _loss_as_dict(loss: DataLossError) -> dict[str, Any]:
+    return {
+        "what": loss.what,
+        "lost_writes": [
+            {"key": w.key, "value": w.value, "revision": w.revision} for w in loss.lost
+        ],
+        "member_errors": loss.cause.splitlines(),
+        "next_step": loss.next_step,
+    }
 
 
 def _list_names(faults: Sequence[FaultResult]) -> str:

@@ -182,16 +182,18 @@ def outages(series: DrillSeries) -> dict[str, dict[int, tuple[float, str]]]:
 def comparison(series: DrillSeries) -> list[tuple[str, ...]]:
     """Return a table with one column for each run; the first row is the header."""
     runs = series.runs
+    outage_rows = []
+    for fault, by_run in outages(series).items():
+        cells = [by_run[index][1] if index in by_run else "-" for index in range(len(runs))]
+        outage_rows.append((fault, *cells))
+    verdicts = ["passed" if r.verdict is Verdict.YES else r.verdict_text for r in runs]
     return [
         ("", *(r.deployment.name for r in runs)),
         ("heartbeat / election", *(f"{r.timing.heartbeat} / {r.timing.election} ms" for r in runs)),
-        *(
-            (fault, *(by_run.get(i, (0, "-"))[1] for i in range(len(runs))))
-            for fault, by_run in outages(series).items()
-        ),
+        *outage_rows,
         ("write p99", *map(_write_p99, runs)),
         ("unforced elections", *(str(r.unforced_elections) for r in runs)),
-        ("result", *("passed" if r.verdict is Verdict.YES else r.verdict_text for r in runs)),
+        ("result", *verdicts),
     ]
 
 
@@ -258,7 +260,9 @@ def cases(result: DrillResult) -> list[Case]:
 
     def case(kind: str, name: str, errors: Iterable[str], untested: str = "") -> Case:
         error = "\n".join(errors)
-        return Case(f"{_CLASS}.{kind}", name, error, error and detail, "" if error else untested)
+        if error:
+            return Case(f"{_CLASS}.{kind}", name, error, detail, "")
+        return Case(f"{_CLASS}.{kind}", name, "", "", untested)
 
     released = yaml.safe_load(Path(__file__).with_name("case_names.yaml").read_bytes())
     reported = []
@@ -274,15 +278,23 @@ def cases(result: DrillResult) -> list[Case]:
         case("watch", "a watch was told everything in order", result.watch_problems),
         case("data", "all members have the same data", [result.data_problem]),
     ]
-    for guarantee in Guarantee if result.extended_load else ():
-        violated = [v for v in result.violations if v.guarantee is guarantee]
-        messages = (f"{v.what} (likely {v.bug})" if v.bug else v.what for v in violated)
-        probed = any(guarantee in w.probes for w in result.measured)
-        untested = "" if probed or guarantee is not Guarantee.REJECTION else "X22 did not test it"
-        reported.append(case("guarantee", guarantee.value, messages, untested))
+    if result.extended_load:
+        for guarantee in Guarantee:
+            messages, untested = _guarantee_outcome(result, guarantee)
+            reported.append(case("guarantee", guarantee.value, messages, untested))
     lost = [result.data_loss.what] if result.data_loss else []
     untested = "" if result.durability_tested else "; ".join(result.caveats)
     return [*reported, case("data", _DURABILITY_CASE, lost, untested)]
+
+
+def _guarantee_outcome(result: DrillResult, guarantee: Guarantee) -> tuple[list[str], str]:
+    """Return the violations of a guarantee, and the reason if it was not tested."""
+    violated = [v for v in result.violations if v.guarantee is guarantee]
+    messages = [f"{v.what} (likely {v.bug})" if v.bug else v.what for v in violated]
+    is_probed = any(guarantee in fault.probes for fault in result.measured)
+    if guarantee is Guarantee.REJECTION and not is_probed:
+        return messages, "X22 did not test it"
+    return messages, ""
 
 
 def _bins(result: DrillResult, operations: Sequence[Operation]) -> list[Bin]:

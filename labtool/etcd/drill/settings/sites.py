@@ -143,15 +143,16 @@ def load(path: Path, members: Sequence[str] | None = None) -> Sites:
     # A site that gives only a count gets the next members that no site names.
     all_names = members or [f"n{i + 1}" for i in range(len(listed))]
     unassigned = (name for name in all_names if name not in listed)
-    given = {frozenset(link.between): link for link in file.links}
-    networks = {p: given.get(frozenset(p), file.default) for p in combinations(file.sites, 2)}
-    return Sites(
-        {
-            site: assigned if all(assigned) else tuple(islice(unassigned, len(assigned)))
-            for site, assigned in file.sites.items()
-        },
-        {pair: network for pair, network in networks.items() if network},
-    )
+    members_by_site = {
+        site: assigned if all(assigned) else tuple(islice(unassigned, len(assigned)))
+        for site, assigned in file.sites.items()
+    }
+    links = {frozenset(link.between): link for link in file.links}
+    networks = {}
+    for pair in combinations(file.sites, 2):
+        if network := links.get(frozenset(pair), file.default):
+            networks[pair] = network
+    return Sites(members_by_site, networks)
 
 
 def _read(path: Path) -> _File:

@@ -58,9 +58,11 @@ class StoreClient:
 
     def read(self, keys: Sequence[str], revision: int = 0) -> list[Operation]:
         """Read keys in one request, at a past revision unless it is 0."""
-        start, body = time.monotonic(), {"range_end": encode(max(keys) + "\0")}
-        response = self.client.range(min(keys), revision=revision, **body)
-        end, rows = time.monotonic(), {decode(r["key"]): r for r in response.get("kvs", ())}
+        start = time.monotonic()
+        range_end = encode(max(keys) + "\0")
+        response = self.client.range(min(keys), revision=revision, range_end=range_end)
+        end = time.monotonic()
+        rows = {decode(row["key"]): row for row in response.get("kvs", ())}
         return [
             Operation(
                 client=self._name,
