@@ -317,14 +317,10 @@ def _describe(command: click.Command, path: tuple[str, ...], names: dict[str, Wo
     context = click.Context(command)
     tree: Json = {"commands": {}, "options": {}, "arguments": [], "help": {}}
     for param in command.get_params(context):
-        key = " ".join((*path, str(param.name)))
-        source = SOURCES.get(key, "")
-        if isinstance(param.type, click.Choice):
-            source, names[key] = key, dict.fromkeys(map(str, param.type.choices), "")
-        elif isinstance(param.type, click.Path):
-            source = ("file" if param.type.file_okay else "dir") + "..." * (param.nargs < 0)
+        source = _source(param, path, names)
         if isinstance(param, click.Option):
-            tree["options"] |= {} if param.is_flag else dict.fromkeys(param.opts, source)
+            if not param.is_flag:
+                tree["options"] |= dict.fromkeys(param.opts, source)
             if record := param.get_help_record(context):
                 tree["help"] |= dict.fromkeys(re.findall(r"--[\w-]+", record[0]), param.help or "")
         elif param.name == "lab" or re.match(r"\[*LAB\b(?!/)", param.metavar or ""):
@@ -337,3 +333,15 @@ def _describe(command: click.Command, path: tuple[str, ...], names: dict[str, Wo
                 tree["commands"][name] = _describe(subcommand, (*path, name), names)
                 tree["help"][name] = subcommand.get_short_help_str(80)
     return tree
+
+
+def _source(param: click.Parameter, path: tuple[str, ...], names: dict[str, Words]) -> str:
+    """Return where the values of a parameter come from, and add its choices to `names`."""
+    key = " ".join((*path, str(param.name)))
+    if isinstance(param.type, click.Choice):
+        names[key] = dict.fromkeys(map(str, param.type.choices), "")
+        return key
+    if isinstance(param.type, click.Path):
+        kind = "file" if param.type.file_okay else "dir"
+        return f"{kind}..." if param.nargs < 0 else kind
+    return SOURCES.get(key, "")

@@ -70,11 +70,14 @@ class Merge:
         """Apply both sides' edits to `base`, dropping a user's edit that overlaps labtool's."""
         labtool_edits = _edits(base, new)
         user_edits = [edit for edit in _edits(base, edited) if edit not in labtool_edits]
-        kept = [
-            e
-            for e in user_edits
-            if not any(e[0] < end and start < e[1] for start, end, _ in labtool_edits)
-        ]
+
+        def overlaps(start: int, end: int) -> bool:
+            return any(
+                start < other_end and other_start < end
+                for other_start, other_end, _ in labtool_edits
+            )
+
+        kept = [(start, end, items) for start, end, items in user_edits if not overlaps(start, end)]
         self.conflict |= kept != user_edits
         merged = list(base)
         for start, end, items in sorted([*kept, *labtool_edits], key=lambda e: e[:2], reverse=True):

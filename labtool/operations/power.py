@@ -79,11 +79,10 @@ def wait_ready(
 
     if not topology.creates_cluster:
         # Wait only after a restart, and only for the nodes that the user has joined.
-        if not (
-            restarted
-            and restarted.nodes
-            and (joined_lab := blank.joined_topology(topology, DockerProvider()))
-        ):
+        if not restarted or not restarted.nodes:
+            return
+        joined_lab = blank.joined_topology(topology, DockerProvider())
+        if not joined_lab:
             return
         topology, names = joined_lab, {node.name for node in joined_lab.nodes}
         restarted = replace(restarted, nodes=restarted.nodes & names)

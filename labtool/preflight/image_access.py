@@ -55,19 +55,21 @@ def require_for_add_ons(topology: Topology, add_ons: Iterable[AddOn]) -> None:
     Raises:
         PreflightError: an image was not imported and cannot be pulled.
     """
-    for add_on in (new for new in add_ons if new.pulled and new not in topology.addons):
+    for add_on in add_ons:
+        if not add_on.pulled or add_on in topology.addons:
+            continue
         imported = {name for cached in imported_images.for_add_on(add_on) for name in cached.names}
         missing = [name for name in add_on.images.values() if name not in imported]
-        if reasons := {reason for image in missing for reason in _pull_errors(image, topology)}:
-            finding = _unavailable(missing, sorted(reasons))
-            alternative_hint = (
-                add_on.alternative and f". Or use {add_on.alternative}, which needs no image"
-            )
-            raise PreflightError(
-                f"cannot install add-on {add_on.name}",
-                cause=finding.what,
-                next_step=f"{finding.advice}{alternative_hint}",
-            )
+        reasons = {reason for image in missing for reason in _pull_errors(image, topology)}
+        if not reasons:
+            continue
+        finding = _unavailable(missing, sorted(reasons))
+        next_step = finding.advice
+        if add_on.alternative:
+            next_step += f". Or use {add_on.alternative}, which needs no image"
+        raise PreflightError(
+            f"cannot install add-on {add_on.name}", cause=finding.what, next_step=next_step
+        )
 
 
 def should_build(topology: Topology) -> bool:

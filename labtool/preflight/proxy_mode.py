@@ -64,7 +64,9 @@ def choose_for_hosts(spec: LabSpec, hosts: Iterable[InspectedHost], console: Con
     affected: dict[str, list[str]] = {}
     for inspected in hosts:
         facts = inspected.facts.kernel
-        if facts and inspected.host.role in CLUSTER and (why := _problem(spec, facts)):
+        if not facts or inspected.host.role not in CLUSTER:
+            continue
+        if why := _problem(spec, facts):
             affected.setdefault(why, []).append(inspected.host.machine)
     problems = "\n".join(f"{', '.join(names)}: {why}" for why, names in affected.items())
     spec = _fall_back(spec, problems, console)

@@ -202,11 +202,14 @@ def declared_jobs(
         running: the lab with the node's actual settings, from which to build the jobs instead.
         only: the names of the checks to include, by default all.
     """
-    disabled, target = configuration.inapplicable(topology), ProbeTarget(running or topology, node)
+    disabled = configuration.inapplicable(topology)
+    target = ProbeTarget(running or topology, node)
     jobs: Jobs = {}
     known = (*_CHECKS.values(), *(c for add_on in topology.addons for c in _scripts(add_on)))
-    included = (c for c in known if only is None or c.name in only)
-    for registered in (c for c in included if c.probe_jobs and c.name not in disabled):
+    for registered in known:
+        is_included = only is None or registered.name in only
+        if not is_included or not registered.probe_jobs or registered.name in disabled:
+            continue
         labels = (registered.probe_on or registered.where)(topology)
         declared = registered.probe_jobs
         # A cluster-wide check names no node, so its jobs run on every node.

@@ -64,11 +64,11 @@ def list_course(console: Console, directory: Path, *, as_json: bool) -> None:
     if as_json:
         console.data(rows)
         return
-    cells = [
-        [*(str(row[key]) for key in ("path", "nodes", "steps", "points")),
-         "yes" if row["solved"] else "", row["title"]]
-        for row in rows if not row["error"]
-    ]  # fmt: skip
+    cells = []
+    for row in rows:
+        if not row["error"]:
+            counts = [str(row[key]) for key in ("nodes", "steps", "points")]
+            cells.append([row["path"], *counts, "yes" if row["solved"] else "", row["title"]])
     console.show(table(("scenario", "nodes", "steps", "checks", "solved", "title"), cells))
     for row in rows:
         if row["error"]:
@@ -221,7 +221,9 @@ class Player:
         self.console.show_unwrapped(text)
 
     def _print_results(self, results: list[CheckResult]) -> None:
-        for result in () if self.as_json else results:
+        if self.as_json:
+            return
+        for result in results:
             mark = (" ✓ ", "green") if result.passed else (" ✗ ", "bold red")
             note = "" if result.page.verify else " (has no check)"
             text = Text.assemble(mark, f"{result.page.label}: {result.page.title}{note}")

@@ -70,10 +70,13 @@ def create(  # noqa: PLR0913 - one per option
     spec = lab_yaml.load(config, {}) if config else LabSpec()
     versions = patch_releases.choose(kubernetes or spec.kubernetes, console)
     chosen = [find_save(name.split("/")) for name in saves]
-    labs = [*(() if config or images else lab.known()), *(save.topology for save in chosen)]
+    labs = [] if config or images else list(lab.known())
+    labs += [save.topology for save in chosen]
     names = {*spec.images, *lab_yaml.build({"images": list(images)}).images}
-    names.update(*(topology.images for topology in labs))
-    names.update(*(own.record.images for own in own_addons.read(spec.addons, versions, console)))
+    for topology in labs:
+        names.update(topology.images)
+    for own in own_addons.read(spec.addons, versions, console):
+        names.update(own.record.images)
     pulled = image_load.pull(sorted(names), console)
     if spec.uses_cri_o or any(topology.cri_o_nodes for topology in labs):
         missing_parts.build_parts(versions, console, CRI_O)

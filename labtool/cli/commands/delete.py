@@ -41,14 +41,17 @@ def command(  # noqa: PLR0913 - one per option
     own_names = {*(n for p in providers for n in p.names()), *lab.directory_names()}
     names = _select_labs(providers, own_names, name, everything=everything, others=others)
     if not names:
-        console.info(f"There is no lab{f' {name!r}' if name else ''}; nothing to delete.")
+        subject = f"lab {name!r}" if name else "lab"
+        console.info(f"There is no {subject}; nothing to delete.")
         if name and catalog.names(name):
             console.info(f"Its saves still exist. next: labtool saves list {name}")
         return
     # Saves outlive their lab, and another user may have taken its name.
     labs_losing_saves = [] if keep_saves else [n for n in names if n in own_names]
     saves = [f"{n}/{save}" for n in labs_losing_saves for save in catalog.names(n)]
-    description = ", ".join(names) + (f" (including saves {', '.join(saves)})" if saves else "")
+    description = ", ".join(names)
+    if saves:
+        description += f" (including saves {', '.join(saves)})"
     console.confirm(f"Permanently delete {description}?", yes=yes)
     if yes and saves:
         console.info(f"Deleting {description}.")

@@ -141,12 +141,11 @@ def parse(args: tuple[str, ...]) -> tuple[str | None, str, str]:
     """
     *before, name = args
     kind = None
-    has_kind = before and (chain.plural_of(before[-1]) or _COMPONENT_KINDS.fullmatch(before[-1]))
     if "/" in name:
         kind, _, name = name.partition("/")
-    elif before and (has_kind or before[1:] or not _is_component(name)):
+    elif _may_end_with_kind(before, name):
         # A lab may be named like a kind.
-        if before[1:] or before[0] not in {topology.name for topology in lab.known()}:
+        if len(before) > 1 or before[0] not in {topology.name for topology in lab.known()}:
             kind = before.pop()
     elif chain.plural_of(name):
         kind, name = name, ""
@@ -154,7 +153,17 @@ def parse(args: tuple[str, ...]) -> tuple[str | None, str, str]:
         raise UsageError("expected one component or object", next_step=_EXAMPLE)
     if kind is not None and (not name or "/" in name):
         raise UsageError(f"expected the name of one {kind}", next_step=_EXAMPLE)
-    return next(iter(before), None), kind or "", name
+    lab_name = before[0] if before else None
+    return lab_name, kind or "", name
+
+
+def _may_end_with_kind(before: list[str], name: str) -> bool:
+    """Return whether the last argument before `name` could be its kind."""
+    if not before:
+        return False
+    if chain.plural_of(before[-1]) or _COMPONENT_KINDS.fullmatch(before[-1]):
+        return True
+    return len(before) > 1 or not _is_component(name)
 
 
 def _is_component(name: str) -> bool:

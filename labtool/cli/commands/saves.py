@@ -29,7 +29,8 @@ def command() -> None:
 def list_command(console: Console, lab: str | None, *, as_json: bool) -> None:
     """List the saves of one lab, or of all labs including deleted ones."""
     saves = []
-    for lab_name in [lab] if lab else catalog.labs():
+    lab_names = [lab] if lab else catalog.labs()
+    for lab_name in lab_names:
         readable = catalog.saves(lab_name)
         saves += readable
         for name in sorted({*catalog.names(lab_name)} - {save.name for save in readable}):
@@ -45,7 +46,8 @@ def list_command(console: Console, lab: str | None, *, as_json: bool) -> None:
         return
     cells = []
     for save in saves:
-        created, size = save.made[:19].replace("T", " "), f"{save.size / 1e6:.0f}"
+        created = save.made[:19].replace("T", " ")
+        size = f"{save.size / 1e6:.0f}"
         nodes = f"{len(save.running_nodes)}/{len(save.states)} running"
         details = (_kubernetes(save), nodes, "; ".join(save.lacks) or "-")
         cells.append((save.lab, save.name, created, size, *details))

@@ -79,21 +79,26 @@ def _target_versions(topology: Topology, requested: str | None, console: Console
     from labtool.operations.upgrade import plan  # noqa: PLC0415 - as above
 
     in_progress = Record.load(topology)
-    if in_progress and (
-        requested is None or (resolve(requested) and satisfies(requested, in_progress.to))
-    ):
+    if in_progress and _resumes(requested, in_progress):
         return plan.resumed(topology, in_progress)
     if requested is None:
-        next_version = plan.next_release(topology.versions.kubernetes)
+        next_step = "nothing to do: this is the latest supported version"
+        if next_version := plan.next_release(topology.versions.kubernetes):
+            next_step = f"labtool upgrade {topology.name} --to {next_version}"
         raise UsageError(
             f"missing --to; lab {topology.name} runs {topology.versions.kubernetes}",
-            next_step=f"labtool upgrade {topology.name} --to {next_version}"
-            if next_version
-            else "nothing to do: this is the latest supported version",
+            next_step=next_step,
         )
     versions = plan.target(topology, requested, console)
     Record.check_no_conflict(topology, versions.kubernetes)
     return versions
+
+
+def _resumes(requested: str | None, interrupted: Record) -> bool:
+    """Return whether --to is omitted, or matches the target of the interrupted upgrade."""
+    if requested is None:
+        return True
+    return bool(resolve(requested)) and satisfies(requested, interrupted.to)
 
 
 def _show_plan(console: Console, topology: Topology, versions: Versions, *, as_json: bool) -> None:

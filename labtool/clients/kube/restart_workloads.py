@@ -129,8 +129,10 @@ def started_before(topology: Topology, moment: dt.datetime) -> list[str]:
 
 
 def _has_token(pod: Pod) -> bool:
-    volumes = (pod.spec.volumes or []) if pod.spec else []
-    sources = [s for v in volumes if v.projected for s in v.projected.sources or []]
+    if not pod.spec or not pod.spec.volumes:
+        return False
+    projections = [volume.projected for volume in pod.spec.volumes if volume.projected]
+    sources = [source for projection in projections for source in projection.sources or []]
     return any(source.serviceAccountToken for source in sources)
 
 

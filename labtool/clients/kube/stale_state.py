@@ -145,10 +145,13 @@ def _dns_addresses(api: Client) -> set[str]:
     slices = api.list(
         EndpointSlice, namespace="kube-system", labels={"kubernetes.io/service-name": "kube-dns"}
     )
-    endpoints = [e for s in slices for e in s.endpoints or []]
-    # An endpoint without a ready condition counts as ready (EndpointConditions).
-    return {a for e in endpoints if not e.conditions or e.conditions.ready is not False
-            for a in e.addresses}  # fmt: skip
+    addresses = set()
+    for endpoint_slice in slices:
+        for endpoint in endpoint_slice.endpoints or []:
+            # An endpoint without a ready condition counts as ready (EndpointConditions).
+            if not endpoint.conditions or endpoint.conditions.ready is not False:
+                addresses.update(endpoint.addresses)
+    return addresses
 
 
 def _before(moment: dt.datetime | None, since: dt.datetime) -> bool:

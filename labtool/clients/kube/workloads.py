@@ -68,7 +68,8 @@ def names(topology: Topology, kind: RunsAs) -> list[tuple[str, str]]:
 
 def own_pods(topology: Topology, api: Client) -> list[Pod]:
     """Return the pods of the lab's own components that should be running, including static pods."""
-    daemons, deployments = (names(topology, k) for k in (RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT))
+    daemons = names(topology, RunsAs.DAEMON_SET)
+    deployments = names(topology, RunsAs.DEPLOYMENT)
     static_pod_names = {
         f"{c.name}-{n.name}"
         for n in topology.masters
@@ -77,15 +78,17 @@ def own_pods(topology: Topology, api: Client) -> list[Pod]:
     }
 
     def is_own(pod: Pod, namespace: str) -> bool:
-        owners = (pod.metadata.ownerReferences or []) if pod.metadata else []
-        for owner in (o for o in owners if o.controller):
-            if owner.kind == "ReplicaSet":
-                # A ReplicaSet is named <deployment>-<hash>.
-                return (namespace, owner.name.rpartition("-")[0]) in deployments
-            if owner.kind == "DaemonSet":
-                return (namespace, owner.name) in daemons
-            return bool(pod.metadata and pod.metadata.name in static_pod_names)
-        return False
+        if not pod.metadata or not pod.metadata.ownerReferences:
+            return False
+        owner = next((owner for owner in pod.metadata.ownerReferences if owner.controller), None)
+        if owner is None:
+            return False
+        if owner.kind == "ReplicaSet":
+            # A ReplicaSet is named <deployment>-<hash>.
+            return (namespace, owner.name.rpartition("-")[0]) in deployments
+        if owner.kind == "DaemonSet":
+            return (namespace, owner.name) in daemons
+        return pod.metadata.name in static_pod_names
 
     namespaces = dict.fromkeys(
         ["kube-system", *(pod_namespace for pod_namespace, _ in (*daemons, *deployments))]

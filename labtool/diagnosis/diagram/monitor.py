@@ -87,6 +87,7 @@ def _pulse(topology: Topology, agent: Agent, previous: Sample) -> Sample:
     pulse = agent.call("pulse", names)
     member = Status.read(pulse["etcd"]) if pulse["etcd"] else None
     backends = summary.parse_backends(pulse["haproxy"])
+    has_virtual_ip = "keepalived" in names and agent.call("has_address", topology.virtual_address)
     return replace(
         previous,
         processes=pulse["processes"],
@@ -96,8 +97,7 @@ def _pulse(topology: Topology, agent: Agent, previous: Sample) -> Sample:
         etcd_members=pulse["etcd_members"],
         # HAProxy appends the progress of a transition, as in `UP 1/2`.
         backends={name: status.partition(" ")[0] for name, status in backends.items()},
-        has_virtual_ip="keepalived" in names
-        and agent.call("has_address", topology.virtual_address),
+        has_virtual_ip=has_virtual_ip,
     )
 
 

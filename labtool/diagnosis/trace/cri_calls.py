@@ -63,6 +63,10 @@ def _cri_o_calls(
         requests.setdefault(match[3], []).append(match)
     name = re.compile(rf"[ =]{re.escape(metadata['namespace'])}/{re.escape(metadata['name'])}/")
     for first, *others in requests.values():
+        if not others:
+            continue
         is_pull = first[2].removeprefix("Pulling image: ") in images
-        if others and (is_pull or any(name.search(m.string) for m in (first, *others))):
-            yield Call(first[4], first[1], others[-1][1], others[-1][2])
+        names_pod = any(name.search(match.string) for match in (first, *others))
+        if is_pull or names_pod:
+            last = others[-1]
+            yield Call(first[4], first[1], last[1], last[2])

@@ -73,7 +73,8 @@ def _objects(documents: list[Any]) -> list[Json]:
 
 
 def _problem(document: Any) -> str:
-    if not isinstance(document, dict) or not isinstance(metadata := document.get("metadata"), dict):
+    metadata = document.get("metadata") if isinstance(document, dict) else None
+    if not isinstance(metadata, dict):
         return "expected a mapping with apiVersion, kind and metadata"
     if not isinstance(metadata.get("annotations") or {}, dict):
         return "metadata.annotations must be a mapping"
@@ -83,5 +84,7 @@ def _problem(document: Any) -> str:
         "metadata.name": metadata.get("name") or metadata.get("generateName"),
         "metadata.namespace": metadata.get("namespace") or "default",
     }
-    wrong = [key for key, value in strings.items() if not (value and isinstance(value, str))]
-    return f"{wrong[0]} must be a non-empty string" if wrong else ""
+    for key, value in strings.items():
+        if not value or not isinstance(value, str):
+            return f"{key} must be a non-empty string"
+    return ""

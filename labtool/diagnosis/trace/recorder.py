@@ -135,17 +135,9 @@ class Recorder:
         count, seconds = (
             a - b for a, b in zip(self._attempts(), self._attempts_before, strict=True)
         )
-        requests = [
-            event
-            | {"node": node}
-            | {"client": attribution.client_node(topology, node, event.get("sourceIPs", ()))}
-            | {"time": facts.seconds(event["requestReceivedTimestamp"]) - offsets.get(node, 0)}
-            | {"end": facts.seconds(event["stageTimestamp"]) - offsets.get(node, 0)}
-            for node in self._agents
-            for event in self.query(node, "requests") or ()
-        ]
-        requests.sort(key=lambda event: event["time"])
-        writes, attempt = entries(self._member, "writes"), seconds if count == 1 else None
+        attempt = seconds if count == 1 else None
+        requests = self._audited_requests(offsets)
+        writes = entries(self._member, "writes")
         api_node = topology.masters[0].name if len(topology.masters) == 1 else ""
         api_nodes = {api_node, *(event["node"] for event in requests)} - {""}
         servers = {node: self.query(node, "etcd_servers") or [] for node in api_nodes}
@@ -153,6 +145,22 @@ class Recorder:
         return Evidence(
             requests, writes, logs, self._scheduler, attempt, offsets, servers, members, api_node
         )
+
+    def _audited_requests(self, offsets: dict[str, float]) -> list[Json]:
+        """Return the audit events of all nodes in order, corrected for their clocks' offsets."""
+        requests = []
+        for node in self._agents:
+            offset = offsets.get(node, 0)
+            for event in self.query(node, "requests") or ():
+                source_ips = event.get("sourceIPs", ())
+                details = {
+                    "node": node,
+                    "client": attribution.client_node(self._topology, node, source_ips),
+                    "time": facts.seconds(event["requestReceivedTimestamp"]) - offset,
+                    "end": facts.seconds(event["stageTimestamp"]) - offset,
+                }
+                requests.append(event | details)
+        return sorted(requests, key=lambda event: event["time"])
 
     def close(self) -> None:
         """Stop the agents."""

@@ -78,7 +78,8 @@ class Workload:
         group = self._api.send("GET", resource_path(manifest["apiVersion"]))
         if group.is_error and group.status_code != HTTPStatus.NOT_FOUND:
             raise LabtoolError("API discovery failed", cause=message_of(group))
-        for resource in group.json().get("resources", ()) if group.is_success else ():
+        resources = group.json().get("resources", ()) if group.is_success else ()
+        for resource in resources:
             if resource["kind"] == manifest["kind"] and "/" not in resource["name"]:
                 return dict(resource)
         raise UsageError(

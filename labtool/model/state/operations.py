@@ -130,9 +130,8 @@ def find(lab: str, kind: OperationKind) -> Operation | None:
 
 def unfinished(lab: str) -> list[Operation]:
     """Return a lab's unfinished operations, in the order in which they must be finished."""
-    return [
-        operation for kind in OperationKind if (operation := _find_even_if_unreadable(lab, kind))
-    ]
+    recorded = (_find_even_if_unreadable(lab, kind) for kind in OperationKind)
+    return [operation for operation in recorded if operation]
 
 
 def _find_even_if_unreadable(lab: str, kind: OperationKind) -> Operation | None:

@@ -163,10 +163,17 @@ def _delete(
     """Delete objects. Custom resources go first, while an operator can still finalize them."""
     others = (record for other, record in topology.own_addons.items() if other != name)
     shared = {tuple(reference[1:]) for record in others for reference in record["objects"]}
-    unused = [r for r in references if r[1] not in _KEPT_KINDS and tuple(r[1:]) not in shared]
-    custom = [r for r in unused if "." in r[0] and ".k8s.io/" not in r[0]]
+    custom, built_in = [], []
+    for reference in references:
+        api_version, kind = reference[:2]
+        if kind in _KEPT_KINDS or tuple(reference[1:]) in shared:
+            continue
+        if "." in api_version and ".k8s.io/" not in api_version:
+            custom.append(reference)
+        else:
+            built_in.append(reference)
     options = ("--ignore-not-found", f"--timeout={_DELETE_SECONDS * topology.patience}s")
-    for batch in filter(None, (custom, [r for r in unused if r not in custom])):
+    for batch in filter(None, (custom, built_in)):
         files = {f"{MANIFESTS}/objects.json": _as_json(batch)}
         result = _kubectl(topology, provider, "default", files, "delete", *options)
         lines = result.error.splitlines() or [""]

@@ -89,28 +89,30 @@ class Repair:
         if result.reports and self._store.undistributed.exists():
             distribute.to_nodes(topology, self._provider, console, result.reports)
         first_master = topology.masters[0]
-        if first_master in result.reports and (
-            result.unchecked or any(d.kind == "object" for d in to_repair)
-        ):
+        objects_may_differ = result.unchecked or any(d.kind == "object" for d in to_repair)
+        if objects_may_differ and first_master in result.reports:
             self._run(first_master, ["touch", f"{RECORDS}/drifted"])
         if self._was_reset(to_repair):
-            console.warn(
-                f"every etcd member of lab {topology.name} was reset; creating an empty cluster"
-            )
-            for node in topology.etcd_members:
-                self._run(node, ["rm", "-f", f"{RECORDS}/etcd.json", f"{RECORDS}/settled"])
-            lab.mark_not_created(topology)
+            self._prepare_empty_cluster()
             result.differences += [
                 Difference(n.name, "node", n.name, "missing") for n in topology.cluster_nodes
             ]
+            return
         # These operations add and remove members themselves.
-        elif not any(
-            operations.find(topology.name, kind)
-            for kind in (OperationKind.NODES, OperationKind.REBUILD)
-        ):
-            self.topology = members.rejoin(
-                topology, change.ChangeContext(self._provider, console), result
-            )
+        member_changes = (OperationKind.NODES, OperationKind.REBUILD)
+        if not any(operations.find(topology.name, kind) for kind in member_changes):
+            context = change.ChangeContext(self._provider, console)
+            self.topology = members.rejoin(topology, context, result)
+
+    def _prepare_empty_cluster(self) -> None:
+        """Delete the records that say that the cluster exists, so that the roles create it."""
+        topology = self.topology
+        self._console.warn(
+            f"every etcd member of lab {topology.name} was reset; creating an empty cluster"
+        )
+        for node in topology.etcd_members:
+            self._run(node, ["rm", "-f", f"{RECORDS}/etcd.json", f"{RECORDS}/settled"])
+        lab.mark_not_created(topology)
 
     def _was_reset(self, to_repair: list[Difference]) -> bool:
         """Return whether `kubeadm reset` ran on all members. Moved data does not count."""

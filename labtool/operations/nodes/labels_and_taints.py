@@ -47,26 +47,34 @@ def patch(topology: Topology, node: Node, current: KubeNode) -> dict[str, Any] |
     if old == new:
         return None
     labels = {key: value for key, value in new["labels"].items() if old["labels"].get(key) != value}
-    before, after = (
-        topology.default_taints(node) if settings["taints"] is None else settings["taints"]
-        for settings in (old, new)
-    )
-    added = [taint_object(taint) for taint in after if taint not in before]
-    replaced = {(taint["key"], taint["effect"]) for taint in added}
-    kept = [
-        taint
-        for taint in node_objects.taints_of(current)
-        if (taint["key"], taint["effect"]) not in replaced
-        and taint_text(taint) not in set(before) - set(after)
-    ]
+    taints = _changed_taints(current, _taints(topology, node, old), _taints(topology, node, new))
     return {
         "metadata": {
             # In a merge patch, a value of None deletes the key.
             "labels": dict.fromkeys(old["labels"].keys() - new["labels"].keys()) | labels,
             "annotations": {ANNOTATION: None if new == _NOTHING else json.dumps(new)},
         },
-        "spec": {"taints": [*kept, *added]},
+        "spec": {"taints": taints},
     }
+
+
+def _taints(topology: Topology, node: Node, settings: dict[str, Any]) -> list[str]:
+    if settings["taints"] is None:
+        return list(topology.default_taints(node))
+    return list(settings["taints"])
+
+
+def _changed_taints(current: KubeNode, before: list[str], after: list[str]) -> list[dict[str, Any]]:
+    """Return a Node's taints with the difference between `before` and `after` applied."""
+    added = [taint_object(taint) for taint in after if taint not in before]
+    replaced = {(taint["key"], taint["effect"]) for taint in added}
+    removed = set(before) - set(after)
+    kept = [
+        taint
+        for taint in node_objects.taints_of(current)
+        if (taint["key"], taint["effect"]) not in replaced and taint_text(taint) not in removed
+    ]
+    return [*kept, *added]
 
 
 def _applied(current: KubeNode) -> dict[str, Any]:

@@ -78,7 +78,8 @@ def wait_registered(topology: Topology, name: str) -> None:
         LabtoolError: the API server is not responding.
     """
     for _ in poll(REGISTERED_SECONDS * topology.patience, every=_POLL_SECONDS):
-        if (node := _nodes(topology).get(name)) and node.status and node.status.allocatable:
+        node = _nodes(topology).get(name)
+        if node and node.status and node.status.allocatable:
             return
 
 

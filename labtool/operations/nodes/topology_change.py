@@ -41,11 +41,13 @@ def next_nodes(topology: Topology, role: Role, count: int, names: Sequence[str] 
     prefix = ROLE_LAYOUT[role][0]
     limit = node_names.LIMITS[prefix]
     taken = {topology.default_name(n) for n in topology.nodes}
-    free = [name for i in range(1, limit + 1) if (name := f"{prefix}{i}") not in taken]
+    numbered = [f"{prefix}{number}" for number in range(1, limit + 1)]
+    free = [name for name in numbered if name not in taken]
     capacity = NODES_MAX - len([n for n in topology.nodes if n.role is not Role.LOAD_BALANCER])
-    if count > min(len(free), capacity):
+    room = min(len(free), capacity)
+    if count > room:
         raise UsageError(
-            f"lab {topology.name} has room for {min(len(free), capacity)} more: the limits are "
+            f"lab {topology.name} has room for {room} more: the limits are "
             f"{limit} {role.value} nodes and {NODES_MAX} nodes in total"
         )
     custom, nodes = topology.node_names, []
@@ -55,8 +57,10 @@ def next_nodes(topology: Topology, role: Role, count: int, names: Sequence[str] 
         if name:
             default = _default_name_for(topology, name, free, custom, original)
             custom[default] = name
-        elif (default := free[0]) not in original:
-            custom[default] = node_names.for_added_node(custom, default, topology.name)
+        else:
+            default = free[0]
+            if default not in original:
+                custom[default] = node_names.for_added_node(custom, default, topology.name)
         free.remove(default)
         number, subnets = int(default.removeprefix(prefix)), networks.parts(topology.subnet)
         nodes.append(build_node(topology.name, role, number, subnets, custom))

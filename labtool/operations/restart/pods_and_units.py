@@ -106,14 +106,12 @@ class Restart:
             if self.wait_for_ready and c.health.startswith("http")
         ]
         steps = {"restart": {"kind": "steps", "steps": [*restarts, *health_checks]}}
-        results = run_probe_jobs(self.provider, self.topology, self.node, steps)["restart"][
-            "answers"
-        ]
-        failures = [
-            f"{check['url']}: {error}"
-            for check, result in zip(health_checks, results[len(restarts) :], strict=True)
-            if (error := health_error(result))
-        ]
+        results = run_probe_jobs(self.provider, self.topology, self.node, steps)
+        responses = results["restart"]["answers"][len(restarts) :]
+        failures = []
+        for check, response in zip(health_checks, responses, strict=True):
+            if error := health_error(response):
+                failures.append(f"{check['url']}: {error}")
         if failures:
             names, node = [c.name for c in components], self.node.name
             raise WaitTimeoutError(

@@ -186,7 +186,8 @@ class Save:
         archives = sorted((STATE_ARCHIVE, *map(archive_name, topology.nodes)))
         if self.lab != topology.name or sorted(entry.file for entry in self.kept) != archives:
             raise ValueError("the archives do not match the lab's nodes")
-        if not self.images.keys() == self.states.keys() == {node.name for node in topology.nodes}:
+        node_names = {node.name for node in topology.nodes}
+        if self.images.keys() != node_names or self.states.keys() != node_names:
             raise ValueError("the images and states do not match the lab's nodes")
         if not (topology.supports("saves") and topology.masters):
             raise ValueError("it is not a save of a container lab")

@@ -414,9 +414,9 @@ def _pod(topology: Topology, pod: Json) -> Pod:
     workload = owner["name"].rpartition("-")[0] if owner["kind"] == "ReplicaSet" else owner["name"]
     components = topology.components(topology.masters[0])
     static = [f"kube-system/{c.name}-{node}" for c in components if c.runs_as is RunsAs.STATIC_POD]
-    is_system = name in static or any(
-        c.where.split("/")[::2] == [metadata["namespace"], workload] for c in components
-    )
+    # A workload's `where` is NAMESPACE/KIND/NAME.
+    system_workloads = [component.where.split("/")[::2] for component in components]
+    is_system = name in static or [metadata["namespace"], workload] in system_workloads
     mounts = [mount for c in spec["containers"] for mount in c.get("volumeMounts", ())]
     written = {mount["name"] for mount in mounts if not mount.get("readOnly")}
     host_paths = {

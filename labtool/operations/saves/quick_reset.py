@@ -179,7 +179,10 @@ class _Comparison:
         changes = self._changes()
         differences = checkpoints.describe(changes, results)
         pending = self._starting_pods({id_ for r in results.values() for id_ in r["containers"]})
-        if not (pending or differences or (pending := readiness.pending(self.connection.topology))):
+        if pending or differences:
+            return pending, differences
+        pending = readiness.pending(self.connection.topology)
+        if not pending:
             stored_objects.write(self.connection.etcd, {}, changes.added)  # only Events are left
             updated = self.checkpoint.updated(self.objects, results)
             updated.store(self.connection.topology, self.connection.save)
@@ -205,7 +208,8 @@ class _Comparison:
             is_restarted = uid in self.restarts[saved.node]["pods"]
             is_outdated = is_restarted and any(id_ in stored.get(saved.name, "") for id_ in ids)
             is_ready = is_true(pods.get(uid, {}), "Ready")
-            if is_outdated or not is_ready or not ids <= (running or ids):
+            lacks_container = running and not ids.issubset(running)
+            if is_outdated or lacks_container or not is_ready:
                 starting.append(f"pod {saved.name}")
         return starting
 

@@ -187,7 +187,8 @@ def unschedulable(topology: Topology) -> list[str]:
     """Return the names of the cordoned nodes."""
     with api_client.client(topology) as api:
         nodes = list(api.list(KubeNode))
-    return [n.metadata.name or "" for n in nodes if n.metadata and n.spec and n.spec.unschedulable]
+    cordoned = [node for node in nodes if node.spec and node.spec.unschedulable]
+    return [node.metadata.name or "" for node in cordoned if node.metadata]
 
 
 def _wait_for_kubelet(context: UpgradeContext, node: Node) -> None:

@@ -98,12 +98,14 @@ def _election_flags(config: dict[str, Any]) -> dict[str, str]:
 
 def _kubelet_flags(config: dict[str, Any]) -> dict[str, str]:
     """Return the flags that are equivalent to a KubeletConfiguration."""
-    values = {flag: config.get(field) for field, flag in KUBELET_FLAGS.items()}
-    return {
-        flag: ",".join(map(str, value)) if isinstance(value, list) else _text(value)
-        for flag, value in values.items()
-        if value is not None
-    }
+    flags = {}
+    for field, flag in KUBELET_FLAGS.items():
+        value = config.get(field)
+        if isinstance(value, list):
+            flags[flag] = ",".join(map(str, value))
+        elif value is not None:
+            flags[flag] = _text(value)
+    return flags
 
 
 def _text(value: object) -> str:

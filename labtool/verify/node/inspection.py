@@ -99,8 +99,11 @@ def expect_service(node: Inspected, name: str) -> None:
 
 def is_private(file: File, *, any_owner: bool = False) -> bool:
     """Return whether only root, or else only the owner, can access a file."""
-    group, others = file.mode & 0o070, file.mode & 0o007
-    return not others and not (group and file.gid) and (any_owner or file.uid == 0)
+    others_have_access = file.mode & 0o007
+    non_root_group_has_access = file.mode & 0o070 and file.gid != 0
+    if others_have_access or non_root_group_has_access:
+        return False
+    return any_owner or file.uid == 0
 
 
 def expect_private(

@@ -210,8 +210,10 @@ def _observe_after(topology: Topology, results: Sequence[Result]) -> Observation
     failed = [result for result in results if result.failure and not result.is_opaque]
     names = {node.name for node in topology.nodes}
     # A label is a node, or a pair such as `m1>m2:ipv6`. Any other check may have involved any node.
-    labels = (set(result.label.partition(":")[0].split(">")) for result in failed)
-    suspects = {name for label in labels for name in label & names or names}
+    suspects: set[str] = set()
+    for result in failed:
+        named = names.intersection(result.label.partition(":")[0].split(">"))
+        suspects |= named or names
     try:
         if not failed:
             return collect.Observer(topology, provider_for(topology)).survey()

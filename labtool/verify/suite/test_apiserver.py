@@ -350,13 +350,15 @@ def _front_proxy_jobs(node: ProbeTarget) -> Jobs:
 def test_front_proxy(node: NodeView) -> None:
     server = f"kube-apiserver on {node.name}"
     url = f"{api_url(node)}/apis/authentication.k8s.io/v1/selfsubjectreviews"
-    for key, trusted in (("front_proxy", True), ("front_proxy_imposter", False)):
+    for key, trusted, problem in (
+        ("front_proxy", True, "does not trust X-Remote-User from the front proxy"),
+        ("front_proxy_imposter", False, "trusts X-Remote-User from an ordinary client"),
+    ):
         response = node[key]
         user = _user(response)
         expect(
             user and (user == "labtool-verify") == trusted,
-            f"{server} {'does not trust' if trusted else 'trusts'} X-Remote-User from "
-            f"{'the front proxy' if trusted else 'an ordinary client'}",
+            f"{server} {problem}",
             tried=f"POST {url} with X-Remote-User: labtool-verify",
             got=user or summarise_response(response),
             kind=response_kind(response),

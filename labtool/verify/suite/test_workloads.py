@@ -37,11 +37,10 @@ def test_deployment(cluster: Cluster) -> None:
         deployment = cluster.api.get(path)
         status = deployment.get("status", {})
         available.append(status.get("availableReplicas", 0))
-        return bool(
-            status.get("observedGeneration", 0) >= generation
-            and status.get("updatedReplicas") == status.get("replicas") == 1
-            and status.get("availableReplicas") == 1
-        )
+        if status.get("observedGeneration", 0) < generation:
+            return False
+        counts = ("replicas", "updatedReplicas", "availableReplicas")
+        return all(status.get(count) == 1 for count in counts)
 
     available: list[int] = []
     wait("a Deployment's pod is available", lambda: rolled_out(1), seconds=SECONDS)

@@ -253,26 +253,37 @@ def _faults_and_options(
     options: dict[str, Any],
     topology: Topology | None = None,
 ) -> tuple[list[faults.Fault], Options]:
-    rehearsing = _is_rehearsal(options)
-    # When testing settings or sites, default to the faults that depend on timeouts and the network.
-    default = faults.REHEARSAL if rehearsing else faults.STANDARD
-    if options["file"]:
-        default = tuple(dict.fromkeys((*(default if rehearsing else ()), *faults.runbook(size))))
-    baseline = options["baseline"] or (_BASELINE_SECONDS if rehearsing else CALM_SECONDS)
+    default_baseline = _BASELINE_SECONDS if _is_rehearsal(options) else CALM_SECONDS
+    baseline = options["baseline"] or default_baseline
     named = [faults.find(name).id for name in args]
     if options["upgrade_to"]:
         if named and faults.UPGRADE not in named:
             raise UsageError("--upgrade-to requires the fault upgrade-members")
-        default = tuple(dict.fromkeys((*default, faults.UPGRADE)))
     elif faults.UPGRADE in named and options["local"]:
         raise UsageError("upgrade-members requires --upgrade-to")
-    else:
-        default = tuple(name for name in default if name != faults.UPGRADE)
+    default = _default_faults(size, options)
     selected = faults.select(named, default, size, layout, local=options["local"], lab=topology)
     defaults = [] if named else [faults.BY_ID[fault] for fault in default]
     return selected, Options(
         options["clients"], options["seconds"], options["max_outage"], baseline, layout, defaults
     )
+
+
+def _default_faults(size: int, options: dict[str, Any]) -> list[str]:
+    """Return the IDs of the faults that run if the user names none."""
+    ids: list[str] = []
+    # When testing settings or sites, default to the faults that depend on timeouts and the network.
+    if _is_rehearsal(options):
+        ids += faults.REHEARSAL
+    elif not options["file"]:
+        ids += faults.STANDARD
+    if options["file"]:
+        ids += faults.runbook(size)
+    if options["upgrade_to"]:
+        ids.append(faults.UPGRADE)
+    else:
+        ids = [fault for fault in ids if fault != faults.UPGRADE]
+    return list(dict.fromkeys(ids))
 
 
 def _show(console: Console, series: DrillSeries) -> None:

@@ -15,6 +15,7 @@ import math
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from labtool.etcd.drill.checkers.history import Operation, Value
 
@@ -71,8 +72,13 @@ def linearize(operations: Sequence[Operation], deadline: float) -> SearchResult:
 def _drop_unobserved_writes(operations: Sequence[Operation]) -> list[Operation]:
     """Drop the writes with an unknown outcome whose values no read or cas mentions."""
     observers = [o for o in operations if o.op != "write"]
-    observed = {_state(o.value if o.op == "read" else o.expected) for o in observers}
+    observed = {_state(_observed_value(observer)) for observer in observers}
     return [o for o in operations if o.end is not None or _state(o.value) in observed]
+
+
+def _observed_value(observer: Operation) -> Any:
+    """Return the value that a read returned, or that a cas expected."""
+    return observer.value if observer.op == "read" else observer.expected
 
 
 class _Search:
@@ -105,8 +111,7 @@ class _Search:
             while next_write and next_write.start <= observer.returned:
                 possible.add(_state(next_write.value))
                 next_write = next(remaining, None)
-            observed = observer.value if observer.op == "read" else observer.expected
-            if _state(observed) not in possible:
+            if _state(_observed_value(observer)) not in possible:
                 return SearchResult(Verdict.NO, (), (observer,))
         return None
 

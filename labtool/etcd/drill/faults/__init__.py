@@ -292,7 +292,27 @@ def select(  # noqa: PLR0913 - each describes the cluster
         UsageError: a named fault is unknown or does not apply.
     """
     chosen = [find(name) for name in named]
-    # Maps each fault that cannot run here to what it lacks.
+    requirements = _unmet_requirements(size, sites, lab, local=local)
+    if local and BY_ID[DISK_STALL] in chosen and not disk_stall.supported():
+        requirements[DISK_STALL] = disk_stall.REQUIREMENT
+    if not chosen:
+        chosen = [BY_ID[name] for name in default if name not in requirements]
+    selected: list[Fault] = []
+    for fault in chosen:
+        if fault.id in requirements:
+            raise UsageError(f"{fault.name} requires {requirements[fault.id]}")
+        if sites and fault.id == SITE_LOSS:
+            selected += _per_site(fault, sites)
+        else:
+            selected.append(fault)
+    # Members that have diverged would fail every later fault.
+    return sorted(selected, key=lambda fault: fault.id == CORRUPTING)
+
+
+def _unmet_requirements(
+    size: int, sites: Sites | None, lab: Topology | None, *, local: bool
+) -> dict[str, str]:
+    """Return what the cluster lacks for each fault that cannot run on it, by the fault's ID."""
     requirements = {f.id: "a lab" for f in FAULTS if local and f.needs_nodes}
     if size < FAULT_TOLERANT_SIZE:
         requirements |= dict.fromkeys(("X16", "X17", "X19", "X20"), "at least three members")
@@ -310,15 +330,7 @@ def select(  # noqa: PLR0913 - each describes the cluster
         requirements |= {f.id: vm_faults.REQUIREMENT for f in FAULTS if f.needs_vms}
     if not local:
         requirements |= {f.id: "--local" for f in FAULTS if f.local_only}
-    elif BY_ID[DISK_STALL] in chosen and not disk_stall.supported():
-        requirements[DISK_STALL] = disk_stall.REQUIREMENT
-    selected = []
-    for fault in chosen or [BY_ID[name] for name in default if name not in requirements]:
-        if fault.id in requirements:
-            raise UsageError(f"{fault.name} requires {requirements[fault.id]}")
-        selected += _per_site(fault, sites) if sites and fault.id == SITE_LOSS else [fault]
-    # Members that have diverged would fail every later fault.
-    return sorted(selected, key=lambda fault: fault.id == CORRUPTING)
+    return requirements
 
 
 def _per_site(fault: Fault, sites: Sites) -> list[Fault]:

@@ -221,15 +221,18 @@ class DrillResult:
     @property
     def caveats(self) -> list[str]:
         """The sentences that qualify the headline."""
-        untested = "Durability was not tested: no fault discarded the unsynced data of all members"
-        return [
-            *self.backup_problems,
-            *([] if self.durability_tested else [untested]),
-            *(f"etcd ran with {flag}: {flag.risk}" for flag in self.unsafe_flags),
-            *(f"{w.fault} had no effect: {w.no_effect}" for w in self.windows if w.no_effect),
-            *([f"Faults that did not run: {', '.join(self.not_run)}"] if self.not_run else []),
-            *(self.seed.changes if self.seed else ()),
-        ]
+        caveats = list(self.backup_problems)
+        if not self.durability_tested:
+            caveats.append(
+                "Durability was not tested: no fault discarded the unsynced data of all members"
+            )
+        caveats += [f"etcd ran with {flag}: {flag.risk}" for flag in self.unsafe_flags]
+        caveats += [f"{w.fault} had no effect: {w.no_effect}" for w in self.windows if w.no_effect]
+        if self.not_run:
+            caveats.append(f"Faults that did not run: {', '.join(self.not_run)}")
+        if self.seed:
+            caveats += self.seed.changes
+        return caveats
 
     def outcome(self, window: FaultResult) -> str:
         """Return a fault's result, including the violations that it is designed to find."""
@@ -250,19 +253,12 @@ class DrillResult:
             return "Failed: etcd lost data"
         if self.consistency.verdict is Verdict.NO or self.unexplained:
             return "Failed: clients saw inconsistent data"
-        sites = {w.site for w in self.measured if w.site}
-        fatal_sites = {w.site for w in self.windows if w.site and w.error}
-        survived, lost = (
-            " or ".join(sorted(names)) for names in (sites - fatal_sites, fatal_sites)
-        )
         parts = []
         if bugs := self.known_bugs:
             noun = "a known bug" if len(bugs) == 1 else f"{len(bugs)} known bugs"
             parts.append(f"found {noun} of etcd itself ({', '.join(map(str, bugs))})")
-        if survived:
-            parts.append(f"survives the loss of {survived}" + (f", not {lost}" if lost else ""))
-        elif lost or self.members < FAULT_TOLERANT_SIZE:
-            parts.append(f"does not survive the loss of {lost or 'a member'}")
+        if survival := self._survival():
+            parts.append(survival)
         other_faults = [w for w in self.windows if not w.site or w.no_effect]
         for verb, outcome in (
             ("fails", "failed"),
@@ -277,6 +273,22 @@ class DrillResult:
             parts.append("the linearizability check timed out")
         sentence = "; ".join(parts)
         return sentence[:1].upper() + sentence[1:]
+
+    def _survival(self) -> str:
+        """Describe which losses of a site or member the cluster survives, if that is known."""
+        sites = {fault.site for fault in self.measured if fault.site}
+        fatal_sites = {fault.site for fault in self.windows if fault.site and fault.error}
+        survived = " or ".join(sorted(sites - fatal_sites))
+        lost = " or ".join(sorted(fatal_sites))
+        if survived and lost:
+            return f"survives the loss of {survived}, not {lost}"
+        if survived:
+            return f"survives the loss of {survived}"
+        if lost:
+            return f"does not survive the loss of {lost}"
+        if self.members < FAULT_TOLERANT_SIZE:
+            return "does not survive the loss of a member"
+        return ""
 
     @property
     def verdict(self) -> Verdict:

@@ -170,11 +170,17 @@ def outages(series: DrillSeries) -> dict[str, dict[int, tuple[float, str]]]:
     """Return the longest outage, as seconds and as text, by fault and run."""
     by_fault: dict[str, dict[int, tuple[float, str]]] = {}
     for number, run in enumerate(series.runs):
-        for w in (w for w in run.windows if w.seen):
-            seconds = max(f.without_writes for f in w.seen.values())
-            note = " (failed)" if w.error else " (no effect)" if w.no_effect else ""
-            cell = (seconds, f"{seconds:.1f} s{note}")
-            by_run = by_fault.setdefault(w.label, {})
+        for fault in run.windows:
+            if not fault.seen:
+                continue
+            seconds = max(stats.without_writes for stats in fault.seen.values())
+            text = f"{seconds:.1f} s"
+            if fault.error:
+                text += " (failed)"
+            elif fault.no_effect:
+                text += " (no effect)"
+            cell = (seconds, text)
+            by_run = by_fault.setdefault(fault.label, {})
             by_run[number] = max(cell, by_run.get(number, cell))
     return by_fault
 

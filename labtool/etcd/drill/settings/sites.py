@@ -32,9 +32,13 @@ Link = tuple[str, str]
 
 def _milliseconds(value: Any) -> float:
     match = re.fullmatch(_NUMBER + "(ms|s)?", value) if isinstance(value, str) else None
-    if not match or (float(match[1]) and not match[2]):
+    lacks_unit = match and not match[2] and float(match[1]) != 0
+    if not match or lacks_unit:
         raise ValueError("must be a duration with a unit, such as 40ms")
-    if (result := float(match[1]) * (1000 if match[2] == "s" else 1)) > _MAX_MS:
+    result = float(match[1])
+    if match[2] == "s":
+        result *= 1000
+    if result > _MAX_MS:
         raise ValueError(f"must be at most {_MAX_MS}ms")
     return result
 
@@ -51,7 +55,8 @@ def _members(value: Any) -> tuple[str, ...]:
     if isinstance(value, str) and re.fullmatch("[1-9]", value):
         return ("",) * int(value)
     names = value if isinstance(value, list) else []
-    if not (names and all(isinstance(name, str) and _MEMBER.fullmatch(name) for name in names)):
+    are_valid = all(isinstance(name, str) and _MEMBER.fullmatch(name) for name in names)
+    if not names or not are_valid:
         raise ValueError("must be a member count from 1 to 9, or a list of names such as [m1, m2]")
     return tuple(names)
 
@@ -88,7 +93,8 @@ class _File(BaseModel):
         names = [name for members in self.sites.values() for name in members]
         if len(names) > MAX_MEMBERS:
             raise ValueError(f"sites: at most {MAX_MEMBERS} members are supported")
-        if repeated := sorted({name for name in names if name and names.count(name) > 1}):
+        repeated = sorted({name for name in names if name and names.count(name) > 1})
+        if repeated:
             raise ValueError(f"sites: {', '.join(repeated)} is listed more than once")
         unset = [{*pair} for pair in combinations(self.sites, 2)]
         for link in self.links:
