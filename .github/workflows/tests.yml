@@ -1,5 +1,5 @@
 ---
-# The first two tiers of CONTRIBUTING.md.
+# The first three tiers of CONTRIBUTING.md.
 name: Tests
 
 "on":
@@ -32,6 +32,8 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - run: ./lab test
+      - run: ./lab test build
+        if: matrix.python == '3.x'
 
   core:
     runs-on: ubuntu-24.04

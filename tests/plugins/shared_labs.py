@@ -29,13 +29,20 @@ def shared_labs_of(item: pytest.Item) -> list[str]:
     return [name for name in SHARED_LABS if name in fixtures]
 
 
-def position(item: pytest.Item) -> float:
-    """Return a sort key that groups tests by lab, because an idle lab also takes CPU time."""
+def position(item: pytest.Item) -> tuple[int, int]:
+    """Return the index of a test's lab, and the test's rank among the tests of that lab.
+
+    Tests are grouped by lab, because an idle lab also takes CPU time.
+    """
     if item.get_closest_marker("engine_restart"):
-        return len(SHARED_LABS)
+        return len(SHARED_LABS), 0
     if marker := item.get_closest_marker("before_lab"):
-        return SHARED_LABS.index(marker.args[0]) - 0.5
-    return max(map(SHARED_LABS.index, shared_labs_of(item)), default=-1)
+        return SHARED_LABS.index(marker.args[0]), 0
+    labs = shared_labs_of(item)
+    if not labs:
+        return -1, 0
+    rank = 1 if item.get_closest_marker("early") else 2
+    return SHARED_LABS.index(labs[-1]), rank
 
 
 def lab_prefix(run_id: str) -> str:

@@ -56,7 +56,7 @@ class Selection:
     def parse(cls, arguments: Sequence[str], expression: str = "") -> Selection:
         """Parse pytest's positional arguments and its -m expression."""
         names = frozenset(arguments) & {*_ARGUMENTS, *groups.GROUPS, "stale"}
-        paths = tuple(argument for argument in arguments if argument not in names)
+        paths = tuple(_full_path(argument) for argument in arguments if argument not in names)
         return cls(names, paths, selected_markers(expression))
 
     @property
@@ -138,3 +138,9 @@ def selected_markers(expression: str) -> frozenset[str]:
     """Return the markers that a -m expression selects, ignoring negated ones."""
     without_not = re.sub(r"\bnot\s*(\([^()]*\)|[\w-]+)", "", expression)
     return frozenset(re.findall(r"[\w-]+", without_not)) - {"and", "or"}
+
+
+def _full_path(argument: str) -> str:
+    """Accept a path without `unit/`, such as tests/model."""
+    in_unit = re.sub(r"^tests/(?=\w)", "tests/unit/", argument)
+    return in_unit if Path(in_unit.partition("::")[0]).exists() else argument

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests import ROOT
+from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import until
 from tests.helpers.e2e.inventories import PKI, write_inventory
 

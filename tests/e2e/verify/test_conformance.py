@@ -13,6 +13,7 @@ from tests.helpers.e2e.harness import Lab
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.conformance,
+    pytest.mark.before_lab("ha_lab"),
     pytest.mark.feature("conformance"),
     pytest.mark.release("conformance"),
 ]

@@ -83,3 +83,8 @@ def test_workflows_docs_and_live_tests_name_only_test_files_that_exist():
     cited = {path for text in texts for path in CITATION.findall(text)}
     assert "tests/README.md" in cited
     assert sorted(path for path in cited if not (ROOT / path).exists()) == []
+
+
+def test_tests_directory_does_not_hide_a_users_own():
+    """`./lab` puts the clone on sys.path, where a regular package overrides a plain directory."""
+    assert [file for file in MODULES if file.name == "__init__.py" and len(file.parts) <= 3] == []

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from itertools import groupby
 
 import pytest
 
 from labtool.provision.host import engine
 from labtool.provision.providers.docker import DockerProvider
 from tests.helpers.sample_project import Project
-from tests.plugins import scheduling
+from tests.plugins import scheduling, shared_labs
 
 SUITE = """
 import pathlib, time
@@ -95,3 +96,16 @@ def test_heavy_tests_are_in_the_main_queue(live_tests):
     """Only the side queue pauses, so a heavy test in it would run beside a large lab."""
     heavy = filter(scheduling.is_heavy, live_tests)
     assert [item.nodeid for item in heavy if scheduling.queue_of(item) != scheduling.MAIN] == []
+
+
+def test_markers_order_the_tests_of_a_shared_lab(live_tests):
+    def marker(item):
+        return next(filter(item.get_closest_marker, ("engine_restart", "before_lab", "early")), "")
+
+    tests = sorted((i for i in live_tests if "ha_lab" in i.fixturenames), key=shared_labs.position)
+    assert [name for name, _ in groupby(tests, marker)] == [
+        "before_lab",
+        "early",
+        "",
+        "engine_restart",
+    ]

@@ -103,6 +103,21 @@ def test_only_the_long_tiers_and_stale_resume(arguments, expected):
     assert Selection.parse(arguments.split()).resumes == expected
 
 
+@pytest.mark.parametrize(
+    ("path", "expected"),
+    [
+        ("tests/model", "tests/unit/model"),
+        ("tests/test_wait.py::test_a", "tests/unit/test_wait.py::test_a"),
+        ("tests/", "tests/"),
+        ("tests/e2e", "tests/e2e"),
+        ("tests/missing", "tests/missing"),
+    ],
+)
+def test_path_of_unit_tests_can_omit_their_directory(path, expected, monkeypatch):
+    monkeypatch.chdir(ROOT)
+    assert Selection.parse([path]).paths == (expected,)
+
+
 def test_unit_tests_cannot_reach_the_hosts_daemon():
     assert engine.ping()[0] is engine.PingResult.SILENT
 

@@ -15,6 +15,7 @@ from tests.helpers.e2e.harness import Lab, execute
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.ha,
+    pytest.mark.early,
     pytest.mark.feature("basic-topologies"),
     pytest.mark.heavy,
 ]

@@ -27,7 +27,7 @@ from tests.helpers.e2e.harness import (
     until,
 )
 
-pytestmark = [pytest.mark.e2e, pytest.mark.feature("debian-12")]
+pytestmark = [pytest.mark.e2e, pytest.mark.early, pytest.mark.feature("debian-12")]
 
 # The files in sections 1.1 and 4.1 of the CIS Kubernetes Benchmark, with their most permissive
 # modes.

@@ -9,7 +9,12 @@ import pytest
 from tests.helpers.checkout import ROOT
 from tests.helpers.e2e.harness import AGNHOST, execute, until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.drift, pytest.mark.feature("manual-changes")]
+pytestmark = [
+    pytest.mark.e2e,
+    pytest.mark.drift,
+    pytest.mark.early,
+    pytest.mark.feature("manual-changes"),
+]
 
 K8S = "/etc/kubernetes"
 KUBECTL = f"kubectl --kubeconfig={K8S}/super-admin.conf -n kube-system"

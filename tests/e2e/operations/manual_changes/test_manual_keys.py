@@ -7,7 +7,12 @@ import pytest
 
 from tests.helpers.e2e.kubeadm import eventually, ssh
 
-pytestmark = [pytest.mark.e2e, pytest.mark.certs, pytest.mark.feature("manual-changes")]
+pytestmark = [
+    pytest.mark.e2e,
+    pytest.mark.certs,
+    pytest.mark.early,
+    pytest.mark.feature("manual-changes"),
+]
 PKI = "/etc/kubernetes/pki"
 API_SERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 SECRET = base64.b64encode(b"m" * 32).decode()
