@@ -68,7 +68,8 @@ class Lab:
         """
         name = name or f"test-{secrets.token_hex(3)}"
         spec = lab_yaml.build({"topology": topology, "name": name, **fields}, "Lab.create")
-        console, providers = Console(quiet=quiet), lookup.all_providers()
+        console = Console(quiet=quiet)
+        providers = lookup.all_providers()
         taken = {existing for p in providers for existing in (*p.names(), *p.other_users_labs())}
         if spec.lab_name in taken | set(lookup.labs()):
             raise UsageError(

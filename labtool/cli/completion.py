@@ -201,7 +201,8 @@ def _values(index: Json, slots: list[str], lab: str, given: list[str], word: str
     """Return the words of the next source. `/file` and `/dir` stand for the shell's own paths."""
     words: Words = {}
     if slots[:1] == ["lab?"]:
-        words, slots = dict.fromkeys(_lab_names(slots), "lab"), slots[1:]
+        words = dict.fromkeys(_lab_names(slots), "lab")
+        slots = slots[1:]
         if not lab and any(name.startswith(word) for name in words):
             return words  # one of several labs must be named first
     for source in filter(None, slots[0].rstrip(".,").split("|") if slots else ()):

@@ -184,7 +184,9 @@ class _NodeLogCollector:
     def __init__(
         self, topology: Topology, provider: Provider, archive: Archive, states: Mapping[str, str]
     ) -> None:
-        self._topology, self._provider, self._archive = topology, provider, archive
+        self._topology = topology
+        self._provider = provider
+        self._archive = archive
         self._states = states
 
     def collect(self) -> None:

@@ -277,7 +277,8 @@ def _download(
     evidence: Evidence, file: Path, etcd: Path, size: int, console: Console
 ) -> tuple[Evidence, str]:
     """Download the drill's snapshot. Return the evidence with its test restore, and its label."""
-    target, member = evidence.target, snapshot_check.choose_source(evidence.cluster)
+    target = evidence.target
+    member = snapshot_check.choose_source(evidence.cluster)
     if member is None or member.status is None:
         raise LabtoolError(
             "no member with a quorum can provide a snapshot", next_step="--from FILE"

@@ -353,7 +353,8 @@ def is_public(role: str, path: str, overrides: str) -> bool:
 
 def _reads_secrets(environment: jinja2.Environment, text: str) -> bool:
     """Return whether a template, or one that it includes, uses `secrets` in any branch."""
-    tree, loader = environment.parse(text), environment.loader or jinja2.BaseLoader()
+    tree = environment.parse(text)
+    loader = environment.loader or jinja2.BaseLoader()
     for name in meta.find_referenced_templates(tree):
         with suppress(jinja2.TemplateNotFound):  # an include can list alternatives
             if name is None or _reads_secrets(environment, loader.get_source(environment, name)[0]):

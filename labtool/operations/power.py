@@ -84,7 +84,8 @@ def wait_ready(
         joined_lab = blank.joined_topology(topology, DockerProvider())
         if not joined_lab:
             return
-        topology, names = joined_lab, {node.name for node in joined_lab.nodes}
+        topology = joined_lab
+        names = {node.name for node in joined_lab.nodes}
         restarted = replace(restarted, nodes=restarted.nodes & names)
     with console.step("Cluster ready") as step:
 

@@ -133,7 +133,8 @@ def on_machines(
 
 def revert_leftover_faults(topology: Topology, provider: Provider, console: Console) -> None:
     """Revert the faults left by an interrupted drill, if there was one."""
-    if (drill := operations.find(topology.name, OperationKind.DRILL)) is None:
+    drill = operations.find(topology.name, OperationKind.DRILL)
+    if drill is None:
         return
     lock_holder = operations.lock_holder(topology.name)
     if lock_holder and lock_holder["pid"] != os.getpid():

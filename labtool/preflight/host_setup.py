@@ -193,7 +193,8 @@ def install_packages(
     elif os.geteuid() != 0:
         obstacle = "installing packages requires root"
         build_packages, explanation = _build_packages()
-        wanted, cause = list(dict.fromkeys([*wanted, *build_packages])), cause or explanation
+        wanted = list(dict.fromkeys([*wanted, *build_packages]))
+        cause = cause or explanation
     command = packages.install_command(wanted)
     if obstacle:
         raise PreflightError(f"{why}, and {obstacle}", cause=cause, next_step=command)

@@ -147,7 +147,8 @@ def available_memory_mib(host: HostFacts, engine: EngineFacts) -> int:
 
 def check_memory(topology: Topology, host: HostFacts, engine: EngineFacts) -> Finding:
     """Check that all nodes of the lab fit into the available memory."""
-    needed, available = needed_memory_mib(topology), available_memory_mib(host, engine)
+    needed = needed_memory_mib(topology)
+    available = available_memory_mib(host, engine)
     text = f"{available} MiB available; {topology.name} needs about {needed} MiB"
     if available < needed:
         return Finding(

@@ -41,7 +41,8 @@ def collect(findings: Iterable[Finding], missing_packages: Sequence[str] = ()) -
     install = missing_packages if packages.is_apt() else ()
     if not fixable_by_root and not install:
         return results
-    basic, complete = packages.setup_command(), packages.setup_command(install)
+    basic = packages.setup_command()
+    complete = packages.setup_command(install)
     if fixable_by_root or any(f.advice == basic for f in results):
         for index, finding in enumerate(results):
             is_installable = install and finding.name == "packages"

@@ -38,7 +38,8 @@ def _acceleration(topology: Topology, *, kvm: bool) -> Finding:
 def _sizes(topology: Topology, host: HostFacts) -> list[Finding]:
     findings = []
     for node in {node.role: node for node in reversed(topology.vm_nodes)}.values():
-        size, minimum = vm_sizes.of(topology, node), vm_sizes.MINIMUMS[node.role]
+        size = vm_sizes.of(topology, node)
+        minimum = vm_sizes.MINIMUMS[node.role]
         for field, value, needed, unit in (
             ("cpus", size.cpus, minimum.cpus, "CPUs"),
             ("memory", size.memory_mib, minimum.memory_mib, "MiB"),

@@ -92,7 +92,8 @@ class SymptomReader:
         if node := self._unavailable_node(row, subject):
             suspects, down = [Part(NODE, node)], True
         elif subject.component not in {"", NODE}:
-            suspects, down = self._named_suspects(subject, kind), kind is Kind.NOT_STARTED
+            suspects = self._named_suspects(subject, kind)
+            down = kind is Kind.NOT_STARTED
         else:
             suspects = self._default_suspects(row, failure)
             is_missing = kind is Kind.ABSENT or kind in NO_RESPONSE_KINDS
@@ -151,7 +152,8 @@ class SymptomReader:
 
     def _default_suspects(self, row: Row, failure: Failure) -> list[Part]:
         """Return the parts that a check tests and passes through, likeliest first."""
-        subject, peer = failure.subject or Part(""), failure.peer or Part("")
+        subject = failure.subject or Part("")
+        peer = failure.peer or Part("")
         # For `m1>m2`, the target comes first.
         nodes = [subject.node, *reversed(row.nodes), "" if peer.component else peer.node]
         if row.check.any_node:

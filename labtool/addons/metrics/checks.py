@@ -61,7 +61,8 @@ def test_node(node: NodeView, api: CheckApi) -> None:
         seconds=SECONDS + extra,
         peer=Part(KUBELET, node.name),
     )
-    usage, age = metrics["usage"], age_seconds(metrics["timestamp"])
+    usage = metrics["usage"]
+    age = age_seconds(metrics["timestamp"])
     expect(
         age < MAX_AGE_SECONDS + extra,
         f"metrics-server's metrics for {node.name} are {age:.0f} s old",

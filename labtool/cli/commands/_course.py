@@ -233,7 +233,8 @@ class Player:
 
     def _finish(self, **extra: Any) -> None:
         """Print the progress and the next command, or the whole result as JSON."""
-        attempt, name = attempts.require_ready(self.runner.topology.name), self.runner.topology.name
+        attempt = attempts.require_ready(self.runner.topology.name)
+        name = self.runner.topology.name
         scenario, page = attempt.scenario, attempt.current_page
         if self.as_json:
             scripts = [asdict(outcome) for outcome in self._scripts]

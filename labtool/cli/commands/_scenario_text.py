@@ -49,7 +49,8 @@ def task(scenario: Scenario, topology: Topology, language: str, exam: str = "") 
 
 def check_results(scenario: Scenario, results: Sequence[CheckResult], language: str) -> Text:
     """Format the result of each check and the score."""
-    text, protected = Text(), say("No protected object was deleted", language)
+    text = Text()
+    protected = say("No protected object was deleted", language)
     for result in results:
         mark, style = _MARKS[result.state]
         claim = result.claim_in(language) if result.check else protected

@@ -138,7 +138,8 @@ def _change(console: Console, topology: Topology, **changes: Any) -> None:
     from labtool.operations.addons import addon_change
 
     quorum.reject_if_lost(topology)
-    started, provider = time.monotonic(), lookup.provider_for(topology)
+    started = time.monotonic()
+    provider = lookup.provider_for(topology)
     updated, changed = addon_change.change(topology, provider, console, **changes)
     installed = ", ".join(updated.addon_names) or "none"
     outcome = f"{time.monotonic() - started:.1f} s" if changed else "0 changed"

@@ -181,7 +181,8 @@ def digests(console: Console, kubernetes: str, *, add: bool) -> None:
     release = (
         replace(minor_release, kubernetes=version) if version.count(".") > 1 else minor_release
     )
-    known, today = sources.digests(), time.strftime("%Y-%m-%d", time.gmtime())
+    known = sources.digests()
+    today = time.strftime("%Y-%m-%d", time.gmtime())
     new = [source for source in check.addresses([release]) if source.address not in known]
     with console.step("Query upstream") as step:
         published = [row for row in check.compare(new, step.update) if row.upstream]

@@ -309,7 +309,8 @@ def _parse_task(args: tuple[str, ...]) -> tuple[Topology, Provider, int]:
 
 
 def _show_task(console: Console, topology: Topology, exam: Exam, lang: str | None) -> None:
-    task, language = attempts.require_ready(topology).scenario, phrases.language(lang)
+    task = attempts.require_ready(topology).scenario
+    language = phrases.language(lang)
     console.show(_scenario_text.task(task, topology, language, exam.certification))
     if not task.isolated:
         console.show(Text(phrases.say("cluster-wide", language), style="yellow"))

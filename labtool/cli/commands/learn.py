@@ -208,7 +208,8 @@ class _Practice:
 
     def _weak_competencies(self) -> list[str]:
         tested = readiness.assess(readiness.learner_files(self._topology.name), self._exam)
-        if not (weak := [competency.id for competency in tested if competency.weak]):
+        weak = [competency.id for competency in tested if competency.weak]
+        if not weak:
             raise UsageError(
                 f"no stored {self._exam.upper()} score shows a weak competency",
                 next_step=f"labtool exam start {self._topology.name} --exam {self._exam}",

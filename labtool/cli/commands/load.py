@@ -67,7 +67,8 @@ def command(  # noqa: PLR0913 - one for each option
     loaded = restore.load(save, console, quick=quick)
     topology = loaded.topology
     if not no_kubeconfig:
-        lab_kubeconfig, context = lab.published_kubeconfig(topology), topology.context
+        lab_kubeconfig = lab.published_kubeconfig(topology)
+        context = topology.context
         if not user_config.refresh(lab_kubeconfig, context):
             kubeconfig.merge(console, lab_kubeconfig, context)
     when = f"as of {save.made[:19].replace('T', ' ')} UTC"

@@ -132,7 +132,8 @@ def list_(  # noqa: PLR0913 - one per option
         _course.list_course(console, course, as_json=as_json)
         return
     certification = series or certification
-    language, scenarios = phrases.language(lang), library.for_exam(certification, extra_dirs)
+    language = phrases.language(lang)
+    scenarios = library.for_exam(certification, extra_dirs)
     if lab:
         runner = ScriptRunner(*_labs.find(lab))
         scenarios = [scenario for scenario in scenarios if not runner.unmet_requirements(scenario)]
@@ -214,7 +215,8 @@ def start(  # noqa: PLR0913 - one per option
     _reject_course_options(offline=offline, timeout=timeout)
     scenario = play.start(topology, provider, scenario, console).scenario
     if as_json:
-        title, text = scenario.title.in_language(language), scenario.story.in_language(language)
+        title = scenario.title.in_language(language)
+        text = scenario.story.in_language(language)
         console.data(
             {"scenario": scenario.id, "title": title, "points": scenario.points, "text": text}
         )
@@ -276,7 +278,8 @@ def check(  # noqa: PLR0913 - one per option
         return _course.Player(console, Runner(topology, provider, timeout), as_json).check(step)
     attempt = _running_scenario(topology)
     _reject_course_options(step=step, timeout=timeout)
-    results, language = play.check(topology, provider, attempt), phrases.language(lang)
+    results = play.check(topology, provider, attempt)
+    language = phrases.language(lang)
     if as_json:
         console.data(_scenario_text.as_dict(attempt.scenario, results, language))
     else:

@@ -92,7 +92,8 @@ class Client:
         self.url = url.rstrip("/")
         self._base_url, socket = self.url, None
         if self.url.startswith(_UNIX):
-            self._base_url, socket = "http://localhost", self.url.removeprefix(_UNIX)
+            self._base_url = "http://localhost"
+            socket = self.url.removeprefix(_UNIX)
         self._http = httpx2.Client(
             transport=relay
             or httpx2.HTTPTransport(verify=context or False, uds=socket, trust_env=False),
@@ -333,7 +334,8 @@ class Client:
         if self._grpc_only:
             yield from self.channel().call(name, body, seconds)
             return
-        path, timeout = f"/v3/{name}", httpx2.Timeout(seconds, connect=self._connect_seconds)
+        path = f"/v3/{name}"
+        timeout = httpx2.Timeout(seconds, connect=self._connect_seconds)
         request = self._http.stream(
             "POST", self._base_url + path, json=body, timeout=timeout, headers=self._headers
         )

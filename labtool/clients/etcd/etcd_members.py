@@ -56,7 +56,8 @@ class Etcd:
         """
         result = self._run(self._query_nodes, "member", "list", "-w", "json")
         if result["code"]:
-            name, count = self._topology.name, len(self._topology.etcd_members)
+            name = self._topology.name
+            count = len(self._topology.etcd_members)
             raise LabtoolError(
                 f"etcd in lab {name} has no quorum: {quorum_size(count)} of {count} "
                 "members must respond",

@@ -23,7 +23,8 @@ class Relay(httpx2.BaseTransport):
     """An HTTP transport that can only send GET requests. Closing it leaves its channel open."""
 
     def __init__(self, channel: Channel) -> None:
-        self._numbers, self._lock = itertools.count(), threading.Lock()
+        self._numbers = itertools.count()
+        self._lock = threading.Lock()
         self._pending: dict[int, Future[Json]] = {}
         self._channel = channel
         parallel.start(self._receive)
@@ -39,7 +40,8 @@ class Relay(httpx2.BaseTransport):
         """Relay one request. A failure of SSH is a ProviderError, because the API may work."""
         if request.method != "GET":
             raise ValueError(f"{request.method} {request.url.path} is not a read-only request")
-        number, seconds = next(self._numbers), request.extensions["timeout"]["read"]
+        number = next(self._numbers)
+        seconds = request.extensions["timeout"]["read"]
         future = self._pending[number] = Future[Json]()
         line = json.dumps(
             [number, request.url.raw_path.decode(), seconds, request.headers["Accept"]]

@@ -41,7 +41,8 @@ class RetryTransport(httpx2.BaseTransport):
         """Send a request, retrying temporary failures with exponential backoff."""
         if request.extensions.get(ONCE):
             return self._inner.handle_request(request)
-        deadline, pause = time.monotonic() + self._seconds, _FIRST_PAUSE
+        deadline = time.monotonic() + self._seconds
+        pause = _FIRST_PAUSE
         while True:
             try:
                 response = self._inner.handle_request(request)

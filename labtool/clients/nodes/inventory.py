@@ -96,7 +96,8 @@ def connect(inventory: Path, hosts: list[Host], *, accept_new: bool) -> Iterator
         UsageError: the inventory has invalid SSH options.
     """
     with tempfile.TemporaryDirectory(prefix="labtool-") as directory:
-        config, names = Path(directory) / "ssh_config", [host.name for host in hosts]
+        config = Path(directory) / "ssh_config"
+        names = [host.name for host in hosts]
         _write_config(config, inventory, hosts, accept_new=accept_new)
         try:
             yield Connections(names, config, inventory)

@@ -112,7 +112,8 @@ class Layout:
         x2, y2 = target.side(side)
         if link.source_node == link.target_node:
             if abs(y1 - y2) == _CHIP_HEIGHT + _ARROW_GAP:
-                x, half = source.side(0)[0], _CHIP_HEIGHT / 2 * (1 if y2 > y1 else -1)
+                x = source.side(0)[0]
+                half = _CHIP_HEIGHT / 2 * (1 if y2 > y1 else -1)
                 return [(x, y1 + half), (x, y2 - half)]
             return [(x1, y1), (x1 + side * 14, y1), (x1 + side * 14, y2), (x2, y2)]
         if kind == "raft":
@@ -132,6 +133,8 @@ def _between_peers(source: Box, target: Box) -> list[Point]:
     (x1, y), (x2, _) = source.side(side), target.side(-side)
     if abs(x2 - x1) < _CARD_WIDTH:
         return [(x1, y + 6), (x2, y + 6)]
-    offset, above, y = side * (_PADDING + 14), source.y - _HEADER - 16, y - 6
+    offset = side * (_PADDING + 14)
+    above = source.y - _HEADER - 16
+    y = y - 6
     lane1, lane2 = x1 + offset, x2 - offset
     return [(x1, y), (lane1, y), (lane1, above), (lane2, above), (lane2, y), (x2, y)]

@@ -146,8 +146,11 @@ class Monitor:
         provider: NodeAccess,
         report: Callable[[Snapshot | LabtoolError], None],
     ) -> None:
-        self._topology, self._provider, self._report = topology, provider, report
-        self._closed, self._changed = threading.Event(), threading.Event()
+        self._topology = topology
+        self._provider = provider
+        self._report = report
+        self._closed = threading.Event()
+        self._changed = threading.Event()
         self._alert_until = 0.0
         self._states: dict[str, str] = {}
         self._samples: dict[str, Sample] = {}
@@ -236,12 +239,14 @@ class Monitor:
         """Request pulses until closed. Reread the sockets after a change, or when they are due."""
         previous, sockets_at = Sample(), None
         while not self._closed.is_set():
-            sample, now = _pulse(self._topology, agent, previous), time.monotonic()
+            sample = _pulse(self._topology, agent, previous)
+            now = time.monotonic()
             if sockets_at is not None and sample != previous:
                 self.alert()
                 self._store(agent.node, sample)  # an election must not wait for the sockets
             if sockets_at is None or sample != previous or now > sockets_at + self._intervals[1]:
-                sample, sockets_at = _with_sockets(self._topology, agent, sample), now
+                sample = _with_sockets(self._topology, agent, sample)
+                sockets_at = now
             self._store(agent.node, previous := sample)
             self._closed.wait(self._intervals[0])
 

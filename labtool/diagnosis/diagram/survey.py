@@ -236,7 +236,8 @@ class _Connections:
         self._samples, self._instances = samples, instances
         self._main_etcd = {node.name for node in topology.etcd_members}
         # The endpoint of a user's cluster may be a load balancer that labtool cannot see.
-        self._is_lab, self._endpoint_port = topology.is_lab, topology.endpoint.rpartition(":")[2]
+        self._is_lab = topology.is_lab
+        self._endpoint_port = topology.endpoint.rpartition(":")[2]
         self._nodes = {ip: node.name for node in topology.nodes for ip in node.addresses}
         holders = (name for name, sample in samples.items() if sample.has_virtual_ip)
         self._nodes[topology.virtual_address] = next(holders, "")

@@ -165,7 +165,8 @@ class Follower:
                 if reference["uid"] == owner["metadata"]["uid"]
             ]
             if not owned:
-                facts, kind = ObjectFacts({}, self._reader), owner["kind"].lower()
+                facts = ObjectFacts({}, self._reader)
+                kind = owner["kind"].lower()
                 current = facts.get(f"{kind}s", self._namespace, owner["metadata"]["name"])
                 link = controllers.creation(facts, current or owner)
                 return _stopped_by(link, f"{kind}-controller")
@@ -203,14 +204,16 @@ class Follower:
         if not progress.services:
             reason = "no Service in the manifest has a selector that matches the pod's labels"
             return Obstacle("endpoints", reason, definite=True)
-        service, address = progress.services[0], pod["status"].get("podIP", "")
+        service = progress.services[0]
+        address = pod["status"].get("podIP", "")
         name = service["metadata"]["name"]
         progress.endpoint_slice = progress.endpoint_slice or self._slice_with(name, address)
         if not progress.endpoint_slice:
             return Obstacle("endpoints", f"no EndpointSlice of {name} lists {address} as ready")
         # kube-proxy has no rule for a headless Service, or if no targetPort could be resolved.
         if service["spec"].get("clusterIP") != "None" and progress.endpoint_slice.get("ports"):
-            node, key = pod["spec"]["nodeName"], f"{self._namespace}/{name}"
+            node = pod["spec"]["nodeName"]
+            key = f"{self._namespace}/{name}"
             rule = progress.proxy_rule or self._recorder.query(node, "proxy_rule", key, address)
             if not rule:
                 return Obstacle("proxy", f"{node} has no rule for {address}")
@@ -218,7 +221,8 @@ class Follower:
         return self._connection_obstacle() if self._connect else None
 
     def _connection_obstacle(self) -> Obstacle | None:
-        progress, facts = self._progress, ObjectFacts({}, self._reader)
+        progress = self._progress
+        facts = ObjectFacts({}, self._reader)
         progress.connection = follow(
             link for service in progress.services for link in services.cluster_links(facts, service)
         )

@@ -81,7 +81,8 @@ def trace(topology: Topology, provider: Provider, request: Request, console: Con
             stage = "etcd" if submission.rejection.startswith("etcdserver:") else "admission"
             progress = Progress(obstacle=Obstacle(stage, submission.rejection))
         else:
-            reader, objects = LabReader(topology, provider, api), [*created, submission.created]
+            reader = LabReader(topology, provider, api)
+            objects = [*created, submission.created]
             follower = Follower(api, recorder, reader, objects, connect=request.connect)
             progress = follower.follow(
                 request.timeout, request.watch_seconds, topology.patience, step.update

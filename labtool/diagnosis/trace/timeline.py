@@ -82,7 +82,9 @@ class Timeline:
     """The steps that followed the request with this audit ID."""
 
     def __init__(self, audit_id: str, progress: Progress, evidence: Evidence) -> None:
-        self._progress, self._evidence, self._pod = progress, evidence, progress.pod
+        self._progress = progress
+        self._evidence = evidence
+        self._pod = progress.pod
         self._node = self._pod.get("spec", {}).get("nodeName", "")
         self._submitted = next((x for x in evidence.requests if x["auditID"] == audit_id), {})
         stored = self._write(progress.chain[0]) if progress.chain else {}
@@ -163,7 +165,8 @@ class Timeline:
         """Describe a request. `node` runs the step's component, by default the request's client."""
         if not event:
             return None
-        path, user = event["requestURI"].partition("?")[0], event["user"].get("username", "")
+        path = event["requestURI"].partition("?")[0]
+        user = event["user"].get("username", "")
         evidence = [f"audit ID {event['auditID']} on {event['node']}, user {user}"]
         return TraceStep(
             node=node or event["client"],
@@ -208,7 +211,8 @@ class Timeline:
             return TraceStep(state=StepState.MISSING, reason="only an audit log shows this step")
         if not (event := self._submitted):
             return None
-        user, annotations = event["user"], event.get("annotations", {}).items()
+        user = event["user"]
+        annotations = event.get("annotations", {}).items()
         return TraceStep(
             node=event["node"],
             call=f"user {user.get('username')}, groups {', '.join(user.get('groups', ()))}",
@@ -269,7 +273,8 @@ class Timeline:
         event = next((item for item in self._progress.events if item["reason"] in reasons), None)
         if event is None:
             return None
-        binding, seconds = self._binding(), self._evidence.attempt_seconds
+        binding = self._binding()
+        seconds = self._evidence.attempt_seconds
         # The Lease and the metrics describe only the default scheduler's leader at the start.
         is_default = self._pod["spec"].get("schedulerName") == "default-scheduler"
         leader = self._evidence.scheduler_node if is_default else ""
@@ -298,7 +303,8 @@ class Timeline:
         """Find the kubelet's first request or log line for the pod; it logs no watch events."""
         requests = self._requests(self._pod, "get", "patch")
         from_kubelet = (x for x in requests if x["user"]["username"] == f"system:node:{self._node}")
-        event, uid = next(from_kubelet, {}), self._pod["metadata"]["uid"]
+        event = next(from_kubelet, {})
+        uid = self._pod["metadata"]["uid"]
         entry = next((x for x in self._evidence.logs["kubelet"] if uid in x["line"]), {})
         if entry and (not event or entry["time"] < event["time"]):
             start, line = self._ms(entry["time"]), f"log: {entry['line']}"

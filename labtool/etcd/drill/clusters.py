@@ -66,7 +66,9 @@ class LabClusters:
     @contextmanager
     def __call__(self, plan: DrillPlan, deployment: Deployment) -> Iterator[FaultInjector]:
         """Lock and reconfigure the lab."""
-        topology, options, faults = self.topology, plan.options, len(plan.faults)
+        topology = self.topology
+        options = plan.options
+        faults = len(plan.faults)
         with operations.lock(topology.name), ExitStack() as stack:
             # The fault duration, 0, is a placeholder. `lab.plan` sets it below.
             lab = LabInjector(topology, self.provider, 0)

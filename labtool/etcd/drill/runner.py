@@ -108,7 +108,9 @@ class _Drill:
         compare the members' hashes and delete the keys. Faults that require paused clients come
         next, and the history is checked last.
         """
-        injector, workloads, store = self._injector, self._workloads, self._store
+        injector = self._injector
+        workloads = self._workloads
+        store = self._store
         start_time = time.monotonic()
         initial = inspect_cluster(self._target)
         with leadership.LeaderMonitor(self._target) as monitor:

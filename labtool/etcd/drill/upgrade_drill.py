@@ -123,7 +123,8 @@ class _Rehearsal:
                     member.environment[f"ETCD_{flag.upper().replace('-', '_')}"] = value
         with self._client() as client:
             revision = client.put("labtool/upgrade", "")  # a compacted revision has no hash
-            self._hash, self._members = client.hash_kv(revision), client.members()
+            self._hash = client.hash_kv(revision)
+            self._members = client.members()
 
     def _client(self) -> Client:
         return self._target.client(self._target.urls[0])

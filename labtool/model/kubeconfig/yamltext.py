@@ -250,7 +250,8 @@ class Document:
 
     def _start_list(self, section: str, as_json: str, lines: list[str]) -> None:
         """Write the first entry of a missing or empty list."""
-        pair, column = _find_pair(self.root, section), self.root.start_mark.column
+        pair = _find_pair(self.root, section)
+        column = self.root.start_mark.column
         if pair and self.root.flow_style:
             self._splice(pair[1].start_mark.index, pair[1].end_mark.index, as_json)
         elif pair:

@@ -145,7 +145,8 @@ def from_json(data: dict[str, Any]) -> Config:
     Raises:
         ValueError: the API server would reject a key or a resource name.
     """
-    keys, resources = tuple(Key(*key) for key in data["keys"]), tuple(data["resources"])
+    keys = tuple(Key(*key) for key in data["keys"])
+    resources = tuple(data["resources"])
     if _valid(keys) != keys or not all(map(_RESOURCE.fullmatch, resources)):
         raise ValueError("invalid encryption key or resource name")
     return Config(keys, resources, Key(*data["writer"]) if data["writer"] else None)

@@ -49,7 +49,8 @@ def _cluster_files(store: Store, lab: dict[str, Any], node: dict[str, Any]) -> l
     (cmd/kubeadm/app/cmd/phases/join/kubelet.go, phases/upgrade/postupgrade.go).
     """
     name, role = node["name"], node["role"]
-    local, shared = f"https://{host_port(node['address'], 6443)}", f"https://{lab['endpoint']}"
+    local = f"https://{host_port(node['address'], 6443)}"
+    shared = f"https://{lab['endpoint']}"
     files = _authority_files(store, lab, role)
     for file, leaf in node_leaves(lab, node).items():
         if file.endswith(".conf"):
@@ -96,7 +97,8 @@ def _authority_files(store: Store, lab: dict[str, Any], role: str) -> list[NodeF
 
 def _signing_files(store: Store) -> list[NodeFile]:
     """Return the controller manager's separate signing CA, which only a rotation needs."""
-    name, pair = signing_pair(store.directory), store.signing("ca")
+    name = signing_pair(store.directory)
+    pair = store.signing("ca")
     return [] if name == "ca" else _pair_files(f"{PKI}/{name}", pair)
 
 

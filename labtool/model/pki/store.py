@@ -122,7 +122,8 @@ class Store:
 
     def _replace(self, files: dict[str, bytes]) -> None:
         """Overwrite files in the store, after backing them up in `replaced/`."""
-        backup_dir, now = private_dir(self.directory / "replaced"), dt.datetime.now(dt.UTC)
+        backup_dir = private_dir(self.directory / "replaced")
+        now = dt.datetime.now(dt.UTC)
         for name, content in files.items():
             path = self.directory / name
             write_private(
@@ -142,7 +143,8 @@ class Store:
 
     def stored_leaf(self, node: str, leaf: CertSpec) -> Pair | None:
         """Return the stored certificate without validating it, or None if there is none."""
-        crt, key = self._leaf_path(node, leaf, ".crt"), self._leaf_path(node, leaf, ".key")
+        crt = self._leaf_path(node, leaf, ".crt")
+        key = self._leaf_path(node, leaf, ".key")
         if not (crt.exists() and key.exists()):
             return None
         pair = Pair(crt.read_bytes(), key.read_bytes())
@@ -168,7 +170,8 @@ class Store:
 
     def adopt_leaf(self, node: str, leaf: CertSpec, pair: Pair) -> bool:
         """Store a certificate that was renewed on a node, if it is valid and supersedes ours."""
-        stored, ca = self.stored_leaf(node, leaf), self._cas[leaf.authority]
+        stored = self.stored_leaf(node, leaf)
+        ca = self._cas[leaf.authority]
         if not stored or not matches_spec(pair.certificate, leaf, ca):
             return False
         try:
@@ -242,7 +245,8 @@ class Store:
         return old if self.rotation.stage is Stage.TRUST else new
 
     def _ensure_authority(self, name: str, common_name: str) -> Authority:
-        crt, key = self.directory / f"{name}.crt", self.directory / f"{name}.key"
+        crt = self.directory / f"{name}.crt"
+        key = self.directory / f"{name}.key"
         if crt.exists() and key.exists():
             return Authority.load(crt.read_bytes(), key.read_bytes())
         authority = self_signed(common_name, new_key(self._algorithm))
@@ -251,7 +255,8 @@ class Store:
         return authority
 
     def _ensure_service_account_key(self) -> None:
-        private, public = self.directory / "sa.key", self.directory / "sa.pub"
+        private = self.directory / "sa.key"
+        public = self.directory / "sa.pub"
         if private.exists() and public.exists():
             return
         # Always use RSA, which is upstream's default, because every verifier of service account

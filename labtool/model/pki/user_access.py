@@ -76,7 +76,8 @@ def kubeconfig_files(store: Store, lab: dict[str, Any], node: str) -> list[NodeF
     The kubeconfig is written once and then belongs to the user. It refers to the certificates
     by path, so it keeps working when labtool renews them or rotates the CA.
     """
-    pair, pem = store.leaf(node, SHELL_ADMIN), f"{SHELL_ADMIN.path}.pem"
+    pair = store.leaf(node, SHELL_ADMIN)
+    pem = f"{SHELL_ADMIN.path}.pem"
     user = {"client-certificate": pem, "client-key": pem}
     server = f"https://{lab['endpoint']}"
     config = compose_kubeconfig(f"{PKI}/ca.crt", server, user, SHELL_ADMIN.common_name)

@@ -121,7 +121,8 @@ class Component:
 def workload(name: str, where: str, roles: frozenset[Role] = CLUSTER, **fields: Any) -> Component:
     """Return a component that runs as the DaemonSet or Deployment that `where` names."""
     kinds = {"daemonset": RunsAs.DAEMON_SET, "deployment": RunsAs.DEPLOYMENT}
-    if not (match := re.fullmatch(f"[^/]+/({'|'.join(kinds)})/[^/]+", where)):
+    match = re.fullmatch(f"[^/]+/({'|'.join(kinds)})/[^/]+", where)
+    if not match:
         forms = " or ".join(f"NAMESPACE/{kind}/NAME" for kind in kinds)
         raise ValueError(f"components.{name}.where must be {forms}")
     return Component(name, roles, kinds[match[1]], where=where, **fields)

@@ -420,7 +420,8 @@ class Topology:
 
     def etcd_client(self, node: Node) -> tuple[str, str, str]:
         """Return the URL, certificate and key with which a node queries its own etcd member."""
-        flags, client = self.flags(node, "etcd"), "/etc/kubernetes/pki/etcd/healthcheck-client"
+        flags = self.flags(node, "etcd")
+        client = "/etc/kubernetes/pki/etcd/healthcheck-client"
         default = f"https://{networks.host_port(self.loopback, CLIENT_PORT)}"
         # Kubespray names a client certificate in etcd's environment.
         return (

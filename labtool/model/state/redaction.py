@@ -171,7 +171,8 @@ def _likely_secrets(text: bytes) -> Iterator[tuple[int, int]]:
             if not match[pattern.groups].startswith(b"[redacted"):
                 yield match.span(pattern.groups)
     for ending in _NAMES:
-        pattern, position = re.compile(b"%b(?=(?P<after>%b))" % (ending, _AFTER_NAME)), 0
+        pattern = re.compile(b"%b(?=(?P<after>%b))" % (ending, _AFTER_NAME))
+        position = 0
         while name := pattern.search(lower, position):
             position = name.end()
             before = text[max(0, position - 80) : position]

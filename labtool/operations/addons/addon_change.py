@@ -217,7 +217,8 @@ def _store_crds(topology: Topology, add_on: AddOn) -> None:
 def _install_programs(
     topology: Topology, provider: Provider, console: Console, add_on: AddOn
 ) -> None:
-    package, nodes = f"labtool-{add_on.name}", topology.cluster_nodes
+    package = f"labtool-{add_on.name}"
+    nodes = topology.cluster_nodes
     files = addon_images.ensure_binaries(add_on, console) if add_on.binaries else []
     candidates = nodes if add_on.packaged else ()
     lacking = [n for n in candidates if not binaries.has_package(provider, topology, n, package)]

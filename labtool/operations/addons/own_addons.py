@@ -73,7 +73,8 @@ def install(
     Raises:
         LabtoolError: an image cannot be pulled, a manifest is rejected, or a workload is not ready.
     """
-    name, record = add_on.record.name, add_on.record.model_dump(mode="json")
+    name = add_on.record.name
+    record = add_on.record.model_dump(mode="json")
     namespace, files = add_on.record.namespace, dict(add_on.files)
     if namespace != "default":
         files[f"{MANIFESTS}/!namespace.json"] = _as_json([("v1", "Namespace", "", namespace)])

@@ -98,7 +98,8 @@ def _adopt(
 ) -> None:
     """Adopt replaced signing keys, added encryption keys and renewed certificates."""
     Signers(topology, store, reports).adopt(console, repair=repair)
-    configs, lab_key = read_encryption_configs(reports), store.secrets["encryption_key"]
+    configs = read_encryption_configs(reports)
+    lab_key = store.secrets["encryption_key"]
     for key in encryption.retain(store.directory, lab_key, configs.added, configs.writer):
         console.info(f"Keeping the manually added encryption key {key.name} ({key.provider}).")
     lab = inventory.lab_variable(topology, store.directory.parent)

@@ -72,7 +72,8 @@ class Signers:
     def _ca(self, name: str, *, repair: bool) -> Pair | None:
         """Return the CA that replaced the lab's on the nodes, or None if it was not replaced."""
         base, lab_ca = _CAS[name], self._store.authority(name)
-        files, keys = self._contents(f"{base}.crt"), self._contents(f"{base}.crt", "key")
+        files = self._contents(f"{base}.crt")
+        keys = self._contents(f"{base}.crt", "key")
         pairs = {node: Pair(files[node], keys[node]) for node in files}
         # Ignore invalid pairs, for which `_signer` returns None, and copies of the lab's own CA.
         known = [None, *_certificates(lab_ca.certificate)]
@@ -95,10 +96,8 @@ class Signers:
 
     def _distrusted(self, name: str) -> bool:
         """Return whether every control-plane node trusts another CA instead of the lab's."""
-        path, lab_ca = (
-            f"{_CAS[name]}.crt",
-            _certificates(self._store.authority(name).certificate)[0],
-        )
+        path = f"{_CAS[name]}.crt"
+        lab_ca = _certificates(self._store.authority(name).certificate)[0]
         bundles = {node: _certificates(pem) for node, pem in self._contents(path).items()}
         foreign = {node for node, bundle in bundles.items() if bundle and lab_ca not in bundle}
         return bool(foreign) and foreign >= self._holders(path)

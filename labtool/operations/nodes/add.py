@@ -204,7 +204,8 @@ def promote(context: ChangeContext, etcd: Etcd, topology: Topology, node: Node) 
 
         def report_progress(lag: str) -> None:
             step.update(lag)
-            if (state := retire.state(context.provider, topology, node)) != "running":
+            state = retire.state(context.provider, topology, node)
+            if state != "running":
                 raise LabtoolError(
                     f"{node.machine} is {state}, so its etcd member cannot finish joining; the "
                     "other nodes are not affected",

@@ -62,7 +62,8 @@ def next_nodes(topology: Topology, role: Role, count: int, names: Sequence[str] 
             if default not in original:
                 custom[default] = node_names.for_added_node(custom, default, topology.name)
         free.remove(default)
-        number, subnets = int(default.removeprefix(prefix)), networks.parts(topology.subnet)
+        number = int(default.removeprefix(prefix))
+        subnets = networks.parts(topology.subnet)
         nodes.append(build_node(topology.name, role, number, subnets, custom))
     return nodes
 

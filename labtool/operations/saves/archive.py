@@ -87,7 +87,8 @@ def write(
     Raises:
         LabtoolError: the file cannot be written. An existing one is unchanged.
     """
-    partial, text = file.with_name(f".{file.name}.partial"), manifest[1].encode()
+    partial = file.with_name(f".{file.name}.partial")
+    text = manifest[1].encode()
     try:
         partial.unlink(missing_ok=True)
         partial.touch(mode=0o600)
@@ -227,7 +228,8 @@ def extract(
     """
     missing = {entry.file: entry for entry in entries}
     while member := tar.next():
-        expected, stream = missing.pop(member.name, None), _open_regular(tar, member)
+        expected = missing.pop(member.name, None)
+        stream = _open_regular(tar, member)
         if expected is None or stream is None:
             raise ValueError(f"unexpected entry {member.name[:200]!r}")
         report(expected.file)

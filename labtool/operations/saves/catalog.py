@@ -134,7 +134,8 @@ class Save:
         Earlier releases wrote no marker. But `save` has always written the state archive before it
         paused the nodes, and the metadata afterwards, whereas an import writes both later.
         """
-        directory, made = save_dir(self.lab, self.name), dt.datetime.fromisoformat(self.made)
+        directory = save_dir(self.lab, self.name)
+        made = dt.datetime.fromisoformat(self.made)
         with suppress(OSError):  # the load reports a damaged save
             first, last = ((directory / f).stat().st_mtime for f in (STATE_ARCHIVE, METADATA_FILE))
             if first - _CLOCK_TOLERANCE <= made.timestamp() <= last + _CLOCK_TOLERANCE:

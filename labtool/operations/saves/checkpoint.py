@@ -244,7 +244,8 @@ def read(connection: Connection) -> Checkpoint:
     Raises:
         NeedsFullLoadError: there is none, or the nodes are no longer those that it describes.
     """
-    if not (checkpoint := _read_file(connection.topology, connection.save)):
+    checkpoint = _read_file(connection.topology, connection.save)
+    if not checkpoint:
         raise NeedsFullLoadError("the save has no checkpoint yet")
     if checkpoint.labtool != __version__:
         raise NeedsFullLoadError("another version of labtool recorded the checkpoint")
@@ -408,7 +409,8 @@ def _changed_custom_resources(old: Checkpoint, new: Checkpoint) -> list[str]:
 
 def _pod(topology: Topology, pod: Json) -> Pod:
     metadata, spec = pod["metadata"], pod["spec"]
-    name, node = f"{metadata['namespace']}/{metadata['name']}", spec["nodeName"]
+    name = f"{metadata['namespace']}/{metadata['name']}"
+    node = spec["nodeName"]
     owner = next(iter(metadata.get("ownerReferences", ())), {"kind": "", "name": ""})
     # A ReplicaSet is named <deployment>-<hash>, and a static pod <component>-<node>.
     workload = owner["name"].rpartition("-")[0] if owner["kind"] == "ReplicaSet" else owner["name"]

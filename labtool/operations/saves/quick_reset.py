@@ -144,10 +144,13 @@ class _Comparison:
             pending = self._revert_late_writes() or self._starting_pods()
             pending, differences = (pending, []) if pending else self._compare()
             if pending:
-                reason, ready_at, rounds = f"{pending[0]} is not ready", time.monotonic(), 0
+                reason = f"{pending[0]} is not ready"
+                ready_at = time.monotonic()
+                rounds = 0
             elif differences:
                 more = f", and {counted(len(differences) - 1, 'other difference')}"
-                reason, rounds = differences[0] + (more if differences[1:] else ""), rounds + 1
+                reason = differences[0] + (more if differences[1:] else "")
+                rounds = rounds + 1
             else:
                 return
             report(reason)

@@ -76,7 +76,8 @@ class UpgradeContext:
         Raises:
             AnsibleError: a task failed. The error includes the task, host and cause.
         """
-        state, limit = lab.state(self.after), [n.machine for n in nodes]
+        state = lab.state(self.after)
+        limit = [n.machine for n in nodes]
         Playbook("upgrade", state, limit=limit, tags=[tag]).start().follow(progress)
 
 

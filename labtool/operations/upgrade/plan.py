@@ -59,7 +59,8 @@ def target(topology: Topology, requested: str, console: Console) -> Versions:
         UsageError: the release is not supported or cannot be obtained, or the upgrade would violate
             the skew policy.
     """
-    release, current = resolve(requested), topology.versions.kubernetes
+    release = resolve(requested)
+    current = topology.versions.kubernetes
     if current.removeprefix("v") == requested.removeprefix("v"):
         return topology.versions  # even if this patch is no longer available
     if release is None:

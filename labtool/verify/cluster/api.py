@@ -188,7 +188,8 @@ class CheckApi:
         """Send a request, and raise `ApiRejected` for an error status that is not allowed."""
         reply = self.response(method, path, **kwargs)
         if reply.is_error and reply.status_code not in allowed:
-            message, retried = message_of(reply, reply.text), reply.extensions.get(retries.RETRIED)
+            message = message_of(reply, reply.text)
+            retried = reply.extensions.get(retries.RETRIED)
             raise ApiRejected(method, path, reply.status_code, message, retried=bool(retried))
         return reply
 

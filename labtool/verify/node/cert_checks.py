@@ -29,5 +29,6 @@ def expect_signed(leaf: x509.Certificate, ca: x509.Certificate, what: str, tried
 
 def expect_names(leaf: x509.Certificate, names: Iterable[str], subject: str, tried: str) -> None:
     """Fail unless a certificate, which `subject` describes, covers these names and addresses."""
-    missing, got = x509_info.missing_names(leaf, names), ", ".join(sorted(x509_info.names(leaf)))
+    missing = x509_info.missing_names(leaf, names)
+    got = ", ".join(sorted(x509_info.names(leaf)))
     expect(not missing, f"{subject} has no SAN for {', '.join(missing)}", tried=tried, got=got)

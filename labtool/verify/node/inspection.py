@@ -85,7 +85,8 @@ def expect_service(node: Inspected, name: str) -> None:
     """Fail unless a component's systemd unit is running and enabled."""
     service = node.host.service(name)
     properties = service.systemd_properties
-    unit, tried = f"{name}.service on {node.name}", f"systemctl status {name}"
+    unit = f"{name}.service on {node.name}"
+    tried = f"systemctl status {name}"
     expect(
         service.is_running,
         f"{unit} is {properties['ActiveState']}, not active",

@@ -131,7 +131,8 @@ class NodeView(Inspected):
         with self._running_lock:
             if self._running is None:
                 self._running = running_topology(self)
-                planned, actual = self._jobs, declared_jobs(self.topology, self.node, self._running)
+                planned = self._jobs
+                actual = declared_jobs(self.topology, self.node, self._running)
                 self._adjusted_jobs = {k: job for k, job in actual.items() if job != planned.get(k)}
             return self._running
 

@@ -143,7 +143,8 @@ def liveness(topology: Topology) -> Manifests:
 
 def scheduled(topology: Topology) -> Manifests:
     """Return pods that can be scheduled on any node, on one specific node, and on no node."""
-    image, tolerate_all = pause(topology), [{"operator": "Exists"}]
+    image = pause(topology)
+    tolerate_all = [{"operator": "Exists"}]
     affine_spec = pod_spec(
         image,
         affinity=only_on(topology.cluster_nodes[-1].name),

@@ -51,7 +51,8 @@ class Failures:
             )
         failed = error if isinstance(error, CheckFailed) else CheckFailed(str(error))
         if not row.check.component:  # a check of the user's own add-on
-            node_name, retry = row.nodes[0], f"labtool verify {lab} '{row.id}'"
+            node_name = row.nodes[0]
+            retry = f"labtool verify {lab} '{row.id}'"
             next_step = f"labtool kubectl {lab} -- get pods --all-namespaces; then {retry}"
             return Failure(str(error), "", node_name, failed.tried, failed.got, next_step=next_step)
         # Prefer the node that the error names, then the target of a pair, then its source.

@@ -126,7 +126,8 @@ def run(  # noqa: PLR0913 - one parameter per CLI option
 
 def failed_checks(topology: Topology, check_ids: Sequence[str]) -> list[Result]:
     """Run checks that create no objects, and return the failures without looking for causes."""
-    selected, console = resolve_selection(topology, check_ids, ()), Console(quiet=True)
+    selected = resolve_selection(topology, check_ids, ())
+    console = Console(quiet=True)
     topology = _scale_timeouts(selected.topology, os.cpu_count() or 1)
     collector = _ResultCollector(console, selected.rows, show_all=False)
     with verify_lock(topology.name), console.step("Verify", summary=False) as step:

@@ -69,7 +69,8 @@ def _connect(config: pytest.Config) -> tuple[Topology, set[str]]:
 
 def _identify(host: Host) -> tuple[Topology, Node]:
     """Find a host in the user's labs by its IP addresses, which works with every backend."""
-    name, result = host.backend.get_pytest_id(), connect.run(host.backend, "id -u && hostname -I")
+    name = host.backend.get_pytest_id()
+    result = connect.run(host.backend, "id -u && hostname -I")
     if result.failed:
         raise LabtoolError(f"cannot run commands on {name}: {result.stderr.strip()}")
     uid, *addresses = result.stdout.split()

@@ -150,7 +150,8 @@ def test_version(node: NodeView) -> None:
     },
 )
 def test_metrics(node: NodeView) -> None:
-    url, server = f"{api_url(node)}/metrics", f"kube-apiserver on {node.name}"
+    url = f"{api_url(node)}/metrics"
+    server = f"kube-apiserver on {node.name}"
     expect_ok(node["metrics"], url, server)
     expect(
         "apiserver_request_total" in node["metrics"]["body"],

@@ -31,7 +31,8 @@ _GREP_LOG = 'grep -F "$0" "/proc/$(pidof -s kube-apiserver)/root$1"'
 
 def _own_call_job(node: ProbeTarget) -> Jobs:
     """Send a request, then search the audit log for it."""
-    mark, path = f"{_MARK}-{node.name}", configuration.audit_log(node.topology)
+    mark = f"{_MARK}-{node.name}"
+    path = configuration.audit_log(node.topology)
     steps = [
         web(
             f"{api_url(node)}/api/v1/namespaces/default/configmaps/{mark}",

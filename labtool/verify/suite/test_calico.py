@@ -102,7 +102,8 @@ def test_pool(family: str, lab: Lab, api: CheckApi) -> None:
     probe_jobs=lambda node: vxlan_jobs(node) | device_job(node),
 )
 def test_vxlan(node: NodeView, family: str) -> None:
-    link, name = vxlan_link(node, family, (VNI, PORT)), CALICO.devices[family]
+    link = vxlan_link(node, family, (VNI, PORT))
+    name = CALICO.devices[family]
     device, device_mtu = node.device()
     expected = node.topology.spec["calico"]["mtu"] or device_mtu - CALICO.headers[family]
     expect(

@@ -69,7 +69,8 @@ def test_node_address(node: NodeView, family: str, api: CheckApi) -> None:
 )
 def test_vxlan(node: NodeView) -> None:
     family = node.topology.families[0]
-    name, data = CILIUM.devices[family], vxlan_link(node, family)["linkinfo"]["info_data"]
+    name = CILIUM.devices[family]
+    data = vxlan_link(node, family)["linkinfo"]["info_data"]
     expect(
         data.get("port") == PORT and data.get("external"),
         f"{name} on {node.name} has the wrong port ({data.get('port')}) or is not in external mode",

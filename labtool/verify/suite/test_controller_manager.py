@@ -46,7 +46,8 @@ def test_healthz(node: NodeView) -> None:
     probe_jobs=lambda node: {"kcm_metrics": web(f"{node.url(10257)}/metrics")},
 )
 def test_metrics(node: NodeView) -> None:
-    server, url = f"kube-controller-manager on {node.name}", f"{node.url(10257)}/metrics"
+    server = f"kube-controller-manager on {node.name}"
+    url = f"{node.url(10257)}/metrics"
     expect_status(node["kcm_metrics"], {401, 403}, url, server)
 
 

@@ -83,7 +83,8 @@ def _expect_resolves(
     on=with_pods(per_family(cluster)),
 )
 def test_service(node: NodeView, family: str, cluster: Cluster) -> None:
-    pod, domain = pod_on("probe", node.name), cluster.topology.domain
+    pod = pod_on("probe", node.name)
+    domain = cluster.topology.domain
     address = cluster.service_address("probe", family)
     _expect_resolves(cluster, pod, f"probe.{NAMESPACE}.svc.{domain}.", address)
     # The short name needs the search list that the kubelet writes.
@@ -182,7 +183,8 @@ def test_replica(cluster: Cluster) -> None:
     client = pod_on("probe", cluster.topology.cluster_nodes[0].name)
     name = f"kubernetes.default.svc.{cluster.topology.domain}."
     for pod in pods:
-        node, address = pod["spec"].get("nodeName", ""), pod["status"].get("podIP", "")
+        node = pod["spec"].get("nodeName", "")
+        address = pod["status"].get("podIP", "")
         message = f"pod {pod['metadata']['name']} is on {node}, which is off"
         cluster.expect_running(node, message, got=pod["status"].get("phase"))
         expect(

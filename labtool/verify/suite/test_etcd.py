@@ -169,7 +169,8 @@ def test_leader(lab: Lab) -> None:
     probe_jobs=_status_job,
 )
 def test_version(node: NodeView) -> None:
-    actual, expected = status(node).version, node.topology.versions.etcd.lstrip("v")
+    actual = status(node).version
+    expected = node.topology.versions.etcd.lstrip("v")
     expect(
         is_patch(actual, expected),
         f"etcd on {node.name} is {actual}, not {expected}",

@@ -107,7 +107,8 @@ def test_peer_tls(node: NodeView, lab: Lab) -> None:
 
 def _expect_mutual_tls(node: NodeView, lab: Lab, port: int) -> None:
     url = urls.node_url(node.running, node.node, port) + _PATHS[port]
-    server, key = f"etcd on {node.name}", _TRUSTED_CLIENTS[port][0]
+    server = f"etcd on {node.name}"
+    key = _TRUSTED_CLIENTS[port][0]
     expect_ok(node[key], url, server)
     expect_rejected(node[f"etcd_{port}_nobody"], url, "a client without a certificate", server)
     tester = lab.nodes[_tester(lab.topology, node.node).name]

@@ -69,7 +69,8 @@ def test_cidr(node: NodeView, family: str, api: CheckApi) -> None:
     probe_jobs=lambda node: vxlan_jobs(node) | device_job(node),
 )
 def test_vxlan(node: NodeView, family: str) -> None:
-    link, name = vxlan_link(node, family, (VNI, PORT)), FLANNEL.devices[family]
+    link = vxlan_link(node, family, (VNI, PORT))
+    name = FLANNEL.devices[family]
     device, device_mtu = node.device()
     # Pods have one MTU for both families, so the larger header applies.
     overhead = max(FLANNEL.headers[ip_family] for ip_family in node.topology.families)

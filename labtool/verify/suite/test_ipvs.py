@@ -31,7 +31,8 @@ def _ipvs_nodes(topology: Topology) -> tuple[str, ...]:
     probe_jobs={"ipvsadm": command(*_LIST)},
 )
 def test_scheduler(node: NodeView) -> None:
-    servers, tried = virtual_servers.parse(node.output("ipvsadm")), " ".join(_LIST)
+    servers = virtual_servers.parse(node.output("ipvsadm"))
+    tried = " ".join(_LIST)
     expect(servers, f"{node.name} has no IPVS virtual servers", tried=tried, kind=Kind.ABSENT)
     expected = node.topology.ipvs_scheduler
     for name, server in servers.items():

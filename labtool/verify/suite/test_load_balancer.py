@@ -147,7 +147,8 @@ def _has_public_health(node: NodeView) -> bool:
     probe_jobs=_spread_job,
 )
 def test_spread(node: NodeView) -> None:
-    before, after = servers(_statistics(node, 0)), servers(_statistics(node, -1))
+    before = servers(_statistics(node, 0))
+    after = servers(_statistics(node, -1))
     port = _frontend_port(node)
     # The first and last results are the statistics. `stot` is a server's total sessions.
     sent = len(node["spread"]["answers"]) - 2

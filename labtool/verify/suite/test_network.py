@@ -47,7 +47,8 @@ def _source_and_target(where: str, cluster: Cluster) -> tuple[str, str]:
 def _expect_reaches(cluster: Cluster, where: str, target_kind: str, protocol: str) -> None:
     """Fail unless a pod on a row's last node responds, with its name, to a pod on the first."""
     nodes = where.partition(":")[0].split(">")
-    source, target = pod_on("probe", nodes[0]), pod_on(target_kind, nodes[-1])
+    source = pod_on("probe", nodes[0])
+    target = pod_on(target_kind, nodes[-1])
     address = cluster.address(target, family_of(cluster.topology, where))
     responses = cluster.dial(source, address, UDP if protocol == "udp" else HTTP, protocol=protocol)
     expect(

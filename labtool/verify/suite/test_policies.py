@@ -78,7 +78,8 @@ def _expect_enforced(
         return {target for target in targets if f"{target.address}/{target.port}" in output}
 
     reached = poll(connect, lambda reached: reached == expected, seconds=SECONDS)
-    leaked, blocked = sorted(reached - expected), sorted(expected - reached)
+    leaked = sorted(reached - expected)
+    blocked = sorted(expected - reached)
     problems = [
         *(f"{client} reaches {target}, which no rule allows" for target in leaked),
         *(f"{client} cannot reach {target}, which a rule allows" for target in blocked),

@@ -33,7 +33,8 @@ service_check = partial(
     probe_jobs=lambda node: {"proxy_mode": web(f"{node.url(10249)}/proxyMode", **RETRY_UNTIL_OK)},
 )
 def test_mode(node: NodeView) -> None:
-    url, server = f"{node.url(10249)}/proxyMode", f"kube-proxy on {node.name}"
+    url = f"{node.url(10249)}/proxyMode"
+    server = f"kube-proxy on {node.name}"
     expect_ok(node["proxy_mode"], url, server)
     actual = node["proxy_mode"]["body"].strip()
     expect(
@@ -100,9 +101,11 @@ def test_hairpin(node: NodeView, family: str, cluster: Cluster) -> None:
 
 @service_check("PROXY-SOURCE", "pod traffic through a ClusterIP keeps its source IP")
 def test_source(node: NodeView, family: str, cluster: Cluster) -> None:
-    address, pod = cluster.service_address("peer-local", family), pod_on("probe", node.name)
+    address = cluster.service_address("peer-local", family)
+    pod = pod_on("probe", node.name)
     responses = _retry(lambda: cluster.dial(pod, address, 80, request="clientip"))
-    actual, expected = responses[0].rpartition(":")[0].strip("[]"), cluster.address(pod, family)
+    actual = responses[0].rpartition(":")[0].strip("[]")
+    expected = cluster.address(pod, family)
     expect(
         actual == expected,
         f"the source IP of pod {pod} ({expected}) was translated to {actual} by a Service",
@@ -126,7 +129,8 @@ def test_node_port(node: NodeView, family: str, cluster: Cluster) -> None:
 
 @service_check("PROXY-AFFINITY", "session affinity sends a client to the same pod every time")
 def test_affinity(node: NodeView, family: str, cluster: Cluster) -> None:
-    address, pod = cluster.service_address("probe-sticky", family), pod_on("probe", node.name)
+    address = cluster.service_address("probe-sticky", family)
+    pod = pod_on("probe", node.name)
     for other in cluster.topology.cluster_nodes:
         cluster.ready_pod(pod_on("probe", other.name))
     _retry(lambda: cluster.dial(pod, address, 80))
@@ -147,7 +151,8 @@ def _wait_for_several_endpoints(cluster: Cluster, node: str, family: str) -> Non
     Service itself cannot show its other endpoints, so `probe-control` has the same pods.
     """
     needed = min(max(len(cluster.topology.cluster_nodes), 2), 3)
-    address, pod = cluster.service_address("probe-control", family), pod_on("probe", node)
+    address = cluster.service_address("probe-control", family)
+    pod = pod_on("probe", node)
     reached: set[str] = set()
 
     def programmed() -> bool:
@@ -176,7 +181,8 @@ def test_balance(node: NodeView, family: str, cluster: Cluster) -> None:
 
     def all_reached() -> bool:
         # Start with one connection: each can hang for seconds until kube-proxy has its rules.
-        pod, tries = pod_on("probe", node.name), BALANCE_TRIES if reached else 1
+        pod = pod_on("probe", node.name)
+        tries = BALANCE_TRIES if reached else 1
         responses = _retry(lambda: cluster.dial(pod, address, 80, tries=tries))
         if reached or expected.issuperset(responses):
             reached.update(responses)

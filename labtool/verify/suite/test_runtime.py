@@ -61,7 +61,8 @@ def test_cri(node: NodeView) -> None:
 def test_version(node: NodeView) -> None:
     text = node.output("cri_version")
     actual = next((x.split()[-1] for x in text.splitlines() if "RuntimeVersion" in x), "?")
-    runtime, versions = node.topology.runtime(node.name), node.topology.versions
+    runtime = node.topology.runtime(node.name)
+    versions = node.topology.versions
     if runtime is CRI_O:
         expected = versions.kubernetes.rpartition(".")[0]
         matches = is_patch(f"v{actual}", f"{expected}.0")
@@ -83,7 +84,8 @@ def test_version(node: NodeView) -> None:
 )
 def test_cgroup_driver(node: NodeView) -> None:
     kubelet_driver = kubelet_config(node).get("cgroupDriver")
-    runtime, config = node.topology.runtime(node.name), node.json("cri_info")["config"]
+    runtime = node.topology.runtime(node.name)
+    config = node.json("cri_info")["config"]
     if runtime is CRI_O:
         runtime_driver = config["crio"]["CgroupManagerName"]
     else:
@@ -149,7 +151,8 @@ def test_sandbox(node: NodeView) -> None:
     uses=["probes"],
 )
 def test_container(node: NodeView, cluster: Cluster) -> None:
-    name, runtime = pod_on("probe", node.name), node.topology.runtime(node.name)
+    name = pod_on("probe", node.name)
+    runtime = node.topology.runtime(node.name)
     status = cluster.ready_pod(name)["status"]["containerStatuses"][0]
     expect(
         status["containerID"].startswith(f"{runtime.name}://"),

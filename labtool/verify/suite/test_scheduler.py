@@ -91,7 +91,8 @@ def test_healthz(node: NodeView) -> None:
     probe_jobs=lambda node: {"scheduler_metrics": web(f"{node.url(10259)}/metrics")},
 )
 def test_metrics(node: NodeView) -> None:
-    server, url = f"kube-scheduler on {node.name}", f"{node.url(10259)}/metrics"
+    server = f"kube-scheduler on {node.name}"
+    url = f"{node.url(10259)}/metrics"
     expect_status(node["scheduler_metrics"], {401, 403}, url, server)
 
 

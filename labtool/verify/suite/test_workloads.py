@@ -70,7 +70,8 @@ def test_deployment(cluster: Cluster) -> None:
     uses=["stateful"],
 )
 def test_stateful_set(cluster: Cluster) -> None:
-    first, second = cluster.ready_pod("ordered-0"), cluster.ready_pod("ordered-1")
+    first = cluster.ready_pod("ordered-0")
+    second = cluster.ready_pod("ordered-1")
     created = second["metadata"]["creationTimestamp"]
     ready = next(c for c in first["status"]["conditions"] if c["type"] == "Ready")
     expect(

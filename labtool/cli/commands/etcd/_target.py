@@ -34,7 +34,8 @@ _Command = TypeVar("_Command", bound=Callable[..., Any])
 def connection_options(function: _Command) -> _Command:
     """Add the options that select a cluster other than a lab's."""
     for name, (metavar, text) in reversed(CONNECTION_OPTIONS.items()):
-        flag, kind = f"--{name.replace('_', '-')}", FILE if metavar == "PEM" else None
+        flag = f"--{name.replace('_', '-')}"
+        kind = FILE if metavar == "PEM" else None
         function = click.option(flag, type=kind, metavar=metavar, help=text)(function)
     return function
 

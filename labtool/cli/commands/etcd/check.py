@@ -201,7 +201,8 @@ def _findings(report: Report, findings: Iterable[HealthFinding]) -> Iterator[Tex
     names = {result.check.id: result.check.name for result in report.results}
     names[checks.VOTERS.id] = checks.VOTERS.name  # a lost quorum is reported with any selection
     for finding in findings:
-        level, what = (finding.level, _STYLES[finding.level]), finding.what.replace("\n", "\n   ")
+        level = (finding.level, _STYLES[finding.level])
+        what = finding.what.replace("\n", "\n   ")
         text = Text.assemble(f"{names[finding.check]} ", level, f": {what}\n")
         limit = f"expected: {finding.limit}; " if finding.limit else ""
         if finding.level != "skipped":

@@ -214,7 +214,8 @@ class _Step:
 
     @classmethod
     def from_operation(cls, operation: Operation) -> _Step:
-        value, expected = _state(operation.value), _state(operation.expected)
+        value = _state(operation.value)
+        expected = _state(operation.expected)
         if operation.op == "read":
             return cls(required=value, changes=False)
         if operation.op == "write":

@@ -209,7 +209,8 @@ def _overtaken(watch: Watch, changes: _Changes) -> Iterator[tuple[WatchResponse,
 def _wrong_events(watch: Watch, changes: _Changes) -> Iterator[Violation]:
     """Check each event's value, and its previous value if it has one."""
     for event in _events(watch):
-        written, previous = changes.known.get((event.revision, event.key)), event.previous
+        written = changes.known.get((event.revision, event.key))
+        previous = event.previous
         expected = changes.before(event) if previous else None
         evidence = [f"received {_describe(event)}"]
         if written is None:

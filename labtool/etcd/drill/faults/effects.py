@@ -42,7 +42,8 @@ def slowing_reads(
     Raises:
         NoEffectError: the reads stayed fast.
     """
-    pause, slow_seconds = _SLOW_READ_SECONDS * slowdown(injector.target), 0.0
+    pause = _SLOW_READ_SECONDS * slowdown(injector.target)
+    slow_seconds = 0.0
     with block, injector.target.client(url_of(injector, name)) as client:
         end = time.monotonic() + seconds
         while (start := time.monotonic()) < end:

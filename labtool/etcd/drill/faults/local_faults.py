@@ -93,7 +93,8 @@ def compact_at_deletion(injector: FaultInjector, _seconds: float) -> Iterator[No
 
 
 def _watch_range(store: StoreWorkload, member: LocalMember, first: int, last: int) -> None:
-    watch, deadline = Watch(member.name, first), time.monotonic() + _TIMEOUT_SECONDS
+    watch = Watch(member.name, first)
+    deadline = time.monotonic() + _TIMEOUT_SECONDS
     store.watch(member, watch, lambda: watch.next_revision > last or time.monotonic() > deadline)
     if watch.next_revision <= last:
         raise LabtoolError(f"{watch} did not reach revision {last}")
@@ -112,7 +113,8 @@ def isolate_until_snapshot(injector: FaultInjector, _seconds: float) -> Iterator
         local.store.record_snapshots()
         if snapshots:
             time.sleep(max(snapshots[-1].end + _KEEPS_LOG_SECONDS - time.monotonic(), 0))
-        follower, earlier = local.member(followers_of(local)[0]), len(snapshots)
+        follower = local.member(followers_of(local)[0])
+        earlier = len(snapshots)
         _isolate(local, follower)
         _retry(partial(local.store.record_snapshots_of, follower))
         if any(snapshot.member == follower.name for snapshot in snapshots[earlier:]):
@@ -261,7 +263,8 @@ def reject_transaction(injector: FaultInjector, _seconds: float) -> Iterator[Non
     receiver = store.cluster.members[0]
 
     def send() -> tuple[str, int, int]:
-        key, value = store.key(f"rejected-{unique_value()}"), unique_value()
+        key = store.key(f"rejected-{unique_value()}")
+        value = unique_value()
         with store.connect(receiver, key) as connection:
             client = connection.client  # these writes are not recorded, since no watch is open
             compacted = client.put(key, "0")

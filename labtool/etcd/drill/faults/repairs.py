@@ -121,7 +121,8 @@ def replace_member(injector: FaultInjector, seconds: float) -> Iterator[float]:
             f"etcd member {name} was not removed: it still has the ID {member.id}",
             next_step=quorum.repair(cluster, [name]),
         )
-    start_time, extra = time.monotonic(), transfer_seconds(max(s.size for s in cluster.statuses))
+    start_time = time.monotonic()
+    extra = transfer_seconds(max(s.size for s in cluster.statuses))
     _call_with_retries(target, "cluster/member/promote", {"ID": str(int(learner, 16))}, extra)
     wait_until_ready(target, IN_SYNC_SECONDS * target.patience + extra)
     yield time.monotonic() - start_time
@@ -148,7 +149,8 @@ def corrupt_follower(injector: FaultInjector, seconds: float) -> Iterator[None]:
         NoEffectError: the member logged no error about its database.
     """
     target, name = injector.target, followers_of(injector)[0]
-    timeout, rejected = seconds + SETTLE_SECONDS * target.patience, False
+    timeout = seconds + SETTLE_SECONDS * target.patience
+    rejected = False
     with injector.corrupt(name) as new_log:
         end = time.monotonic() + seconds
         for _ in poll(timeout, every=_POLL_SECONDS * slowdown(target)):
@@ -227,9 +229,11 @@ def renew_certificates(injector: FaultInjector, _seconds: float) -> Iterator[Non
     Raises:
         LabtoolError: an old certificate is still served, or a member restarted.
     """
-    target, seconds = injector.target, SETTLE_SECONDS * injector.target.patience
+    target = injector.target
+    seconds = SETTLE_SECONDS * injector.target.patience
     before = wait_until_ready(target, seconds)
-    old_serials, old_starts = _serials(target, before), _start_times(before)
+    old_serials = _serials(target, before)
+    old_starts = _start_times(before)
     injector.renew()
     after = wait_until_ready(target, seconds)
     if unchanged := [url for url, _ in _serials(target, after).items() & old_serials.items()]:

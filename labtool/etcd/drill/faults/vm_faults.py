@@ -139,7 +139,8 @@ def _lost_writes(target: Target, ledger: Ledger, urls: Sequence[str]) -> list[Op
     Raises:
         LabtoolError: a member did not respond.
     """
-    seconds, every = SETTLE_SECONDS * target.patience, 0.3 * slowdown(target)
+    seconds = SETTLE_SECONDS * target.patience
+    every = 0.3 * slowdown(target)
     keys = {w.key for url in urls for w in retry(partial(ledger.missing, url), seconds, every)}
     return [write for write in ledger.acknowledged if write.key in keys]
 
@@ -162,7 +163,8 @@ def _wait_for_members(injector: FaultInjector) -> tuple[list[str], Mapping[str, 
         WaitTimeoutError: some members are down for another reason.
     """
     target, size = injector.target, len(injector.names)
-    seconds, interval = SETTLE_SECONDS * target.patience, _DAMAGE_SECONDS * target.patience
+    seconds = SETTLE_SECONDS * target.patience
+    interval = _DAMAGE_SECONDS * target.patience
     errors: dict[str, str] = {}
     logs_due = time.monotonic() + interval / 2
     for _ in poll(seconds, every=0.3 * slowdown(target)):

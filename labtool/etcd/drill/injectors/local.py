@@ -217,7 +217,8 @@ def _start_from(seed: Seed, local: LocalCluster) -> Seed:
     for member in local.members:
         member.start()
     local.wait(Client.alarms)  # unlike a read, this works during a CORRUPT alarm
-    seconds, first = time.monotonic() - start_time, local.members[0]
+    seconds = time.monotonic() - start_time
+    first = local.members[0]
     with local.target.client(first.client_url) as client:
         try:
             client.call("auth/disable")

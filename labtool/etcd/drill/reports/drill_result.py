@@ -175,7 +175,8 @@ class DrillResult:
         """The seconds that each procedure took, if the drill ran it. The keys are for JSON."""
         seconds = {"restore": self.seed.seconds} if self.seed else {}
         for window in self.measured:
-            if (key := _PROCEDURES.get(window.fault)) and window.downtime:
+            key = _PROCEDURES.get(window.fault)
+            if key and window.downtime:
                 seconds[key] = max(window.downtime, seconds.get(key, 0))
         return seconds
 

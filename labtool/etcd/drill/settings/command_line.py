@@ -64,7 +64,8 @@ def expand(text: str, variables: Mapping[str, str]) -> str:
         nonlocal size
         if match[0] == "$$":
             return "$"
-        value, operator = variables.get(match[1] or match[2]), match[3]
+        value = variables.get(match[1] or match[2])
+        operator = match[3]
         if (operator == ":-" and not value) or (operator == "-" and value is None):
             value = match[4]
         size += len(value or "")
@@ -106,11 +107,12 @@ def read(command: Sequence[str], variables: Mapping[str, str]) -> Source:
     arguments = _expanded(command, variables)
     # Pair each argument with the one before it, which may be the flag that it belongs to.
     pairs = list(zip(["", *arguments], arguments, strict=False))
-    if etcd_args := [
+    etcd_args = [
         argument.removeprefix("--etcd-arg=")
         for previous, argument in pairs
         if previous == "--etcd-arg" or argument.startswith("--etcd-arg=")
-    ]:
+    ]
+    if etcd_args:
         applied, ignored = k3s_flags(etcd_args)
         reported = {f"--etcd-arg={item}": item for item in ignored}
         return Source(applied | reported, is_config=True, has_command_line=True)

@@ -99,7 +99,8 @@ def upgraded(original: Deployment, old: Path, new: Path) -> Deployment:
         UsageError: etcd does not support this upgrade, or the new binary rejects a setting.
     """
     before, after = version(old), version(new)
-    source, target = known_bugs.release(before), known_bugs.release(after)
+    source = known_bugs.release(before)
+    target = known_bugs.release(after)
     if source and target and target.minor - source.minor not in {0, 1}:
         raise UsageError(
             f"etcd cannot be upgraded from {before} to {after}",

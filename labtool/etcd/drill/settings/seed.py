@@ -56,7 +56,8 @@ class Seed:
     member_ids: frozenset[str] = frozenset()
 
     def __str__(self) -> str:
-        size, keys = format_size(self.status.size), counted(self.status.keys, "key")
+        size = format_size(self.status.size)
+        keys = counted(self.status.keys, "key")
         return f"{self.source} ({size}, {keys})"
 
     def compare(self, cluster: ClusterStatus) -> Seed:
@@ -122,7 +123,8 @@ def require_resources(size: int, members: int, directory: Path) -> None:
     """
     memory = members * (int(_MEMORY_PER_BYTE * size) + _MEMBER_BYTES)
     # The seed is one more copy, and a defragmentation writes another.
-    disk, free = members * (size + _WAL_BYTES) + 2 * size, shutil.disk_usage(directory).free
+    disk = members * (size + _WAL_BYTES) + 2 * size
+    free = shutil.disk_usage(directory).free
     meminfo = re.search(r"MemAvailable:\s+(\d+)", Path("/proc/meminfo").read_text(encoding="ascii"))
     for resource, needed, available, fix in (
         (f"disk space in {directory.parent}", disk, free, "set TMPDIR to a larger disk"),

@@ -34,7 +34,8 @@ def appending(url: str, context: ssl.SSLContext, entries: int) -> Iterator[None]
     Raises:
         EtcdError: the requests could not be sent.
     """
-    parts, requests = urlsplit(url), _REQUEST * math.ceil(entries / _CONNECTIONS)
+    parts = urlsplit(url)
+    requests = _REQUEST * math.ceil(entries / _CONNECTIONS)
     with ExitStack() as stack:
         try:
             for _ in range(_CONNECTIONS):

@@ -113,7 +113,8 @@ class EtcdRegisters:
             compare |= {"target": "VALUE", "value": encode(serialize(known.value))}
         put = {"request_put": put_request(key, value)}
         response = self._client.call("kv/txn", {"compare": [compare], "success": [put]})
-        succeeded, revision = bool(response.get("succeeded")), revision_of(response)
+        succeeded = bool(response.get("succeeded"))
+        revision = revision_of(response)
         return WriteResult(succeeded, revision if succeeded else None, revision)
 
     def delete(self, key: str) -> None:

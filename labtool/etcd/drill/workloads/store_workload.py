@@ -95,7 +95,8 @@ class StoreWorkload(Background):
         """
         with self._target.client(member.client_url) as client:
             asked, metrics = time.monotonic(), client.metrics()
-        started, count = metrics.value(START_TIME) or 0, metrics.value(_SNAPSHOTS) or 0
+        started = metrics.value(START_TIME) or 0
+        count = metrics.value(_SNAPSHOTS) or 0
         since, earlier_start, earlier_count = self._snapshot_counts[member.name]
         if count > (earlier_count if started == earlier_start else 0):
             self.observed.snapshots.append(Incident(member.name, since, time.monotonic()))
@@ -156,12 +157,14 @@ class StoreWorkload(Background):
         """Keep opening watches from a recent revision, the last compacted one, or a coming one."""
         rng = random.Random(member.name)  # noqa: S311 - not used for security
         while not self.stopping.is_set():
-            recent, compacted = self._recent.copy(), self.observed.compactions[-1:]
+            recent = self._recent.copy()
+            compacted = self.observed.compactions[-1:]
             start = rng.choice([rng.choice(recent), *compacted, recent[-1] + _NEAR_FUTURE])
             self._watch_for(member, start, _SHORT_WATCH_SECONDS)
 
     def _watch_for(self, member: LocalMember, start: int, seconds: float) -> Watch:
-        watch, deadline = Watch(member.name, start), time.monotonic() + seconds
+        watch = Watch(member.name, start)
+        deadline = time.monotonic() + seconds
         self.watch(member, watch, lambda: self.stopping.is_set() or time.monotonic() > deadline)
         self.pause(_ERROR_PAUSE_SECONDS)
         return watch

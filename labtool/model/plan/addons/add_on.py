@@ -93,7 +93,8 @@ def with_version(text: str, version: str) -> str:
 
 def _attributes(data: Mapping[str, Any]) -> dict[str, Any]:
     values = _with_tuples({key: data[key] for key in data.keys() - addon_names.KEYS})
-    version, components = data["version"], data.get("components", {})
+    version = data["version"]
+    components = data.get("components", {})
     versions = {name: part.get("version", version) for name, part in data.get("parts", {}).items()}
     if "used_by" in values and "-o" not in values["used_by"]:
         values["used_by"] += _LIST_FORMAT
