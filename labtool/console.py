@@ -145,9 +145,9 @@ class Step:
         self.detail = detail
         if self._status is not None:
             self._status.update(_text(f"{self.title}: {detail}"))
-        elif detail and time.monotonic() - self._last_printed_at > (
-            60 if detail == self._last_detail else 10
-        ):
+            return
+        interval = 60 if detail == self._last_detail else 10
+        if detail and time.monotonic() - self._last_printed_at > interval:
             self._last_detail, self._last_printed_at = detail, time.monotonic()
             self._console.info(f"   {self.title}: {detail} ({self.elapsed:.0f} s)")
 

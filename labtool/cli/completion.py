@@ -205,7 +205,10 @@ def _values(index: Json, slots: list[str], lab: str, given: list[str], word: str
         slots = slots[1:]
         if not lab and any(name.startswith(word) for name in words):
             return words  # one of several labs must be named first
-    for source in filter(None, slots[0].rstrip(".,").split("|") if slots else ()):
+    if not slots:
+        return words
+    sources = slots[0].rstrip(".,").split("|")
+    for source in filter(None, sources):
         if source in {"file", "dir"}:
             words[f"/{source}"] = ""
         elif source == "save":
@@ -215,9 +218,15 @@ def _values(index: Json, slots: list[str], lab: str, given: list[str], word: str
         elif lab:
             words |= _lab_values(source, lab, given, word)
         if source == "scenario":
-            for parent in filter(None, os.environ.get("LABTOOL_SCENARIOS", "").split(":")):
-                files = Path(parent).expanduser().glob("*/scenario.yaml")
-                words |= {file.parent.name: "" for file in files}
+            words |= _own_scenarios()
+    return words
+
+
+def _own_scenarios() -> Words:
+    words: Words = {}
+    for parent in filter(None, os.environ.get("LABTOOL_SCENARIOS", "").split(":")):
+        files = Path(parent).expanduser().glob("*/scenario.yaml")
+        words |= {file.parent.name: "" for file in files}
     return words
 
 

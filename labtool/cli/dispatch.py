@@ -80,11 +80,8 @@ def run_in_controller(argv: Sequence[str]) -> int:
     engine.require_rootful()
     positionals, options = _parse(argv)
     console = Console(quiet=bool(options & {"-q", "--quiet"}))
-    if (
-        positionals[:2] == ["bundle", "load"]
-        and positionals[2:]
-        and not engine.has_image(image.tag())
-    ):
+    loads_bundle = positionals[:2] == ["bundle", "load"] and positionals[2:]
+    if loads_bundle and not engine.has_image(image.tag()):
         from labtool.cli.commands import _consent
         from labtool.operations.saves import offline_bundle
 
@@ -95,29 +92,39 @@ def run_in_controller(argv: Sequence[str]) -> int:
         argv = [*argv, "--yes"]
         offline_bundle.load_image(Path(positionals[2]), image.tag(), console)
     if spec := requested_lab(argv):
-        from labtool.preflight import host_access, inspection
+        _check_host_ports(spec)
+        if "--dry-run" not in options:
+            _prepare_host(spec, console)
+    if "--service" in options:  # otherwise the signal would be passed on as Ctrl-C
+        signal.signal(signal.SIGHUP, signal.SIG_IGN)
+    listens = bool(_SERVERS & {positionals[0], " ".join(positionals[:2])})
+    return session.run(argv, host_paths(argv), console, forward=listens)
 
-        # The controller can only check the VM's ports.
-        ports = {(spec.api_port, "tcp"), *((p.host_port, p.protocol) for p in spec.ports)}
-        if stored := _labs().get(spec.lab_name):
-            ports -= {(p["host_port"], p["protocol"]) for p in stored.get("ports", ())}
-            ports.discard((spec.api_port, "tcp"))
-        inspection.require(host_access.check_ports(ports))
-    if spec and spec.mounts and "--dry-run" not in options:
+
+def _check_host_ports(spec: LabSpec) -> None:
+    """Check the ports that a lab does not publish yet. The controller can only check the VM's."""
+    from labtool.preflight import host_access, inspection
+
+    ports = {(spec.api_port, "tcp"), *((p.host_port, p.protocol) for p in spec.ports)}
+    if stored := _labs().get(spec.lab_name):
+        ports -= {(p["host_port"], p["protocol"]) for p in stored.get("ports", ())}
+        ports.discard((spec.api_port, "tcp"))
+    inspection.require(host_access.check_ports(ports))
+
+
+def _prepare_host(spec: LabSpec, console: Console) -> None:
+    """Do the parts of `create` that cannot be done in the controller."""
+    if spec.mounts:
         from labtool.model.spec.host_access import create_directories
 
         # The controller sees only the host paths that exist when it starts.
         create_directories(spec.mounts)
-    if spec and spec.images and "--dry-run" not in options:
+    if spec.images:
         from labtool.operations import image_load
 
         # The user's credential helper exists only here. The nodes may already have listed images.
         listed = _labs().get(spec.lab_name, {}).get("images", ())
         image_load.pull([name for name in spec.images if name not in listed], console)
-    if "--service" in options:  # otherwise the signal would be passed on as Ctrl-C
-        signal.signal(signal.SIGHUP, signal.SIG_IGN)
-    listens = bool(_SERVERS & {positionals[0], " ".join(positionals[:2])})
-    return session.run(argv, host_paths(argv), console, forward=listens)
 
 
 def host_paths(argv: Sequence[str]) -> list[str]:

@@ -49,7 +49,10 @@ def _build_packages() -> tuple[tuple[str, ...], str]:
     from labtool.provision import artifacts  # noqa: PLC0415 - slow import
     from labtool.provision.artifacts.releases import failures  # noqa: PLC0415 - slow import
 
-    if not packages.is_apt() or not (missing := resources.missing_packages()):
+    if not packages.is_apt():
+        return (), ""
+    missing = resources.missing_packages()
+    if not missing:
         return (), ""
     reasons = artifacts.parts_to_build(versions.release(versions.DEFAULT)).values()
     if not reasons and downloads.effective().source != "build":

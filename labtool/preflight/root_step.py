@@ -24,10 +24,11 @@ def denied(url: str, install: Sequence[str] = ()) -> tuple[str, str]:
     """
     path = url.removeprefix("unix://")
     what = f"permission denied on {path}"
-    if url in endpoint.SYSTEM_URLS and "podman" in (resolved := os.path.realpath(path)):
-        return f"{what}, which links to {resolved}", suitability.suggest_fix(resolved, what)
     if url not in endpoint.SYSTEM_URLS:
         return what, suitability.suggest_fix(url, what)
+    resolved = os.path.realpath(path)
+    if "podman" in resolved:
+        return f"{what}, which links to {resolved}", suitability.suggest_fix(resolved, what)
     return f"{what}: join group docker, then log in again", packages.setup_command(install)
 
 

@@ -121,10 +121,10 @@ def check_kernel(topology: Topology, kernel: KernelFacts) -> list[Finding]:
                 "set cni: flannel in lab.yaml, or boot a newer kernel",
             )
         )
-    if topology.spec.get("proxy_mode") == "nftables" and (
-        problem := proxy_mode.nftables_problem(kernel, topology.families)
-    ):
-        findings.append(Finding(Level.FAIL, "kernel", problem, proxy_mode.FIX))
+    if topology.spec.get("proxy_mode") == "nftables":
+        problem = proxy_mode.nftables_problem(kernel, topology.families)
+        if problem:
+            findings.append(Finding(Level.FAIL, "kernel", problem, proxy_mode.FIX))
     findings += _ipvs_findings(topology, kernel)
     if not findings:
         undetected = ", ".join(sorted(needed & kernel.unknown))

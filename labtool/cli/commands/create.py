@@ -258,8 +258,10 @@ def _confirm_external(
     options: Mapping[str, Any], console: Console | None, settings: list[str]
 ) -> bool:
     """Ask whether to apply settings that point outside the lab. The default is not to."""
-    if options.get("allow_external") or options["dry_run"] or not (console and console.interactive):
-        return bool(options.get("allow_external"))
+    if options.get("allow_external"):
+        return True
+    if options["dry_run"] or not console or not console.interactive:
+        return False
     console.warn("\n  ".join(["these settings may point outside the lab:", *settings]))
     return click.confirm("Apply them?", err=True)
 

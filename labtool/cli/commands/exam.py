@@ -226,18 +226,23 @@ def scores(console: Console, lab: str | None, certification: str | None, *, as_j
         option = f" --exam {certification}" if certification else ""
         console.info(f"No exam scores found. next: labtool exam start{option}")
     for name in curriculum.EXAMS:
-        if own := sorted((r for r in rows if r["exam"] == name), key=lambda row: row["ended"]):
-            heading = f"{name.upper()} (passing score: {curriculum.load(name).passing_percent}%)"
-            console.show(Text(heading, style="bold"))
-            for row in own:  # a table would wrap or shorten the paths
-                bar = ("█" * (row["per_cent"] // 10)).ljust(10, "·")
-                verdict = "passed" if row["passed"] else "failed"
-                verdict += " (too few tasks)" if row["missing"] else ""
-                console.raw(
-                    f"{row['ended']}  {bar} {row['per_cent']:3}% {verdict}  {row['html']}\n"
-                )
-            files = score_history.files(lab) if lab else readiness.learner_files()
-            _show_weakest(console, readiness.assess(files, name), name)
+        attempts_at_exam = [row for row in rows if row["exam"] == name]
+        if not attempts_at_exam:
+            continue
+        heading = f"{name.upper()} (passing score: {curriculum.load(name).passing_percent}%)"
+        console.show(Text(heading, style="bold"))
+        for row in sorted(attempts_at_exam, key=lambda row: row["ended"]):
+            console.raw(_score_line(row))  # a table would wrap or shorten the paths
+        files = score_history.files(lab) if lab else readiness.learner_files()
+        _show_weakest(console, readiness.assess(files, name), name)
+
+
+def _score_line(row: dict[str, Any]) -> str:
+    bar = ("█" * (row["per_cent"] // 10)).ljust(10, "·")
+    verdict = "passed" if row["passed"] else "failed"
+    if row["missing"]:
+        verdict += " (too few tasks)"
+    return f"{row['ended']}  {bar} {row['per_cent']:3}% {verdict}  {row['html']}\n"
 
 
 def _show_weakest(console: Console, tested: list[readiness.Competency], certification: str) -> None:

@@ -57,9 +57,8 @@ def _export(console: Console, args: tuple[str, ...], file: str) -> None:
     from labtool.diagnosis import log_export  # noqa: PLC0415 - slow to import
 
     parameter_source = click.get_current_context().get_parameter_source
-    if len(args) > 1 or any(
-        parameter_source(n) is ParameterSource.COMMANDLINE for n in ("lines", "follow")
-    ):
+    option_sources = (parameter_source("lines"), parameter_source("follow"))
+    if len(args) > 1 or ParameterSource.COMMANDLINE in option_sources:
         raise UsageError(
             "--export writes all logs, and takes no node, component, --lines or --follow",
             next_step="labtool logs [LAB] --export [FILE]",

@@ -44,11 +44,11 @@ def require_recorded(topology: Topology, provider: Provider) -> None:
     from labtool.model.state.operations import OperationKind
 
     name, recorded = topology.name, topology.versions.kubernetes
+    if not _is_available(f"v1.{minor(recorded) + 1}"):
+        return
     # If labtool's own upgrade or node change is unfinished, that operation is reported instead,
     # because it must be completed first.
-    if not _is_available(f"v1.{minor(recorded) + 1}") or any(
-        operations.find(name, k) for k in (OperationKind.UPGRADE, OperationKind.NODES)
-    ):
+    if any(operations.find(name, kind) for kind in (OperationKind.UPGRADE, OperationKind.NODES)):
         return
     for node in topology.masters:
         running_version = None

@@ -120,6 +120,13 @@ def _etcd_roles(topology: Topology, samples: Mapping[str, Sample]) -> dict[str, 
     return roles | dict.fromkeys(clusters.separate, _SEPARATE)
 
 
+def _comes_from(watch: Json, node: Node, server: str) -> bool:
+    """Return whether a node opened a watch on the API server of the node named `server`."""
+    if watch["user"] == f"system:node:{node.name}" or watch["address"] in node.addresses:
+        return True
+    return server == node.name and watch["address"] in {"127.0.0.1", "::1"}
+
+
 def _is_process_of(process: Json, component: Component) -> bool:
     names = process_names(component) if process["pod"] else [component.process]
     if process["name"] not in names:
@@ -207,13 +214,10 @@ class _Instances:
         for server, sample in self._samples.items():
             for watch in sample.watches:
                 if watch["pod"]:
-                    if watch["pod"] in pods:
-                        yield watch
-                elif watch["agent"] == component.name and (
-                    watch["user"] == f"system:node:{node.name}"
-                    or watch["address"] in node.addresses
-                    or (server == node.name and watch["address"] in {"127.0.0.1", "::1"})
-                ):
+                    is_own = watch["pod"] in pods
+                else:
+                    is_own = watch["agent"] == component.name and _comes_from(watch, node, server)
+                if is_own:
                     yield watch
 
 
@@ -257,12 +261,11 @@ class _Connections:
                 if link and (_key(link) not in observed or link.state is LinkState.ESTABLISHED):
                     observed[_key(link)] = link
         links = list(observed.values())
-        running = [
-            instance for instance in self._instances.by_key.values() if instance.state == RUNNING
-        ]
-        return sorted(
-            [*links, *(x for instance in running for x in self._absent(instance, links))], key=_key
-        )
+        absent: list[Connection] = []
+        for instance in self._instances.by_key.values():
+            if instance.state == RUNNING:
+                absent += self._absent(instance, links)
+        return sorted([*links, *absent], key=_key)
 
     def _observed(self, node: str, socket: Json) -> Connection | None:
         """Return a socket's connection, or None unless it links two of the lab's components."""
@@ -292,15 +295,12 @@ class _Connections:
         """Build a connection, which counts as established unless its target is down."""
         sample, reason = self._samples[source.node], ""
         server = self._instances.by_key.get((target, node))
+        are_etcd_peers = server and source.component == ETCD and target == ETCD
         if server and server.state != RUNNING:
             reason = "the target is down"
         elif source.component == BALANCER and sample.backends.get(node) == "DOWN":
             reason = "the health check fails"
-        elif (
-            server
-            and source.component == target == ETCD
-            and sample.etcd_cluster != self._samples[node].etcd_cluster
-        ):
+        elif are_etcd_peers and sample.etcd_cluster != self._samples[node].etcd_cluster:
             reason = "the cluster IDs differ"
         flag = CERTIFICATE_FLAGS.get((source.component, target), "")
         tls = ""
@@ -353,7 +353,8 @@ class _Connections:
                 nodes = [node for node in nodes if (node in self._main_etcd) == is_main]
             local_node = source.node if source.node in nodes else ""
             ports = components[target].ports
-            if name == BALANCER or (target == name and ports and ports[0].protocol == "tcp"):
+            has_tcp_peers = target == name and ports and ports[0].protocol == "tcp"
+            if name == BALANCER or has_tcp_peers:
                 # HAProxy connects to every backend, and peers such as etcd members to each other.
                 # Only the connections between peers are always open.
                 absent = [n for n in nodes if n != source.node and (target, n) not in reached]

@@ -60,9 +60,11 @@ def merge(lab_kubeconfig: Path, context: str) -> MergeResult:
     skipped = tuple(p for p in lab_files if p.resolve() != lab_kubeconfig.resolve())
     # Do not merge if every active file belongs to a lab, or if KUBECONFIG lists only this lab's
     # file and possibly the default one.
-    if not user_files or (lab_files and not skipped and user_files == [_default_path()]):
+    has_only_default = user_files == [_default_path()]
+    lists_only_this_lab = lab_files and not skipped
+    if not user_files or (lists_only_this_lab and has_only_default):
         return MergeResult(lab_kubeconfig, skipped)
-    if user_files == [_default_path()]:
+    if has_only_default:
         user_files[0].parent.mkdir(mode=0o700, exist_ok=True)
     with _edit_files(user_files, context) as documents:
         target = _target_file(documents, context)

@@ -66,10 +66,6 @@ def _remaining_members(topology: Topology, context: ChangeContext, joining: list
     """Return a client for the remaining members, if they form one cluster with a quorum."""
     remaining_peers = {peer_url(node) for node in topology.etcd_members if node not in joining}
     etcd = Etcd(context.provider, _without(topology, joining))
-    for _ in poll(ELECTION_SECONDS * topology.patience, every=1) if remaining_peers else ():
-        with suppress(LabtoolError):
-            if remaining_peers <= {member.peer for member in etcd.members()}:
-                return etcd
     missing = f"the etcd data on {', '.join(node.name for node in joining)} is missing"
     if not remaining_peers:
         raise LabtoolError(
@@ -77,6 +73,10 @@ def _remaining_members(topology: Topology, context: ChangeContext, joining: list
             next_step=f"{advice.from_backup(topology)}; if you have a save: "
             f"labtool load {topology.name}",
         )
+    for _ in poll(ELECTION_SECONDS * topology.patience, every=1):
+        with suppress(LabtoolError):
+            if remaining_peers <= {member.peer for member in etcd.members()}:
+                return etcd
     raise LabtoolError(
         f"etcd has no quorum, and {missing}",
         next_step=f"fix the other members (labtool status {topology.name}), "

@@ -87,11 +87,7 @@ def add(
             change = _start_change(
                 context, current, topology_change.next_nodes(current, role, count, names)
             )
-        elif (
-            change != NodeChange(Verb.ADD, change.nodes)
-            or (change.nodes[0].role, len(change.nodes)) != (role, count)
-            or not {node.name for node in change.nodes} >= set(names)
-        ):
+        elif not _is_same_addition(change, role, count, names):
             requested = ", ".join(names) or f"{count} {role.value}"
             raise journal.conflict_error(current, change, f"add {requested}")
         else:
@@ -105,6 +101,15 @@ def add(
             )
         journal.clear(current)
     return change.nodes
+
+
+def _is_same_addition(change: NodeChange, role: Role, count: int, names: Sequence[str]) -> bool:
+    """Return whether an interrupted change is the addition that is now requested."""
+    if change != NodeChange(Verb.ADD, change.nodes):
+        return False
+    if change.nodes[0].role != role or len(change.nodes) != count:
+        return False
+    return set(names) <= {node.name for node in change.nodes}
 
 
 def join_nodes(

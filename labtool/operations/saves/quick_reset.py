@@ -107,7 +107,8 @@ def _stale_leases(
     """Yield the leader Leases of restarted components, which would delay successors by 15 s."""
     for node, restart in restarts.items():
         pods = {checkpoint.pods[uid].name for uid in restart["pods"]}
-        for name in (name for name in ELECTED if f"kube-system/{name}-{node}" in pods):
+        restarted = [name for name in ELECTED if f"kube-system/{name}-{node}" in pods]
+        for name in restarted:
             for key, value in current.values.items():
                 if key.endswith(f"/leases/kube-system/{name}") and f"{node}_" in value:
                     yield key

@@ -204,10 +204,8 @@ def _snapshot(context: UpgradeContext) -> Path:
     file = directory / f"before-{context.after.versions.kubernetes}-{timestamp}.db"
     etcd = target.of_lab(context.before, context.provider)
     new_version = context.after.versions.etcd
-    if any(
-        member.status and same_minor(member.status.version, new_version)
-        for member in inspect_cluster(etcd).requested
-    ):
+    statuses = [member.status for member in inspect_cluster(etcd).requested if member.status]
+    if any(same_minor(status.version, new_version) for status in statuses):
         # etcd was already upgraded with kubeadm, so verify the snapshot with the new binaries.
         etcd = replace(etcd, topology=context.after)
     saved = snapshot.save(etcd, file, Console(quiet=True))

@@ -60,22 +60,27 @@ def expected(
     services: Iterable[Json], slices: Sequence[Json], node_addresses: Sequence[str]
 ) -> dict[str, ServicePort]:
     """Return the virtual servers that a node needs for ClusterIPs and NodePorts, by name."""
-    result = {}
+    result: dict[str, ServicePort] = {}
     for service in filter(_is_compared, services):
-        spec = service["spec"]
-        for cluster_ip in spec["clusterIPs"]:
+        for cluster_ip in service["spec"]["clusterIPs"]:
             node_ips = [ip for ip in node_addresses if family(ip) == family(cluster_ip)]
-            for port in spec["ports"]:
-                endpoints = dict(_endpoints(service, slices, port, family(cluster_ip)))
-                frontends = [(cluster_ip, port["port"], "internalTrafficPolicy")]
-                frontends += [
-                    (ip, port.get("nodePort"), "externalTrafficPolicy") for ip in node_ips
-                ]
-                for address, number, policy in frontends:
-                    if number:
-                        name = f"{port['protocol']} {host_port(address, number)}"
-                        result[name] = _service_port(service, endpoints, spec.get(policy))
+            result.update(_servers_in_family(service, slices, cluster_ip, node_ips))
     return result
+
+
+def _servers_in_family(
+    service: Json, slices: Sequence[Json], cluster_ip: str, node_ips: Sequence[str]
+) -> Iterator[tuple[str, ServicePort]]:
+    """Yield the virtual servers of a Service in one IP family, with their names."""
+    spec = service["spec"]
+    for port in spec["ports"]:
+        endpoints = dict(_endpoints(service, slices, port, family(cluster_ip)))
+        frontends = [(cluster_ip, port["port"], "internalTrafficPolicy")]
+        frontends += [(ip, port.get("nodePort"), "externalTrafficPolicy") for ip in node_ips]
+        for address, number, policy in frontends:
+            if number:
+                name = f"{port['protocol']} {host_port(address, number)}"
+                yield name, _service_port(service, endpoints, spec.get(policy))
 
 
 def _is_compared(service: Json) -> bool:

@@ -218,15 +218,16 @@ def _wrong_events(watch: Watch, changes: _Changes) -> Iterator[Violation]:
         elif written.value != event.value:
             problem = f"the wrong value for revision {event.revision} of {event.key}"
             evidence.append(f"etcd applied {_describe(written)}")
-        elif (
-            previous
-            and expected
-            and previous.revision <= expected.revision
-            and (previous.revision, previous.value) != (expected.revision, expected.value)
-        ):
+        elif previous and expected and _is_wrong_previous(previous, expected):
             problem = f"the wrong previous value for revision {event.revision} of {event.key}"
             evidence += [f"it follows {_describe(expected)}", f"not {_describe(previous)}"]
         else:
             continue
         yield Violation(Guarantee.WATCH_CONTENT, f"{watch} reported {problem}", tuple(evidence))
         return
+
+
+def _is_wrong_previous(reported: Event, expected: Event) -> bool:
+    if reported.revision > expected.revision:
+        return False
+    return (reported.revision, reported.value) != (expected.revision, expected.value)

@@ -236,10 +236,14 @@ def renew_certificates(injector: FaultInjector, _seconds: float) -> Iterator[Non
     old_starts = _start_times(before)
     injector.renew()
     after = wait_until_ready(target, seconds)
-    if unchanged := [url for url, _ in _serials(target, after).items() & old_serials.items()]:
+    same_serials = _serials(target, after).items() & old_serials.items()
+    unchanged = [url for url, _ in same_serials]
+    if unchanged:
         raise LabtoolError(f"the old certificate is still served at {', '.join(sorted(unchanged))}")
     # The metric derives from the boot time, which can shift by a second.
-    if restarted := [n for n, at in _start_times(after).items() if at > old_starts.get(n, at) + 1]:
+    starts = _start_times(after)
+    restarted = [name for name, start in starts.items() if start > old_starts.get(name, start) + 1]
+    if restarted:
         raise LabtoolError(
             f"{', '.join(restarted)} restarted while the certificates were renewed",
             next_step=target.command("status"),

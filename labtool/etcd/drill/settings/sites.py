@@ -45,7 +45,8 @@ def _milliseconds(value: Any) -> float:
 
 def _share(value: Any) -> float:
     match = re.fullmatch(_NUMBER + "(%)?", value) if isinstance(value, str) else None
-    if not match or (float(match[1]) and not match[2]) or float(match[1]) / 100 > _MAX_LOSS:
+    lacks_unit = match and not match[2] and float(match[1]) != 0
+    if not match or lacks_unit or float(match[1]) / 100 > _MAX_LOSS:
         raise ValueError(f"must be a percentage up to {_MAX_LOSS:.0%}, such as 0.5%")
     return float(match[1]) / 100
 
@@ -141,7 +142,7 @@ def load(path: Path, members: Sequence[str] | None = None) -> Sites:
     """
     file = _read(path)
     listed = [name for names in file.sites.values() for name in names]
-    if members and (len(listed) != len(members) or {*listed} - {"", *members}):
+    if members and not _lists_exactly(listed, members):
         raise UsageError(
             f"{path} does not match the lab's etcd members: {', '.join(members)}",
             next_step="assign each of them to one site, or use --local",
@@ -159,6 +160,11 @@ def load(path: Path, members: Sequence[str] | None = None) -> Sites:
         if network := links.get(frozenset(pair), file.default):
             networks[pair] = network
     return Sites(members_by_site, networks)
+
+
+def _lists_exactly(listed: Sequence[str], members: Sequence[str]) -> bool:
+    """Return whether the sites have the lab's members. An empty name stands for any member."""
+    return len(listed) == len(members) and all(name in members for name in listed if name)
 
 
 def _read(path: Path) -> _File:
