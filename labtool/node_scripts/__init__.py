@@ -8,7 +8,7 @@ helpers.py      the functions that several scripts share
 redaction.py    which values may leave a node; config_redaction.py and object_redaction.py apply it
 units.py        the state and start conditions of systemd units, for a diagnosis
 components.py   processes, containers, health endpoints and logs, for a diagnosis
-files.py        manifests, certificates and kubeconfigs, for a diagnosis
+files.py        manifests and certificates, for a diagnosis; kubeconfigs.py tests kubeconfigs
 network.py      routes, firewall rules and connections, for a diagnosis
 drift_probe.py  differences from what the roles deployed
 unrecorded.py   what replaces that record on a node that kubeadm set up

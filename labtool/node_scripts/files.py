@@ -1,4 +1,4 @@
-"""Collects a node's manifests, configuration files and certificates, and tests its kubeconfigs."""
+"""Collects a node's manifests, configuration files, certificates and free disk space."""
 
 from __future__ import annotations
 
@@ -7,25 +7,16 @@ import hashlib
 import os
 import re
 import shlex
-import socket
 import ssl
-import subprocess
-import urllib.parse
-from functools import partial
 from pathlib import Path
 from typing import Any
 
 from labtool.node_scripts.config_redaction import read_without_secrets
 from labtool.node_scripts.helpers import (
-    concurrently,
-    http_request,
-    kubeconfig_context,
-    kubeconfig_credentials,
-    kubeconfig_values,
     pem_certificates,
     read_text,
 )
-from labtool.node_scripts.redaction import redact_text
+from labtool.node_scripts.kubeconfigs import command_error, read_kubeconfigs
 
 _KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
 _KUBELET_FLAG_FILES = (
@@ -122,7 +113,9 @@ def _path_type(path: Path) -> str:
     try:
         if path.is_file():
             return "file" if path.stat().st_size else "empty"
-        return "directory" if path.is_dir() else "special" if path.exists() else "absent"
+        if path.is_dir():
+            return "directory"
+        return "special" if path.exists() else "absent"
     except OSError:
         return "unknown"
 
@@ -132,19 +125,27 @@ def _certificates(directory: Path) -> dict[str, dict[str, Any]]:
     kubelet = Path("/var/lib/kubelet/pki")
     paths = [*directory.glob("*.crt"), *directory.glob("etcd/*.crt")]
     paths += [*Path("/etc/kubernetes/pki").rglob("*.crt"), *kubelet.glob("*.crt")]
-    certificates: dict[str, dict[str, Any]] = {}
-    for path in [*list(dict.fromkeys(paths))[:_MAX_FILES], *kubelet.glob("*-current.pem")]:
-        key = path.with_suffix(".key") if path.suffix == ".crt" else path
-        matches = None
-        if key.is_file():
-            try:
-                ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(path, key, password=b"")
-                matches = True
-            except OSError:
-                matches = False
-        pems, modified = pem_certificates(read_text(str(path)))[:4], path.lstat().st_mtime
-        certificates[str(path)] = {"pem": pems, "key_matches": matches, "modified": modified}
-    return certificates
+    paths = list(dict.fromkeys(paths))[:_MAX_FILES]
+    return {
+        str(path): {
+            "pem": pem_certificates(read_text(path))[:4],
+            "key_matches": _key_matches(path),
+            "modified": path.lstat().st_mtime,
+        }
+        for path in (*paths, *kubelet.glob("*-current.pem"))
+    }
+
+
+def _key_matches(certificate: Path) -> bool | None:
+    """Return whether a certificate belongs to its private key, or None if there is no key."""
+    key = certificate.with_suffix(".key") if certificate.suffix == ".crt" else certificate
+    if not key.is_file():
+        return None
+    try:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(certificate, key, password=b"")
+    except OSError:
+        return False
+    return True
 
 
 def _last_deployed(request: dict[str, Any]) -> float:
@@ -155,18 +156,8 @@ def _last_deployed(request: dict[str, Any]) -> float:
     return min(times, default=0) + _JOIN_SECONDS
 
 
-def _error_of(argv: list[str], timeout: float) -> str | None:
-    """Return the last error line of a command: "" if it succeeds, None if it does not finish."""
-    try:
-        result = subprocess.run(argv, input=b"", capture_output=True, timeout=timeout, check=False)
-    except (OSError, subprocess.SubprocessError):
-        return None
-    lines = result.stderr.decode(errors="replace").strip().splitlines()
-    return redact_text("".join(lines[-1:]))[:600] if result.returncode else ""
-
-
 def _kubelet_flags_error(text: str, timeout: float) -> str | None:
-    """Return the kubelet's error for the flags in an environment file, as `_error_of` does."""
+    """Return the kubelet's error for the flags in an environment file, as `command_error` does."""
     variables = dict(re.findall(r"(?m)^\s*(KUBELET_\w*ARGS)=(.*)$", text))
     try:
         flags = [f for v in variables.values() for word in shlex.split(v) for f in word.split()]
@@ -174,65 +165,7 @@ def _kubelet_flags_error(text: str, timeout: float) -> str | None:
         return None
     # With `--version`, the kubelet parses all flags and then exits instead of starting.
     flags = [flag for flag in flags if flag.partition("=")[0] != "--version"]
-    return _error_of(["kubelet", "--version", *flags], timeout) if flags else ""
-
-
-def _kubeconfig(path: Path, request: dict[str, Any], *, detailed: bool) -> dict[str, Any]:
-    """Return a kubeconfig's servers and certificates, and kubectl's error if it does not work."""
-    servers, modified = kubeconfig_values(path, "server"), path.stat().st_mtime
-    is_recent, error = _last_deployed(request) < modified, None
-    resource, timeout = request["kubeconfigs"][str(path)], request["timeout"]
-    hosts = {re.sub(r"^\w+://\[?|\]?(:\d*)?(/.*)?$", "", url) for url in servers}
-    # In a user's cluster, contact no other host, and run no credential plugin.
-    is_foreign = request["own_hosts"] and not hosts <= set(request["own_hosts"])
-    is_indirect = request["own_hosts"] and re.search(r"\b(exec|proxy-url)\W?:", read_text(path))
-    if (detailed or is_recent or not request["has_record"]) and not (is_foreign or is_indirect):
-        is_direct = len(servers) == 1 and not kubeconfig_values(path, "proxy-url")
-        error = _connection_error(servers[0], timeout) if is_direct else ""
-        # Starting kubectl is expensive. It is needed only to parse an edited file, or for an error.
-        if not error and (is_recent or not is_direct or _is_rejected(path, resource, timeout)):
-            argv = ["kubectl", f"--kubeconfig={path}", f"--request-timeout={timeout}s", "get"]
-            error = _error_of([*argv, f"--raw={resource}"], timeout + 0.5)
-    pems = [pem.decode() for pem in kubeconfig_credentials(path, "client-certificate") if pem]
-    return {
-        "servers": [redact_text(url) for url in servers],
-        "pem": pems,
-        "error": error,
-        "modified": modified,
-        "recent": is_recent,
-        "foreign": bool(is_foreign),
-    }
-
-
-def _is_rejected(path: Path, resource: str, timeout: float) -> bool:
-    """Return whether the server of a kubeconfig rejects its credentials, or is not trusted."""
-    try:
-        context = kubeconfig_context(str(path))
-    except (OSError, ValueError):
-        return True
-    response = http_request(kubeconfig_values(path, "server")[0] + resource, timeout, context)
-    return response["status"] in {401, 403} or "[SSL" in response["text"]
-
-
-def _kubeconfigs(request: dict[str, Any], *, detailed: bool) -> dict[str, dict[str, Any]]:
-    def test(path: str) -> tuple[str, dict[str, Any]]:
-        return path, _kubeconfig(Path(path), request, detailed=detailed)
-
-    present = filter(os.path.isfile, request["kubeconfigs"])
-    return dict(concurrently(partial(test, path) for path in present))
-
-
-def _connection_error(url: str, timeout: float) -> str:
-    """Return why a server accepts no connection. kubectl would not report that in time."""
-    try:
-        server = urllib.parse.urlsplit(url)
-        if server.scheme == "https" and server.hostname:
-            socket.create_connection((server.hostname, server.port or 443), timeout).close()
-    except (ValueError, socket.gaierror):
-        return ""  # kubectl reports these at once
-    except OSError as error:
-        return f"cannot connect to {redact_text(url)}: {error.strerror or 'timed out'}"
-    return ""
+    return command_error(["kubelet", "--version", *flags], timeout) if flags else ""
 
 
 def _digest(path: str) -> str:
@@ -253,27 +186,27 @@ def _disks() -> dict[str, dict[str, Any]]:
 
 
 def collect(request: dict[str, Any]) -> dict[str, Any]:
-    """Return the facts about the node's files. Only edited kubeconfigs are tested."""
+    """Return the facts about the node's files. With a record, test only edited kubeconfigs."""
+    has_record, deployed = request["has_record"], _last_deployed(request)
     files = _configuration()
+    paths = {*request["kubeconfigs"], *request["paths"]}
+    paths.update(str(path) for path in Path("/opt/cni/bin").glob("*"))
     for path, file in files.items():
-        if path in _KUBELET_FLAG_FILES and file["modified"] > _last_deployed(request):
+        paths |= _referenced_paths(file["text"])
+        if path in _KUBELET_FLAG_FILES and file["modified"] > deployed:
             file["error"] = _kubelet_flags_error(read_text(path), request["timeout"])
-    paths = {path for file in files.values() for path in _referenced_paths(file["text"])}
-    paths |= {*request["kubeconfigs"], *request["paths"]}
-    paths |= {*map(str, Path("/opt/cni/bin").glob("*"))}
+    shared_keys = filter(os.path.isfile, _SHARED_KEYS) if has_record else ()
     return {
         "files": files,
-        "joined": _last_deployed(request),
+        "joined": deployed,
         "paths": {path: _path_type(Path(path)) for path in sorted(paths)},
         "certificates": _certificates(Path(request["certificates_dir"])),
         "disks": _disks(),
-        "digests": {
-            p: _digest(p) for p in _SHARED_KEYS if Path(p).is_file() and request["has_record"]
-        },
-        "kubeconfigs": _kubeconfigs(request, detailed=False),
+        "digests": {path: _digest(path) for path in shared_keys},
+        "kubeconfigs": read_kubeconfigs(request, deployed, test_all=not has_record),
     }
 
 
 def inspect(request: dict[str, Any]) -> dict[str, Any]:
     """Test all kubeconfigs of a suspect node."""
-    return {"kubeconfigs": _kubeconfigs(request, detailed=True)}
+    return {"kubeconfigs": read_kubeconfigs(request, _last_deployed(request), test_all=True)}

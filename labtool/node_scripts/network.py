@@ -6,6 +6,7 @@ import contextlib
 import json
 import re
 import socket
+from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -91,33 +92,38 @@ def _listeners() -> list[dict[str, Any]]:
 
 def _firewall(request: dict[str, Any]) -> list[dict[str, Any]]:
     """Return the rules and policies that drop packets, except those of Kubernetes and the CNI."""
-    own, rules = tuple(request["own_chains"]), []
     programs = ["iptables", "ip6tables"]
     if read_text("/proc/net/ip_tables_names"):
         programs.append("iptables-legacy")
+    rules: list[dict[str, Any]] = []
     for program in programs:
-        saved = command_output(f"{program}-save", "-c")
-        for chain, packets in re.findall(r"(?m)^:(\S+) DROP \[(\d+):", saved):
-            rules.append((f"{program} -P {chain} DROP", packets, f"{program}-save -c"))
-        drops = re.findall(r"(?m)^\[(\d+):\d+\] (-A (\S+) .*-j (?:DROP|REJECT).*)$", saved)
-        rules += [
-            (f"{program} {rule}", packets, f"{program}-save -c")
-            for packets, rule, chain in drops
-            if not chain.startswith(own) and not any(f'"{prefix}' in rule for prefix in own)
-        ]
-    tables = re.findall(r"table (\w+) (\S+)", command_output("nft", "list", "tables"))
-    for family, table in tables:
+        rules += _iptables_drops(program, tuple(request["own_chains"]))
+    for family, table in re.findall(r"table (\w+) (\S+)", command_output("nft", "list", "tables")):
         from_iptables = family != "inet" and table in {"filter", "nat", "mangle", "raw"}
         if not from_iptables and not table.startswith(tuple(request["own_tables"])):
-            argv = ("nft", "list", "table", family, table)
-            for rule in re.findall(r"(?m)^\s*(.*\b(?:drop|reject)\b.*)$", command_output(*argv)):
-                counted = re.search(r"counter packets (\d+)", rule)
-                text = re.sub(r" ?counter packets \d+ bytes \d+", "", rule)
-                rules.append((f"nft table {table}: {text}", counted and counted[1], " ".join(argv)))
-    return [
-        {"rule": rule, "packets": int(packets) if packets else None, "command": command}
-        for rule, packets, command in rules[:_MAX_RULES]
-    ]
+            rules += _nftables_drops(family, table)
+    return rules[:_MAX_RULES]
+
+
+def _iptables_drops(program: str, own_chains: tuple[str, ...]) -> Iterator[dict[str, Any]]:
+    command = f"{program}-save -c"
+    saved = command_output(*command.split())
+    for chain, packets in re.findall(r"(?m)^:(\S+) DROP \[(\d+):", saved):
+        yield {"rule": f"{program} -P {chain} DROP", "packets": int(packets), "command": command}
+    drops = re.findall(r"(?m)^\[(\d+):\d+\] (-A (\S+) .*-j (?:DROP|REJECT).*)$", saved)
+    for packets, rule, chain in drops:
+        has_own_comment = any(f'"{prefix}' in rule for prefix in own_chains)
+        if not chain.startswith(own_chains) and not has_own_comment:
+            yield {"rule": f"{program} {rule}", "packets": int(packets), "command": command}
+
+
+def _nftables_drops(family: str, table: str) -> Iterator[dict[str, Any]]:
+    argv = ("nft", "list", "table", family, table)
+    for rule in re.findall(r"(?m)^\s*(.*\b(?:drop|reject)\b.*)$", command_output(*argv)):
+        counter = re.search(r"counter packets (\d+)", rule)
+        packets = int(counter[1]) if counter else None
+        text = re.sub(r" ?counter packets \d+ bytes \d+", "", rule)
+        yield {"rule": f"nft table {table}: {text}", "packets": packets, "command": " ".join(argv)}
 
 
 def _stale_addresses(timeout: float) -> dict[str, int] | None:

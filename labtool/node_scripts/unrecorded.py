@@ -53,13 +53,17 @@ def encryption_keys(config: str) -> dict[str, list[str]]:
 
 def _kubelet_error(request: dict[str, Any]) -> str:
     """Return why this node's API server cannot use its kubelet. The endpoint hides which fails."""
+    node, server = f"/api/v1/nodes/{request['node']}", request["api_server"]
     with suppress(OSError, ValueError):
         context = local_context("/etc/kubernetes/admin.conf")
-        path, server = f"/api/v1/nodes/{request['node']}", request["api_server"]
-        if get(context, server, path, request["timeout"]).get("status") == _OK:
-            response = get(context, server, f"{path}/proxy/healthz", request["timeout"])
-            body = "" if response.get("status", _OK) == _OK else response["text"]
-            return str(json.loads(body)["message"] if body.startswith("{") else body)[:600]
+        if get(context, server, node, request["timeout"]).get("status") != _OK:
+            return ""
+        response = get(context, server, f"{node}/proxy/healthz", request["timeout"])
+        if "error" in response or response["status"] == _OK:
+            return ""
+        body = response["text"]
+        message = json.loads(body)["message"] if body.startswith("{") else body
+        return str(message)[:600]
     return ""
 
 

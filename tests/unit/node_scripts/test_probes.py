@@ -68,7 +68,9 @@ def test_referenced_paths_include_the_source_of_a_mounted_file():
 
 
 def test_probe_that_fails_leaves_the_facts_of_the_others():
-    command = collector_command([files.inspect, network.inspect], {"kubeconfigs": {}})
+    command = collector_command(
+        [files.inspect, network.inspect], {"kubeconfigs": {}, "has_record": True}
+    )
     facts = json.loads(subprocess.check_output(command))
     assert facts == {"kubeconfigs": {}, "errors": ["KeyError('timeout')"]}
 
