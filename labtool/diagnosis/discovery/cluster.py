@@ -185,21 +185,35 @@ def _nodes(hosts: list[ClusterHost], registered: Mapping[str, Json]) -> dict[Nod
         if node.name in by_name:  # a cloned VM, for example
             node = replace(node, name=f"{node.name}.{host.name}")
         by_name[node.name] = node, host
-    unmatched = {n: h for n, (_, h) in by_name.items() if not (h.facts or n in registered)}
-    unlisted = [ClusterHost(name, name, set()) for name in registered if name not in by_name]
-    for host in unlisted:
-        node, owner = replace(host.node(registered), machine=f"node/{host.name}"), host
-        aliases = [name for name, h in unmatched.items() if node.role in (h.roles or CLUSTER)]
-        # An unreachable host cannot report its name, so it is matched by elimination.
-        if aliases and (len(unlisted) == 1 or not is_true(registered[node.name], "Ready")):
-            owner = unmatched.pop(aliases[0])
-            node = replace(node, machine=by_name.pop(aliases[0])[0].machine)
-        by_name[node.name] = node, owner
-    # A remaining host may be any unclaimed Node of its role, and those are already listed.
-    for node in [node for node, owner in by_name.values() if owner in unlisted]:
-        if alias := next((name for name, h in unmatched.items() if node.role in h.roles), ""):
-            del unmatched[alias], by_name[alias]
+    _add_unlisted_nodes(by_name, registered)
     return dict(by_name.values())
+
+
+def _add_unlisted_nodes(
+    by_name: dict[str, tuple[Node, ClusterHost]], registered: Mapping[str, Json]
+) -> None:
+    """Add the remaining Nodes. Unreachable hosts are matched with them by elimination."""
+    unreachable = {name: host for name, (_, host) in by_name.items() if not host.facts}
+    unmatched = {name: host for name, host in unreachable.items() if name not in registered}
+    unlisted = [name for name in registered if name not in by_name]
+    unclaimed = []
+    for name in unlisted:
+        placeholder = ClusterHost(name, name, set())
+        node = placeholder.node(registered)
+        aliases = [a for a, host in unmatched.items() if node.role in (host.roles or CLUSTER)]
+        is_plausible = len(unlisted) == 1 or not is_true(registered[name], "Ready")
+        if aliases and is_plausible:
+            host = unmatched.pop(aliases[0])
+            del by_name[aliases[0]]
+            by_name[name] = replace(node, machine=host.name), host
+        else:
+            by_name[name] = replace(node, machine=f"node/{name}"), placeholder
+            unclaimed.append(node)
+    # A remaining host may be any unclaimed Node of its role, and those are already listed.
+    for node in unclaimed:
+        aliases = [alias for alias, host in unmatched.items() if node.role in host.roles]
+        if aliases:
+            del unmatched[aliases[0]], by_name[aliases[0]]
 
 
 def _responds(api: httpx2.Client, node: Node) -> bool:

@@ -83,18 +83,31 @@ class ClusterHost:
 
     def node(self, registered: Mapping[str, Json]) -> Node:
         """Return the host as a node, given the cluster's Node objects by name."""
-        hostname, own = (
-            self.facts.get("hostname", self.name),
-            self.facts.get("addresses") or [self.destination],
-        )
+        hostname = self.facts.get("hostname", self.name)
         override = self.flags[KUBELET].get("hostname-override", "").lower()
-        name = override or hostname
-        if name not in registered:
-            matches = (n for n, obj in registered.items() if set(own) & set(addresses_of(obj)))
-            labels = {alias.partition(".")[0] for alias in (name, self.destination)}
-            similar = (n for n in registered if not self.facts and n.partition(".")[0] in labels)
-            name = next(matches, next(similar, name))
+        name = self._registered_name(override or hostname, registered)
         obj = registered.get(name, {})
+        role, address = self._role(obj), self._node_address(obj)
+        return Node(name, role, self.name, address, hostname=hostname if override else "")
+
+    @property
+    def _addresses(self) -> list[str]:
+        return self.facts.get("addresses") or [self.destination]
+
+    def _registered_name(self, expected: str, registered: Mapping[str, Json]) -> str:
+        """Find the host's Node by its name, its address or, if it is unreachable, a short name."""
+        if expected in registered:
+            return expected
+        for name, obj in registered.items():
+            if set(self._addresses) & set(addresses_of(obj)):
+                return name
+        if self.facts:
+            return expected
+        short_names = {alias.partition(".")[0] for alias in (expected, self.destination)}
+        return next((n for n in registered if n.partition(".")[0] in short_names), expected)
+
+    def _node_address(self, obj: Json) -> str:
+        """Return the address that the cluster uses for this host."""
         candidates = [
             self.flags[API].get("advertise-address", ""),
             *addresses_of(obj),
@@ -102,8 +115,9 @@ class ClusterHost:
             *self.flags[KUBELET].get("node-ip", "").split(","),
             self.destination,
         ]
-        address = next((a for a in candidates if a in own or (a and not self.facts)), own[0])
-        return Node(name, self._role(obj), self.name, address, hostname=override and hostname)
+        if self.facts:
+            candidates = [address for address in candidates if address in self._addresses]
+        return next(filter(None, candidates), self._addresses[0])
 
     def _role(self, obj: Json) -> Role:
         is_labeled = "node-role.kubernetes.io/control-plane" in labels_of(obj)

@@ -22,24 +22,22 @@ from labtool.model.spec.versions import Versions
 
 # The objects of each plural, by name.
 Objects = Mapping[str, Mapping[str, Json]]
+_ENDPOINT = re.compile(
+    r"(?P<host>[\w.-]+|\[[\da-fA-F:]+\])(?::(?P<port>[1-5]?\d{1,4}|6[0-4]\d{3}))?"
+)
 _DEFAULT_SERVICES = "10.96.0.0/12"
 
 
 def build(inventory: str, hosts: dict[Node, ClusterHost], objects: Objects) -> DiscoveredTopology:
     """Return the topology. `objects` is empty if the API does not respond."""
-    masters = {node: host for node, host in hosts.items() if node.role is Role.MASTER}
-    config = objects.get("configmaps", {}).get("kubeadm-config", {}).get("data", {})
-    stored = mapping(config.get("ClusterConfiguration", ""))
-    networking, services = stored.get("networking") or {}, _service_cidr(masters.values())
-    cluster_ips = {n: s["spec"].get("clusterIP") for n, s in objects.get("services", {}).items()}
-    api_address = cluster_ips.get("kubernetes") or networks.host_address(services, 1)
-    endpoint, cni = _endpoint(stored, hosts), _cni(hosts.values(), objects)
-    manifests = " ".join(h.facts.get("manifests", {}).get(API, "") for h in masters.values())
-    versions: dict[str, Any] = {field.name: "" for field in fields(Versions)} | {
-        "kubernetes": _most_common(re.findall(r"apiserver\S*:(v[\d.]+)", manifests)) or "unknown",
-        "checksums": {},
-    }
-    kubelets = (mapping(host.facts.get("kubelet", "")) for host in hosts.values())
+    masters = [host for node, host in hosts.items() if node.role is Role.MASTER]
+    stored = _cluster_configuration(objects)
+    networking = stored.get("networking") or {}
+    services = _service_cidr(masters)
+    api_address = _cluster_ip(objects, "kubernetes") or networks.host_address(services, 1)
+    dns_address = _cluster_ip(objects, "kube-dns", DNS) or networks.host_address(services, 10)
+    endpoint = _endpoint(stored, hosts)
+    cni = _cni(hosts.values(), objects)
     return DiscoveredTopology(
         name=inventory,
         spec={
@@ -53,18 +51,15 @@ def build(inventory: str, hosts: dict[Node, ClusterHost], objects: Objects) -> D
             "units": {node.name: _units(node, host) for node, host in hosts.items()},
             "flags": {node.name: host.flags for node, host in hosts.items()},
         },
-        versions=Versions(**versions),
+        versions=_versions(masters),
         nodes=tuple(hosts),
         subnet="",
         gateway="",
         pod_cidr=networking.get("podSubnet") or services,  # only its IP families matter then
         service_cidr=services,
         api_service_address=api_address,
-        dns_address=cluster_ips.get("kube-dns")
-        or cluster_ips.get(DNS)
-        or networks.host_address(services, 10),
-        domain=networking.get("dnsDomain")
-        or _most_common(str(config.get("clusterDomain", "")) for config in kubelets),
+        dns_address=dns_address,
+        domain=networking.get("dnsDomain") or _kubelet_domain(hosts.values()),
         endpoint=endpoint,
         api_port=0,
         api_sans=(api_address, *url_hosts(f"https://{endpoint}")),
@@ -73,75 +68,126 @@ def build(inventory: str, hosts: dict[Node, ClusterHost], objects: Objects) -> D
     )
 
 
+def _cluster_configuration(objects: Objects) -> Json:
+    config_map = objects.get("configmaps", {}).get("kubeadm-config", {})
+    return mapping(config_map.get("data", {}).get("ClusterConfiguration", ""))
+
+
+def _cluster_ip(objects: Objects, *names: str) -> str:
+    """Return the address of the first of these Services that has one."""
+    for name in names:
+        spec = objects.get("services", {}).get(name, {}).get("spec", {})
+        if address := spec.get("clusterIP"):
+            return str(address)
+    return ""
+
+
+def _versions(masters: Iterable[ClusterHost]) -> Versions:
+    """Return the version of Kubernetes from the API servers' images. The others stay empty."""
+    manifests = " ".join(host.facts.get("manifests", {}).get(API, "") for host in masters)
+    tags = re.findall(r"apiserver\S*:(v[\d.]+)", manifests)
+    versions: dict[str, Any] = {field.name: "" for field in fields(Versions)}
+    versions.update(kubernetes=_most_common(tags) or "unknown", checksums={})
+    return Versions(**versions)
+
+
+def _kubelet_domain(hosts: Iterable[ClusterHost]) -> str:
+    configs = (mapping(host.facts.get("kubelet", "")) for host in hosts)
+    return _most_common(str(config.get("clusterDomain", "")) for config in configs)
+
+
 def _most_common(values: Iterable[str]) -> str:
-    return "".join(value for value, _ in Counter(filter(None, values)).most_common(1))
+    counts = Counter(value for value in values if value)
+    return max(counts, key=counts.__getitem__, default="")
 
 
 def _service_cidr(masters: Iterable[ClusterHost]) -> str:
     cidrs = _most_common(host.flags[API].get("service-cluster-ip-range", "") for host in masters)
     with suppress(ValueError, IndexError):
-        networks.host_address(cidr := networks.parts(cidrs)[0], 10)
+        cidr = networks.parts(cidrs)[0]
+        networks.host_address(cidr, 10)  # fails if the CIDR is invalid, or too small for DNS
         return cidr
     return _DEFAULT_SERVICES
 
 
 def _endpoint(stored: Json, hosts: dict[Node, ClusterHost]) -> str:
     """Return the API's `host:port`. Without a configured one, that is the only API server's."""
-    node, host = next(item for item in hosts.items() if item[0].role is Role.MASTER)
-    port = host.api_server.rpartition(":")[2]
-    urls = [u for h in hosts.values() for own in h.facts.get("servers", {}).values() for u in own]
-    # A single edited kubeconfig must not direct requests to another host.
-    in_use = _most_common(
-        url.partition("://")[2].rstrip("/") for url in urls if urls.count(url) > 1
+    master = next(node for node in hosts if node.role is Role.MASTER)
+    default_port = hosts[master].api_server.rpartition(":")[2]
+    configured = (
+        stored.get("controlPlaneEndpoint", "") if stored else _shared_server(hosts.values())
     )
-    endpoint = str(stored.get("controlPlaneEndpoint", "") if stored else in_use)
-    parts = re.fullmatch(r"([\w.-]+|\[[\da-fA-F:]+\])(?::([1-5]?\d{1,4}|6[0-4]\d{3}))?", endpoint)
-    return f"{parts[1]}:{parts[2] or port}" if parts else f"{node.url_host}:{port}"
+    endpoint = _ENDPOINT.fullmatch(str(configured))
+    if not endpoint:
+        return f"{master.url_host}:{default_port}"
+    return f"{endpoint['host']}:{endpoint['port'] or default_port}"
+
+
+def _shared_server(hosts: Iterable[ClusterHost]) -> str:
+    """Return the server of most kubeconfigs. A single edited one must not redirect requests."""
+    urls = []
+    for host in hosts:
+        for servers in host.facts.get("servers", {}).values():
+            urls += servers
+    shared = [url for url in urls if urls.count(url) > 1]
+    return _most_common(url.partition("://")[2].rstrip("/") for url in shared)
 
 
 def _cni(hosts: Iterable[ClusterHost], objects: Objects) -> str:
     """Name the CNI plugin by its DaemonSet or, if that is gone, by its configuration file."""
-    first_file = _most_common(name for host in hosts for name in host.facts.get("cni", ())[:1])
-    running = [
-        name
-        for name, network in NETWORKS.items()
-        for component in network.components[:1]
-        if component.where.rpartition("/")[2] in objects.get("daemonsets", {})
-    ]
-    renamed = " ".join(objects.get("daemonsets", ()))
-    configured = [name for name in NETWORKS if name in first_file and name not in renamed]
-    return next(iter(running + configured), "none")
+    daemon_sets = objects.get("daemonsets", {})
+    for name, network in NETWORKS.items():
+        if network.components and network.components[0].where.rpartition("/")[2] in daemon_sets:
+            return name
+    first_file = _most_common(host.facts["cni"][0] for host in hosts if host.facts.get("cni"))
+    for name in NETWORKS:
+        is_renamed = any(name in daemon_set for daemon_set in daemon_sets)
+        if name in first_file and not is_renamed:
+            return name
+    return "none"
 
 
 def _workloads(cni: str, objects: Objects) -> dict[str, str]:
     """Locate the components that run as workloads. kube-proxy and CoreDNS are optional."""
-    workloads = {}
-    for name in filter(None, (PROXY, NETWORKS[cni].component, DNS)) if objects else ():
-        namespace, kind, workload = named(name, Role.WORKER).where.split("/")
-        expected = {PROXY: NETWORKS[cni].needs_kube_proxy, DNS: DNS in objects["configmaps"]}
-        is_required = expected.get(name, True)
-        if obj := objects[f"{kind}s"].get(workload):
-            namespace = obj["metadata"]["namespace"]
-            # A node selector that matches no node is the documented way to disable kube-proxy.
-            is_required |= obj["status"].get("desiredNumberScheduled") != 0
-        if is_required:
-            workloads[name] = f"{namespace}/{kind}/{workload}"
-    for name in (c.name for c in NETWORKS[cni].components if c.runs_as is RunsAs.DEPLOYMENT):
-        if obj := objects.get("deployments", {}).get(name):
-            workloads[name] = f"{obj['metadata']['namespace']}/deployment/{name}"
-    return workloads
+    if not objects:
+        return {}
+    network = NETWORKS[cni]
+    workloads = {PROXY: _locate(PROXY, objects, is_required=network.needs_kube_proxy)}
+    if network.component:
+        workloads[network.component] = _locate(network.component, objects, is_required=True)
+    workloads[DNS] = _locate(DNS, objects, is_required=DNS in objects["configmaps"])
+    for component in network.components:
+        if component.runs_as is RunsAs.DEPLOYMENT:
+            workloads[component.name] = _locate(component.name, objects, is_required=False)
+    return {name: location for name, location in workloads.items() if location}
+
+
+def _locate(component: str, objects: Objects, *, is_required: bool) -> str:
+    """Return a workload as `namespace/kind/name`, or "" if the cluster does without it."""
+    default = named(component, Role.WORKER).where
+    _, kind, name = default.split("/")
+    workload = objects[f"{kind}s"].get(name)
+    if not workload:
+        return default if is_required else ""
+    # A node selector that matches no node is the documented way to disable kube-proxy.
+    is_disabled = workload["status"].get("desiredNumberScheduled") == 0
+    if is_disabled and not is_required:
+        return ""
+    return f"{workload['metadata']['namespace']}/{kind}/{name}"
 
 
 def _etcd_members(hosts: dict[Node, ClusterHost]) -> list[str]:
     servers = _most_common(host.flags[API].get("etcd-servers", "") for host in hosts.values())
     is_stacked = servers and all(map(networks.is_loopback, url_hosts(servers)))
-    return [
-        node.name
-        for node, host in hosts.items()
-        if Role.ETCD in host.roles
-        or (host.runs(ETCD) and node.role is not Role.WORKER)
-        or (is_stacked and node.role is Role.MASTER)
-    ]
+
+    def is_member(node: Node, host: ClusterHost) -> bool:
+        if Role.ETCD in host.roles:
+            return True
+        if is_stacked and node.role is Role.MASTER:
+            return True
+        return host.runs(ETCD) and node.role is not Role.WORKER
+
+    return [node.name for node, host in hosts.items() if is_member(node, host)]
 
 
 def _units(node: Node, host: ClusterHost) -> list[str]:
