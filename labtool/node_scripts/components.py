@@ -179,7 +179,7 @@ def _problems(entries: list[tuple[float, str]]) -> list[tuple[float, str]]:
 
 def _pod_log(pod: Path) -> list[tuple[float, str]]:
     """Return the problems in the pod's two newest log files, because it may have just restarted."""
-    entries = []
+    entries: list[tuple[str, str, str]] = []
     with contextlib.suppress(OSError):
         for path in sorted(pod.glob("*/*.log"), key=lambda p: p.stat().st_mtime)[-2:]:
             with path.open("rb") as log:

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from labtool.diagnosis import etcd_flags
+from labtool.diagnosis.root_cause.clues.manifests import manifest_flags
 from labtool.diagnosis.root_cause.clues.parsing import mapping
-from labtool.diagnosis.root_cause.clues.static_pods import manifest_flags
 from labtool.diagnosis.root_cause.model import API, ETCD, KUBELET
 from labtool.diagnosis.workloads.labels import labels_of
 from labtool.model import Json

@@ -3,16 +3,16 @@
 No module here decides that a clue is the cause of a symptom; attribution.py does.
 
 etcd.py         separate clusters, alarms, lost data and membership
-credentials.py  certificates, keys and kubeconfigs
-static_pods.py  manifests that cannot work
+credentials.py  certificates; kubeconfigs.py and shared_keys.py build on it
+static_pods.py  manifests that cannot work, with manifests.py and volumes.py
 units.py        stopped units and frozen processes
 host.py         host names, disks and ports
-network.py      addresses, routes, firewall rules and the CNI configuration
+network.py      addresses, routes and firewall rules, with pod_network.py and cni_config.py
 datastore.py    the CNI plugin's custom resources, node addresses and token
-cluster.py      Nodes, API services and edited objects
+cluster.py      API services and CSRs, with admission.py, objects.py and nodes.py
 changes.py      every other difference from what labtool deployed
-baselines.py    without that record, the differences from kubeadm's settings and between nodes
-consistency.py  valid settings that keep a component from doing its work
+baselines.py    without that record, the differences from kubeadm_settings.py and between nodes
+consistency.py  valid settings that keep a component from doing its work, with balancer.py
 """
 
 from __future__ import annotations
@@ -26,7 +26,10 @@ from labtool.diagnosis.root_cause.clues import (
     datastore,
     etcd,
     host,
+    kubeconfigs,
     network,
+    pod_network,
+    shared_keys,
     static_pods,
     units,
 )
@@ -34,6 +37,16 @@ from labtool.diagnosis.root_cause.clues.node_view import NodeView
 from labtool.diagnosis.root_cause.model import Clue, Weight
 from labtool.diagnosis.root_cause.observation import Observation
 from labtool.model.plan.topology import Topology
+
+# Each group runs for all nodes before the next, whose causes are less deep.
+_NODE_CLUES = (
+    (units, host),
+    (credentials, kubeconfigs),
+    (static_pods,),
+    (network,),
+    (consistency,),
+    (changes,),
+)
 
 
 def find(topology: Topology, observation: Observation) -> list[Clue]:
@@ -51,11 +64,12 @@ def _find(topology: Topology, observation: Observation) -> list[Clue]:
         for node in topology.nodes
         if node.name in observation.nodes
     ]
-    shared = list(credentials.shared(views)) or consistency.keys(views)
+    shared = list(shared_keys.clues(views)) or consistency.keys(views)
     clues = [*etcd.clues(topology, observation), *shared]
-    for module in (units, host, credentials, static_pods, network, consistency, changes):
-        clues += [clue for view in views for clue in module.clues(view)]
-    clues += [*network.small_mtus(views), *network.missing_pod_routes(views)]
+    for modules in _NODE_CLUES:
+        for view in views:
+            clues += [clue for module in modules for clue in module.clues(view)]
+    clues += [*network.small_mtus(views), *pod_network.missing_pod_routes(views)]
     if not topology.configures_cluster:
         clues += baselines.clues(views)
     # That a file was replaced adds nothing to a clue that says what is wrong with it.

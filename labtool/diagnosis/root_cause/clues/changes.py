@@ -37,12 +37,13 @@ def clues(view: NodeView) -> Iterator[Clue]:
     yield from _binaries(view, drift["installed"])
     for row in view.changed_files.values():
         yield from _deployed_file(view, row)
-    added = {
-        *drift["added"],
-        *(p for p in view.facts.files or () if p.startswith(_RUNTIME_DROP_INS)),
-    }
-    added.discard(CRI_O.config)
-    for path in sorted(added) if view.topology.configures_cluster else ():
+    if view.topology.configures_cluster:
+        yield from _added_files(view, drift["added"])
+
+
+def _added_files(view: NodeView, added: list[str]) -> Iterator[Clue]:
+    drop_ins = [path for path in view.facts.files or () if path.startswith(_RUNTIME_DROP_INS)]
+    for path in sorted({*added, *drop_ins} - {CRI_O.config}):
         affects, text = affected(view, path, ""), view.facts.text(path)
         if affects and text and not path.startswith(DEFAULT_DIRECTORY):
             yield from edit_clues(view, path, affects, list(edits("\n", f"{text}\n")))
@@ -77,11 +78,7 @@ def _deployed_file(view: NodeView, row: Json) -> Iterator[Clue]:
     terms: tuple[str, ...] = (posixpath.basename(path), path)
     is_manifest = posixpath.dirname(path) == DEFAULT_DIRECTORY
     if row["change"] == "missing":
-        # A unit starts without its environment files, which the dash before the path allows.
-        is_required = path.endswith((".service", "10-kubeadm.conf", ".cfg")) or (
-            view.readers(path) and not path.endswith(("/default/kubelet", ".env"))
-        )
-        weight = Weight.DEFECT if is_required else Weight.CHANGE
+        weight = Weight.DEFECT if _is_required(view, path) else Weight.CHANGE
         credentials = {*kubeconfigs(view.topology, view.node), _BOOTSTRAP_KUBECONFIG}
         if not is_manifest and path not in credentials:
             yield view.clue(weight, f"{where} is missing", affects, f"ls -l {path}", terms=terms)
@@ -102,6 +99,13 @@ def _deployed_file(view: NodeView, row: Json) -> Iterator[Clue]:
         # `labtool etcd restore` changes the token.
         changed = [edit for edit in changed if edit.name != "--initial-cluster-token"]
         yield from edit_clues(view, path, affects, changed)
+
+
+def _is_required(view: NodeView, path: str) -> bool:
+    # A unit starts without its environment files, which the dash before the path allows.
+    if path.endswith(("/default/kubelet", ".env")):
+        return False
+    return path.endswith((".service", "10-kubeadm.conf", ".cfg")) or bool(view.readers(path))
 
 
 def _redacted_edits(path: str, deployed: str, current: str) -> list[Edit]:
@@ -125,16 +129,12 @@ def edit_clues(
     view: NodeView, path: str, affects: list[str | Part], changed: list[Edit]
 ) -> Iterator[Clue]:
     """Yield a clue for each edit of a file."""
-    modified = (view.facts.files or {}).get(path, {}).get("modified", 0)
-    instances = [view.facts.components.get(name) for name in affects if isinstance(name, str)]
-    # A unit reads its files when it starts. The kubelet reads resolv.conf for each pod.
-    loaded = path.endswith("resolv.conf") or not any(
-        i and i.unit and i.process and i.process["started"] < modified - 1 for i in instances
-    )
+    loaded = all(_is_loaded(view, path, name) for name in affects if isinstance(name, str))
     is_recorded = view.topology.configures_cluster or path in view.changed_files
     command = f"labtool diff {view.topology.name}" if is_recorded else view.shell(f"cat {path}")
     # A removed setting has its default value, so it is a less likely cause than a new value.
     for edit in sorted(changed, key=lambda edit: not edit.new)[:_MAX_EDITS]:
+        is_new_volume = edit.name.startswith("volume") and not edit.old
         what = edit.describe(f"{path} on {view.name}")
         yield view.clue(
             Weight.CHANGE,
@@ -144,8 +144,19 @@ def edit_clues(
             command=command,
             terms=edit.terms,
             age=None if is_recorded else view.age(path),
-            loaded=loaded and not (edit.name.startswith("volume") and not edit.old),
+            loaded=loaded and not is_new_volume,
         )
+
+
+def _is_loaded(view: NodeView, path: str, component: str) -> bool:
+    """Return whether an edit is in effect. A unit reads its files only when it starts."""
+    if path.endswith("resolv.conf"):  # the kubelet reads it for each pod
+        return True
+    instance = view.facts.components.get(component)
+    if not (instance and instance.unit and instance.process):
+        return True
+    modified = (view.facts.files or {}).get(path, {}).get("modified", 0)
+    return bool(instance.process["started"] >= modified - 1)
 
 
 def _kubelet_flags(view: NodeView) -> Iterator[Clue]:

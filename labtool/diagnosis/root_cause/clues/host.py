@@ -12,7 +12,7 @@ from labtool.diagnosis.root_cause.model import API, ETCD, KUBELET, NODE, Clue, W
 from labtool.diagnosis.root_cause.observation import Instance
 from labtool.diagnosis.root_cause.parts import pod_pattern
 from labtool.model import Json
-from labtool.model.plan.components import Bind, Component
+from labtool.model.plan.components import Bind, Component, Port
 from labtool.model.plan.runtimes import KNOWN
 from labtool.model.spec.networks import is_loopback
 
@@ -25,7 +25,9 @@ def clues(view: NodeView) -> Iterator[Clue]:
     """Yield the clues about the node itself."""
     yield from _host_name(view)
     yield from _disks(view)
-    yield from _ports(view)
+    for component in view.components.values():
+        for port in component.ports:
+            yield from _port(view, component, port)
     yield from _anonymous_requests(view)
     for error in view.facts.errors:
         what = f"some facts about {view.name} are unknown, because a probe failed: {error}"
@@ -51,51 +53,52 @@ def _disks(view: NodeView) -> Iterator[Clue]:
     runtime = view.topology.runtime(view.name)
     writers = _WRITERS | {runtime.data: runtime.unit}
     unused = {other.data for other in KNOWN.values()} - {runtime.data}
-    for path, disk in (item for item in view.facts.disks.items() if item[0] not in unused):
-        problems = (
-            ("is read-only", disk["read_only"] and (path != "/" or view.topology.is_lab)),
-            ("is full", disk["free_bytes"] < _MIN_FREE_BYTES),
-            ("has no free inodes", disk["free_inodes"] == 0),
+    for path, disk in view.facts.disks.items():
+        problem = _disk_problem(view, path, disk)
+        if not problem or path in unused:
+            continue
+        affects = [writers[path]] if path in writers else list(view.components)
+        yield view.clue(
+            Weight.DEFECT,
+            f"the file system of {path} on {view.name} {problem}",
+            [*affects, NODE],
+            f"df -h {path}",
+            terms=("no space left", "read-only file system", "DiskPressure"),
+            outlook="writes fail",
         )
-        if problem := next((text for text, applies in problems if applies), ""):
-            affects = [writers[path]] if path in writers else list(view.components)
-            what = f"the file system of {path} on {view.name} {problem}"
-            terms = ("no space left", "read-only file system", "DiskPressure")
-            yield view.clue(
-                Weight.DEFECT,
-                what,
-                [*affects, NODE],
-                f"df -h {path}",
-                terms=terms,
-                outlook="writes fail",
-            )
 
 
-def _ports(view: NodeView) -> Iterator[Clue]:
-    for name, component in view.components.items():
-        for port in component.ports:
-            number = (port.protocol, port.number)
-            listeners = [s for s in view.facts.listeners if (s["protocol"], s["port"]) == number]
-            own = [s for s in listeners if _listens_for(view, component, s)]
-            command, where = (
-                f"ss -lntup sport = :{port.number}",
-                f"port {port.number} on {view.name}",
-            )
-            if listeners and not own and not port.in_kernel:
-                other = listeners[0]
-                what = f"{other['process']} (PID {other['pid']}) uses {where}, which {name} needs"
-                terms = ("already in use", other["process"])
-                yield view.clue(Weight.FAULT, what, [name], command, terms=terms, down=True)
-            exposed = [s["address"] for s in own if not is_loopback(s["address"])]
-            if (
-                exposed
-                and port.bind is Bind.LOOPBACK
-                and not port.addresses
-                and view.topology.is_lab
-            ):
-                address = exposed[0].replace("*", "all addresses")
-                what = f"{name} listens on {address}, so other hosts and pods can reach {where}"
-                yield view.clue(Weight.CHANGE, what, [], command)
+def _disk_problem(view: NodeView, path: str, disk: Json) -> str:
+    may_be_immutable = path == "/" and not view.topology.is_lab
+    if disk["read_only"] and not may_be_immutable:
+        return "is read-only"
+    if disk["free_bytes"] < _MIN_FREE_BYTES:
+        return "is full"
+    return "has no free inodes" if disk["free_inodes"] == 0 else ""
+
+
+def _port(view: NodeView, component: Component, port: Port) -> Iterator[Clue]:
+    """Yield a clue if another process has a component's port, or if a local port is exposed."""
+    name, where = component.name, f"port {port.number} on {view.name}"
+    command = f"ss -lntup sport = :{port.number}"
+    listeners = [
+        listener
+        for listener in view.facts.listeners
+        if listener["protocol"] == port.protocol and listener["port"] == port.number
+    ]
+    own = [listener for listener in listeners if _listens_for(view, component, listener)]
+    if listeners and not own and not port.in_kernel:
+        other = listeners[0]
+        what = f"{other['process']} (PID {other['pid']}) uses {where}, which {name} needs"
+        terms = ("already in use", other["process"])
+        yield view.clue(Weight.FAULT, what, [name], command, terms=terms, down=True)
+
+    should_be_local = view.topology.is_lab and port.bind is Bind.LOOPBACK and not port.addresses
+    exposed = [listener["address"] for listener in own if not is_loopback(listener["address"])]
+    if should_be_local and exposed:
+        address = exposed[0].replace("*", "all addresses")
+        what = f"{name} listens on {address}, so other hosts and pods can reach {where}"
+        yield view.clue(Weight.CHANGE, what, [], command)
 
 
 def _listens_for(view: NodeView, component: Component, listener: Json) -> bool:

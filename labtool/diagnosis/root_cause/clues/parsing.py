@@ -110,10 +110,9 @@ class Edit:
     def terms(self) -> tuple[str, ...]:
         """The words that an error about this edit is likely to contain."""
         old, new = (re.findall(r"[\w./:@-]+", value) for value in (self.old, self.new))
-        # Of a removed setting, only its name or a path is distinctive.
-        words = [word for word in new if word not in old] or [
-            w for w in old if w.startswith(("/", "--"))
-        ]
+        words = [word for word in new if word not in old]
+        if not words:  # of a removed setting, only its name or a path is distinctive
+            words = [word for word in old if word.startswith(("/", "--"))]
         # A client that fails may still ask for the former name, such as a DNS zone.
         words += [w for w in old if new and w not in new and re.search(r"[a-z]\.[a-z]", w)]
         effects = [
@@ -135,25 +134,32 @@ def _excerpt(value: str, start: int) -> str:
 
 def edits(old: Any, new: Any, prefix: str = "") -> Iterator[Edit]:
     """Yield the differences between two parsed files or fields."""
-    for path, raw_before, raw_after in changed_fields(_whole_lists(old), _whole_lists(new), prefix):
-        before, after = _redacted(path, raw_before), _redacted(path, raw_after)
-        values = [None if value is ABSENT else value for value in (before, after)]
-        texts = [value for value in values if isinstance(value, str)]
-        if any("\n" in text for text in texts):
-            yield from _text_edits(*(str(value or "") for value in values))
-        elif any(text.startswith("--") for text in texts):
-            yield _flag_edit(*(str(value or "") for value in values))
-        elif all(isinstance(value, list) for value in values) and _has_flags(before):
-            yield from _text_edits(*("\n".join(map(str, value)) for value in (before, after)))
-        elif all(isinstance(value, list) for value in values) and before and after:
-            yield from _list_edits(before, after, path)
-        elif before is ABSENT and isinstance(after, dict) and after.keys() == {"name", "value"}:
-            yield added_variable(after)
-        elif before is ABSENT and isinstance(after, dict) and after and "volume" not in path:
-            yield from edits({}, after, path)
-        elif any(values) or False in values or values == [None, ""]:
-            name = _LONG_PREFIX.sub("", path)
-            yield Edit(name, *map(_show, values))
+    for path, before, after in changed_fields(_whole_lists(old), _whole_lists(new), prefix):
+        yield from _field_edits(path, _redacted(path, before), _redacted(path, after))
+
+
+def _field_edits(path: str, before: Any, after: Any) -> Iterator[Edit]:
+    """Describe a changed field in the way that suits its type."""
+    old, new = (None if value is ABSENT else value for value in (before, after))
+    texts = [value for value in (old, new) if isinstance(value, str)]
+    are_lists = isinstance(old, list) and isinstance(new, list)
+    is_new_mapping = before is ABSENT and isinstance(after, dict)
+    # An empty list or mapping means the same as none, but false and an added "" do not.
+    has_value = old or new or False in (old, new) or (old, new) == (None, "")
+    if any("\n" in text for text in texts):
+        yield from _text_edits(str(old or ""), str(new or ""))
+    elif any(text.startswith("--") for text in texts):
+        yield _flag_edit(str(old or ""), str(new or ""))
+    elif are_lists and _has_flags(before):
+        yield from _text_edits("\n".join(map(str, before)), "\n".join(map(str, after)))
+    elif are_lists and before and after:
+        yield from _list_edits(before, after, path)
+    elif is_new_mapping and after.keys() == {"name", "value"}:
+        yield added_variable(after)
+    elif is_new_mapping and after and "volume" not in path:
+        yield from edits({}, after, path)
+    elif has_value:
+        yield Edit(_LONG_PREFIX.sub("", path), _show(old), _show(new))
 
 
 def added_variable(variable: dict[str, Any]) -> Edit:
@@ -220,6 +226,10 @@ def _hunk(lines: list[str], start: int, end: int) -> str:
     return "; ".join(lines[start:end])
 
 
+def _flags_by_name(text: str) -> dict[str, str]:
+    return {flag.partition("=")[0]: flag for flag in _FLAG.findall(text)}
+
+
 def _text_edits(old: str, new: str) -> Iterator[Edit]:
     before, after = (
         [line for line in map(str.strip, text.splitlines()) if line and not line.startswith("#")]
@@ -228,13 +238,10 @@ def _text_edits(old: str, new: str) -> Iterator[Edit]:
     matcher = difflib.SequenceMatcher(None, before, after, autojunk=False)
     for tag, *bounds in matcher.get_opcodes():
         removed, added = _hunk(before, *bounds[:2]), _hunk(after, *bounds[2:])
-        flags = [
-            {flag.partition("=")[0]: flag for flag in _FLAG.findall(t)} for t in (removed, added)
-        ]
-        if flags[0] != flags[1]:
-            pairs = (
-                (flags[0].get(name, ""), flags[1].get(name, "")) for name in flags[0] | flags[1]
-            )
-            yield from (_flag_edit(*pair) for pair in pairs if pair[0] != pair[1])
+        old_flags, new_flags = _flags_by_name(removed), _flags_by_name(added)
+        if old_flags != new_flags:
+            for name in old_flags | new_flags:
+                if old_flags.get(name) != new_flags.get(name):
+                    yield _flag_edit(old_flags.get(name, ""), new_flags.get(name, ""))
         elif tag != "equal":
             yield Edit("", *(f"`{text}`" if text else "" for text in (removed, added)))

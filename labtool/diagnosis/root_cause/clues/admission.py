@@ -1,0 +1,93 @@
+"""Clues from admission webhooks and policies."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from labtool.console import shell_word, summarize
+from labtool.diagnosis.commands import kubectl
+from labtool.diagnosis.root_cause import upstream_errors
+from labtool.diagnosis.root_cause.model import (
+    ADMISSION,
+    API,
+    Clue,
+    Part,
+    Weight,
+)
+from labtool.diagnosis.root_cause.observation import ApiFacts, Instance, Observation
+from labtool.model import Json
+from labtool.model.plan.components import ELECTED
+from labtool.model.plan.topology import Topology
+
+
+def blocked_pods(topology: Topology, api: ApiFacts) -> Iterator[Clue]:
+    """Yield the webhook or policy whose failure rejects all pods."""
+    if webhook := upstream_errors.failed_webhook(api.admission_error):
+        what = f"no pod can be created: the admission webhook {webhook} fails, and is not optional"
+        command = kubectl(
+            topology, "get mutatingwebhookconfigurations,validatingwebhookconfigurations"
+        )
+        yield Clue(Weight.FAULT, what, (Part(ADMISSION),), "", command, terms=(webhook,))
+    if policy := upstream_errors.failed_policy(api.admission_error):
+        what = (
+            f"ordinary pods cannot be created: an expression of the admission policy {policy} "
+            "fails to evaluate, and its failurePolicy is Fail"
+        )
+        command = kubectl(topology, f"get validatingadmissionpolicy {shell_word(policy)} -o yaml")
+        yield Clue(Weight.FAULT, what, (Part(ADMISSION),), "", command, terms=(policy,))
+
+
+def configurations(topology: Topology, api: ApiFacts) -> Iterator[Clue]:
+    """Yield each webhook configuration as a suspect if the dry run of a pod fails."""
+    if not api.admission:
+        return
+    for name in dict.fromkeys(h["configuration"] for h in api.webhook_rules or ()):
+        command = kubectl(topology, f"get {name} -o yaml")
+        yield Clue(Weight.CHANGE, f"the API server calls {name}", (Part(ADMISSION),), "", command)
+
+
+def other_webhooks(topology: Topology, observation: Observation, api: ApiFacts) -> Iterator[Clue]:
+    """Yield the webhooks that `blocked_pods` does not report."""
+    blocking = upstream_errors.failed_webhook(api.admission_error)
+    for hook in api.webhook_rules or ():
+        if hook["name"] != blocking:
+            yield _webhook(topology, observation, hook)
+
+
+def _webhook(topology: Topology, observation: Observation, hook: Json) -> Clue:
+    """Describe a webhook. Even an optional one delays writes, for longer than a leader can wait."""
+    resources = hook["resources"]
+    command = kubectl(topology, f"get {hook['configuration']} -o yaml")
+    what = (
+        f"the admission webhook {hook['name']} of {hook['configuration']} intercepts "
+        f"{summarize(resources)} with failurePolicy {hook['policy']}"
+    )
+    if service := hook["dead_service"]:
+        what += f", and its Service {service} has no ready endpoint"
+    errors = [
+        f"{API} on {node} logs: {line}"
+        for node, facts in observation.nodes.items()
+        for line in upstream_errors.recent(facts.components.get(API, Instance()), facts.time)
+        if upstream_errors.failed_webhook(line) == hook["name"]
+    ]
+    fails = bool(resources and (service or errors))
+    is_blocking = fails and hook["policy"] == "Fail"
+    if errors and not service:
+        what += ", and calls to it fail"
+    on_leases = not {"leases", "*", "*/*"}.isdisjoint(resources)
+    affected = [ADMISSION] if is_blocking else []
+    if on_leases:
+        affected += ELECTED
+    return Clue(
+        Weight.FAULT if is_blocking else Weight.CHANGE,
+        what,
+        parts=tuple(map(Part, affected)),
+        node="",
+        command=command,
+        terms=(hook["name"],),
+        details=tuple(errors[:1]),
+        age=hook["age"],
+        loaded=on_leases,
+        active=fails,
+        is_note=fails,
+    )

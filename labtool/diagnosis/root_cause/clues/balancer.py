@@ -1,0 +1,72 @@
+"""Clues from the settings and errors of a user's own HAProxy."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from labtool.diagnosis.root_cause.clues.node_view import NodeView
+from labtool.diagnosis.root_cause.model import (
+    API,
+    BALANCER,
+    ENDPOINT,
+    Clue,
+    Part,
+    Weight,
+)
+from labtool.diagnosis.root_cause.observation import Instance
+from labtool.diagnosis.root_cause.parts import address_of
+from labtool.model.plan import haproxy
+from labtool.model.spec.networks import host_port
+from labtool.provision.providers import join_names
+
+# The shortest value of each timeout that is not reported.
+_MIN_SECONDS = {"connect": 0.1, "check": 0.1, "client": 10, "server": 10, "tunnel": 10}
+
+
+def clues(view: NodeView) -> Iterator[Clue]:
+    """Yield what keeps the node's HAProxy from serving the API."""
+    if BALANCER in view.components and view.facts.balancer:
+        yield from _wrong_routing(view)
+        yield from _failed_health_checks(view)
+        yield from _short_timeouts(view)
+
+
+def _wrong_routing(view: NodeView) -> Iterator[Clue]:
+    """Yield HAProxy's settings that do not lead to an API server."""
+    topology, path = view.topology, view.components[BALANCER].where
+    servers = [host_port(*address_of(topology, node, API)) for node in topology.masters]
+    port = topology.endpoint.rpartition(":")[2]
+    for keyword, expected in (("server", servers), ("bind", [f":{port}"]), ("mode", ["tcp"])):
+        values = [line.split()[-1] for line in view.facts.balancer if line.startswith(keyword)]
+        has_names = keyword == "server" and any(value[0].isalpha() for value in values)
+        has_expected = any(value.endswith(tuple(expected)) for value in values)
+        if values and not has_names and not has_expected:
+            actual = join_names(list(dict.fromkeys(values)))
+            what = f"{path} on {view.name} has {keyword} {actual}, not {join_names(expected)}"
+            affects: list[str | Part] = [BALANCER, Part(ENDPOINT)]
+            yield view.clue(Weight.CHANGE, what, affects, f"cat {path}", active=True, is_note=False)
+
+
+def _failed_health_checks(view: NodeView) -> Iterator[Clue]:
+    path = view.components[BALANCER].where
+    log = view.facts.components.get(BALANCER, Instance()).log or ()
+    for reason in re.findall(r"is DOWN, reason: (.+?), check", str(log))[-1:]:
+        what = f"the health checks that {path} on {view.name} configures fail: {reason}"
+        yield view.clue(Weight.CHANGE, what, [Part(ENDPOINT)], f"cat {path}", is_note=False)
+
+
+def _short_timeouts(view: NodeView) -> Iterator[Clue]:
+    """Yield HAProxy's timeouts that are short enough to end requests or idle watches."""
+    path, text = view.components[BALANCER].where, " ".join(view.facts.balancer)
+    timeouts = re.findall(r"timeout\s+(\w+)\s+(\d{1,12})([a-z]*)", text)
+    names = [name for name, _, _ in timeouts]
+    for name, number, unit in timeouts:
+        seconds = haproxy.seconds(number + unit)
+        # It may apply only to another proxy, or `timeout tunnel` may supersede it.
+        is_idle = name in {"client", "server"}
+        applies = names.count(name) == 1 and not (is_idle and "tunnel" in names)
+        if 0 < seconds < _MIN_SECONDS.get(name, 0):
+            what = f"timeout {name} in {path} on {view.name} is only {number} {unit or 'ms'}"
+            affects: list[str | Part] = [BALANCER, Part(ENDPOINT)] if seconds < 1 else []
+            yield view.clue(Weight.CHANGE, what, affects, f"cat {path}", is_note=applies)

@@ -1,0 +1,128 @@
+"""Clues from kubeconfigs that are missing or do not work."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from labtool.diagnosis.root_cause import upstream_errors
+from labtool.diagnosis.root_cause.clues.credentials import (
+    issuer_problem,
+    parse_chain,
+    validity_problem,
+)
+from labtool.diagnosis.root_cause.clues.node_view import NodeView
+from labtool.diagnosis.root_cause.model import (
+    API,
+    KUBECTL,
+    NO_RESPONSE_KINDS,
+    Clue,
+    Weight,
+)
+from labtool.diagnosis.root_cause.parts import (
+    HOME_CERTIFICATE,
+    HOME_KUBECONFIG,
+    Kubeconfig,
+    address_of,
+    certificates_dir,
+    kubeconfigs,
+)
+from labtool.model import Json
+from labtool.model.spec.networks import host_port
+
+
+def clues(view: NodeView) -> Iterator[Clue]:
+    """Yield the node's kubeconfigs that cannot work."""
+    for path, kubeconfig in kubeconfigs(view.topology, view.node).items():
+        user = kubeconfig.component
+        if path in view.facts.kubeconfigs:
+            yield from _existing(view, path, kubeconfig)
+        elif view.facts.paths.get(path) == "absent" and _was_installed(view, path):
+            what = f"{path} on {view.name} is missing"
+            yield view.clue(_weight(user), what, [user], f"ls -l {path}", terms=(path,))
+
+
+def _weight(user: str) -> Weight:
+    # Nothing else shows that an administrator's kubeconfig is broken.
+    return Weight.FAULT if user == KUBECTL else Weight.DEFECT
+
+
+def _existing(view: NodeView, path: str, kubeconfig: Kubeconfig) -> Iterator[Clue]:
+    facts, user = view.facts.kubeconfigs[path], kubeconfig.component
+    if facts.get("foreign"):
+        yield _foreign_server(view, path, user)
+    what = _expired_certificate(view, path, user) or _failed_request(view, path)
+    if not what:
+        return
+    error = facts["error"]
+    yield view.clue(
+        _weight(user),
+        what,
+        [user],
+        f"kubectl --kubeconfig {path} get --raw {kubeconfig.resource}",
+        details=(f"a request with it fails: {error}",) if error else (),
+        terms=(path, *facts["servers"]),
+        active=bool(error) and _has_loaded(view, user, facts),
+    )
+
+
+def _expired_certificate(view: NodeView, path: str, user: str) -> str:
+    facts = view.facts.kubeconfigs[path]
+    if user == KUBECTL and not facts["error"]:  # the current context may have another user
+        return ""
+    chain = parse_chain(facts["pem"][:1])
+    problem = validity_problem(view, chain[0]) if chain else ""
+    return f"the client certificate in {path} on {view.name} {problem}" if problem else ""
+
+
+def _failed_request(view: NodeView, path: str) -> str:
+    api_works = view.observation.api is not None and not view.observation.api.error
+    if not api_works or not view.facts.kubeconfigs[path]["error"]:
+        return ""
+    problem = _kubeconfig_problem(view, path)
+    return f"{path} on {view.name} {problem}" if problem else ""
+
+
+def _foreign_server(view: NodeView, path: str, user: str) -> Clue:
+    """Describe a kubeconfig that was not tested, because its server is outside the cluster."""
+    facts, command = view.facts.kubeconfigs[path], f"grep server: {path}"
+    servers, age = facts["servers"], view.facts.time - facts["modified"]
+    what = f"{path} on {view.name} has the server {servers[0]}, not {view.topology.published_api}"
+    return view.clue(Weight.CHANGE, what, [user], command, terms=tuple(servers), age=age)
+
+
+def _was_installed(view: NodeView, path: str) -> bool:
+    """Return whether the node should have a kubeconfig. labtool 0.1 gave root none."""
+    if path == HOME_KUBECONFIG and view.topology.owns_pki:
+        return view.facts.paths.get(HOME_CERTIFICATE) != "absent"
+    is_optional = path.endswith("/admin.conf") and not view.topology.is_lab
+    return view.node in view.topology.expected_nodes and not is_optional
+
+
+def _has_loaded(view: NodeView, component: str, kubeconfig: Json) -> bool:
+    """Return whether a running component uses an edited kubeconfig. It reads it only at start."""
+    process = view.facts.process(component)
+    return bool(process and kubeconfig["recent"] and process["started"] > kubeconfig["modified"])
+
+
+def _kubeconfig_problem(view: NodeView, path: str) -> str:
+    """Say why a request with a kubeconfig fails, or return "" if the server is to blame."""
+    facts, topology = view.facts.kubeconfigs[path], view.topology
+    error, kind = facts["error"], upstream_errors.classify(facts["error"])
+    port = address_of(topology, topology.masters[0], API)[1]
+    endpoints = [
+        topology.endpoint,
+        *(host_port(a, port) for a in (view.node.address, topology.loopback)),
+    ]
+    unusual = [url for url in facts["servers"] if url.removeprefix("https://") not in endpoints]
+    if upstream_errors.is_forbidden(error):
+        return ""
+    if unusual and len(facts["servers"]) == 1 and (kind or topology.creates_cluster):
+        return f"has the wrong server, {unusual[0]}, instead of https://{endpoints[0]}"
+    if upstream_errors.has_no_server(error):
+        return "has no server for its current context; check the names and the indentation"
+    if kind in NO_RESPONSE_KINDS or not facts["recent"] or upstream_errors.is_server_error(error):
+        return ""
+    chain, pki = parse_chain(facts["pem"][:1]), certificates_dir(topology, view.node)
+    if problem := chain and issuer_problem(view, chain, f"{pki}/ca.crt"):
+        return f"has a client certificate that {problem}"
+    return f"does not work: {error}"

@@ -1,0 +1,89 @@
+"""Clues from the Nodes' registration, taints and memory limits."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from labtool.console import summarize
+from labtool.diagnosis.commands import kubectl
+from labtool.diagnosis.root_cause.model import (
+    API,
+    KUBELET,
+    SCHEDULER,
+    Clue,
+    Part,
+    Weight,
+)
+from labtool.diagnosis.workloads.names import is_condition_taint
+from labtool.model import Json
+from labtool.model.plan.node import Node
+from labtool.model.plan.topology import Topology
+from labtool.model.spec import node_settings
+
+
+def clues(topology: Topology, nodes: dict[str, Json]) -> Iterator[Clue]:
+    """Yield the Nodes that are missing, or differ from how they registered."""
+    differences: list[Clue] = []
+    for node in topology.cluster_nodes:
+        differences += _registration(topology, node, nodes.get(node.name))
+    for clue in (*differences, *_taints(topology, nodes)):
+        # Taints, and Nodes without a pod CIDR, are normal in a user's own cluster.
+        yield replace(clue, is_note=topology.is_lab or clue.weight > Weight.CHANGE)
+
+
+def _registration(topology: Topology, node: Node, registered: Json | None) -> Iterator[Clue]:
+    name, kubelet = node.name, Part(KUBELET, node.name)
+    command = kubectl(topology, f"get node {name} -o yaml")
+    if registered is None:
+        if node in topology.expected_nodes:
+            what = f"the Node {name} was deleted, and a kubelet registers only when it starts"
+            yield Clue(Weight.CHANGE, what, (kubelet,), name, command, (f"nodes {name} not found",))
+        return
+    if not registered["pod_cidrs"] and topology.pod_network:
+        what, plugin = f"Node {name} has no pod CIDR", Part(topology.pod_network, name)
+        yield Clue(Weight.CHANGE, what, (plugin,), name, command, ("pod cidr",), is_state=True)
+    if (addresses := registered["addresses"]) and node.address not in addresses:
+        what = f"Node {name} reports the address {addresses[0]}, not {node.address}"
+        parts = (kubelet, Part(API))
+        yield Clue(Weight.CHANGE, what, parts, name, command, (addresses[0],), is_state=True)
+
+
+def _taints(topology: Topology, nodes: dict[str, Json]) -> Iterator[Clue]:
+    taints = {
+        name: [taint for taint in node["taints"] if taint["effect"] != "PreferNoSchedule"]
+        for name, node in nodes.items()
+    }
+    is_everywhere = all(taints.values())
+    for node in topology.expected_nodes:
+        configured = node_settings.of(topology.spec, node.name).taints
+        planned = topology.default_taints(node) if configured is None else configured
+        expected = {node_settings.taint_object(t)["key"] for t in planned}
+        added = (taint for taint in taints.get(node.name, ()) if taint["key"] not in expected)
+        for taint in (taint for taint in added if not is_condition_taint(taint["key"])):
+            is_cordon = taint["key"] == "node.kubernetes.io/unschedulable"
+            state = (
+                "is cordoned" if is_cordon else f"has the taint {taint['key']}:{taint['effect']}"
+            )
+            others = ", and no other node accepts ordinary pods" if is_everywhere else ""
+            yield Clue(
+                Weight.DEFECT if is_everywhere else Weight.CHANGE,
+                f"Node {node.name} {state}{others}",
+                (Part(SCHEDULER), Part(KUBELET, node.name)),
+                node.name,
+                kubectl(topology, f"describe node {node.name}"),
+                terms=("unschedulable",) if is_cordon else ("untolerated taint",),
+                outlook="new pods stay Pending",
+                loaded=False,
+                is_state=True,
+            )
+
+
+def out_of_memory(topology: Topology, pods: list[Json]) -> Iterator[Clue]:
+    """Yield the nodes whose memory limit has killed pods."""
+    for node in (n.name for n in topology.cluster_nodes if n not in topology.vm_nodes):
+        if names := [pod["name"] for pod in pods if pod["node"] == node]:
+            limit = f"{node} is limited to {topology.spec['limits']['memory']} MiB"
+            what = f"{limit}, and pods were killed for lack of memory: {summarize(names)}"
+            command = kubectl(topology, "describe pod -n " + names[0].replace("/", " "))
+            yield Clue(Weight.DEFECT, what, (), node, command, outlook="")

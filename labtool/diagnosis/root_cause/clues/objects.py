@@ -1,0 +1,115 @@
+"""Clues from the components' API objects that were edited or deleted."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from labtool.console import shell_word
+from labtool.diagnosis.commands import kubectl
+from labtool.diagnosis.root_cause.clues.credentials import kubelet_client_has_group
+from labtool.diagnosis.root_cause.clues.parsing import Edit, edits, mapping
+from labtool.diagnosis.root_cause.model import (
+    API,
+    DNS,
+    KUBEADM,
+    PROXY,
+    Clue,
+    Part,
+    Weight,
+)
+from labtool.diagnosis.root_cause.observation import Observation
+from labtool.model import Json
+from labtool.model.plan.components import ELECTED, RunsAs
+from labtool.model.plan.topology import Topology
+
+# The sentence and the terms of each clue.
+_Descriptions = Iterator[tuple[str, tuple[str, ...]]]
+_KUBELET_BINDING = "kubeadm:apiserver-kubelet-client"
+
+
+def clues(topology: Topology, observation: Observation, objects: list[Json]) -> Iterator[Clue]:
+    """Yield a clue for each deleted object and each changed field."""
+    for managed in _relevant_objects(observation, objects):
+        yield from _object(topology, managed)
+
+
+def _relevant_objects(observation: Observation, objects: list[Json]) -> Iterator[Json]:
+    """Leave out a missing binding that the cluster does not need, and may never have had."""
+    for managed in objects:
+        lacks_binding = managed["deleted"] and managed["name"].endswith(_KUBELET_BINDING)
+        if not (lacks_binding and kubelet_client_has_group(observation)):
+            yield managed
+
+
+def _object(topology: Topology, managed: Json) -> Iterator[Clue]:
+    kind, _, qualified = managed["name"].partition("/")
+    namespace, _, name = qualified.rpartition("/")
+    where, parts = f"{kind} {qualified}", _owners(topology, namespace, name)
+    command = kubectl(
+        topology, f"get {kind} {shell_word(name)} -o yaml" + (namespace and f" -n {namespace}")
+    )
+    if managed["deleted"]:
+        weight = Weight.CHANGE if parts == (Part(KUBEADM),) else Weight.DEFECT
+        terms: tuple[str, ...] = (name, "is forbidden: User") if "role" in kind else (name,)
+        if name == _KUBELET_BINDING:
+            parts, terms = (Part(API),), (name, "user=kube-apiserver-kubelet-client")
+        fix = "rerun the original `labtool create` command, which restores it"
+        if not topology.configures_cluster:
+            fix = "create it again; `kubeadm init phase --help` lists what kubeadm can recreate"
+        yield Clue(weight, f"{where} was deleted", parts, "", command, terms, fix=fix, outlook="")
+    for path, old, new in managed["fields"]:
+        if "age" in managed:
+            changes = _new_values(kind, where, path, list(edits(old, new, path)))
+        else:
+            changes = _differences(kind, where, path, old, new)
+        for what, terms in changes:
+            yield Clue(Weight.CHANGE, what, parts, "", command, terms, age=managed.get("age"))
+
+
+def _new_values(kind: str, where: str, path: str, changed: list[Edit]) -> _Descriptions:
+    """Describe the edits that managedFields show. Their former values are unknown."""
+    unnamed = "a key" if kind == "configmap" else "a field"
+    effects = ("is forbidden: User",) if "role" in kind else ()
+    for edit in changed or [Edit(path, "", "")]:
+        what = f"{edit.name or path or unnamed} in {where} was changed"
+        if edit.new:
+            what += f" to {edit.new[:300]}" if edit.name else f" to contain {edit.new[:300]}"
+        yield what, (*edit.terms, *effects)
+
+
+def _differences(kind: str, where: str, path: str, old: object, new: object) -> _Descriptions:
+    """Describe how a field differs from what labtool applied."""
+    if kind == "configmap" and new is None and path.startswith("data."):
+        key = path.removeprefix("data.")
+        yield f"the key {key} was removed from {where}", (key,)
+        return
+    for edit in edits(_embedded(old), _embedded(new), "" if kind == "configmap" else path):
+        yield edit.describe(where), edit.terms
+
+
+def _owners(topology: Topology, namespace: str, name: str) -> tuple[Part, ...]:
+    """Return the components that a managed object belongs to, by its name or its namespace."""
+    if name == "kube-dns":
+        return (Part(DNS),)
+    if name.removeprefix("system:") in ELECTED:
+        return (Part(name.removeprefix("system:")),)
+    owners = {
+        Part(component.name)
+        for component in topology.components(topology.masters[0])
+        if component.runs_as in {RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT}
+        and (
+            component.name in name
+            or (namespace != "kube-system" and component.where.startswith(f"{namespace}/"))
+        )
+    }
+    if not owners and topology.pod_network and topology.cni.name in name:
+        return (Part(topology.pod_network),)
+    # kubeadm calls the binding of kube-proxy's service account `kubeadm:node-proxier`.
+    return tuple(sorted(owners)) or (Part(PROXY if "node-proxier" in name else KUBEADM),)
+
+
+def _embedded(value: object) -> object:
+    """Parse a ConfigMap's value if it is a YAML or JSON document, to compare it by field."""
+    if isinstance(value, str) and "\n" in value:
+        return mapping(value) or value
+    return value

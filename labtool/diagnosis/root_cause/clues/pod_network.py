@@ -1,0 +1,87 @@
+"""Clues from the pod network's routes, tunnels and reserved addresses."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from labtool.diagnosis.root_cause.clues.node_view import NodeView
+from labtool.diagnosis.root_cause.model import (
+    NETWORK,
+    Clue,
+    Weight,
+)
+
+# The bridge that the CNI project's `bridge` plugin creates.
+BRIDGE = "cni0"
+# How long a CNI plugin may take to add its routes.
+_SETTLE_SECONDS = 10
+# A node that is switched off leaves a few reservations behind.
+_MANY_ADDRESSES = 32
+_VTEP = re.compile(r'"VNI": ?(\d+), ?"VtepMAC": ?"([\da-fA-F:]+)"')
+
+
+def clues(view: NodeView) -> Iterator[Clue]:
+    """Yield the clues about the node's end of the pod network."""
+    yield from _tunnel_end(view)
+    yield from _stale_addresses(view)
+
+
+def missing_pod_routes(views: Sequence[NodeView]) -> Iterator[Clue]:
+    """Yield the nodes that have no route to the pods of another node."""
+    owners = {cidr: v for v in views for cidr in v.nodes.get(v.name, {}).get("pod_cidrs", ())}
+    all_routes = (route for view in views for route in view.facts.routes or ())
+    # Some CNI plugins allocate addresses themselves, and ignore the Nodes' pod CIDRs.
+    if not any(route["dst"] in owners and route.get("dev") == BRIDGE for route in all_routes):
+        return
+    plugin = views[0].topology.pod_network
+    cidrs = {cidr: view.name for cidr, view in owners.items() if view.facts.process(plugin)}
+    for view in views:
+        if not view.facts.routes or view.facts.uptime(plugin) <= _SETTLE_SECONDS:
+            continue
+        destinations = {route["dst"] for route in view.facts.routes}
+        for cidr, name in cidrs.items():
+            if name != view.name and cidr not in destinations:
+                what = f"{view.name} has no route to {cidr}, the pod CIDR of {name}"
+                fix = f"restart the {plugin} pod on {view.name}"
+                yield view.clue(Weight.FAULT, what, [NETWORK], "ip route", fix=fix)
+                break  # the fix restores all routes
+
+
+def _tunnel_end(view: NodeView) -> Iterator[Clue]:
+    """Yield a clue if Flannel has published other addresses than the node has."""
+    plugin, tunnel = view.topology.pod_network, view.topology.cni.tunnel
+    published = view.nodes.get(view.name, {}).get("tunnel", {})
+    is_settled = view.facts.uptime(plugin) > _SETTLE_SECONDS
+    if not (tunnel and is_settled and len(view.nodes) > 1):
+        return
+    for vni, mac in _VTEP.findall(published.get("backend-data", "")):
+        device = tunnel.device.format(vni=vni)
+        actual = (view.facts.interfaces or {}).get(device, {}).get("mac")
+        if actual and actual != mac.lower():
+            what = (
+                f"{device} on {view.name} has the MAC address {actual}, but the other nodes send "
+                f"pod traffic to {mac}, the VtepMAC in the annotations of its Node"
+            )
+            fix = view.shell(f"ip link set {device} address {mac}")
+            yield view.clue(
+                Weight.FAULT, what, [NETWORK, plugin], f"ip link show {device}", fix=fix
+            )
+    address = published.get("public-ip")
+    if address and address not in view.node.addresses:
+        what = f"the annotations of Node {view.name} send its pod traffic to {address}"
+        yield view.clue(Weight.CHANGE, what, [plugin, NETWORK], "ip address", is_state=True)
+
+
+def _stale_addresses(view: NodeView) -> Iterator[Clue]:
+    for directory, count in (view.facts.stale_addresses or {}).items():
+        if count >= _MANY_ADDRESSES:
+            yield view.clue(
+                Weight.CHANGE,
+                f"{directory} on {view.name} reserves {count} addresses for pods that do not exist",
+                filter(None, [view.topology.pod_network, view.runtime]),
+                f"grep -r . {directory}",
+                terms=("no IP addresses available",),
+                fix=f"delete the files in {directory} whose ID is not listed by `crictl pods -q`",
+                loaded=False,
+            )

@@ -1,0 +1,85 @@
+"""Finds the volumes and files that a static pod names but cannot use."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterator
+
+from labtool.diagnosis.root_cause.clues.manifests import (
+    Manifest,
+    arguments,
+    mappings,
+)
+from labtool.diagnosis.root_cause.clues.node_view import NodeView
+from labtool.diagnosis.root_cause.model import ETCD
+from labtool.model import Json
+from labtool.model.flags import REPEATED, flag_occurrences, parse_flags
+
+# The flags that name a file which the component reads, rather than writes.
+_INPUT_FLAG = re.compile(r".*(?<!log-)(file|config|key|certificate|authority)")
+_DATA_FLAGS = {"data-dir", "wal-dir"}
+
+
+def volume_problems(view: NodeView, manifest: Manifest) -> Iterator[tuple[str, tuple[str, ...]]]:
+    """Yield a description and the terms of each volume or file that the pod cannot use."""
+    where, paths = f"{manifest.path} on {view.name}", view.facts.paths
+    defined = mappings(manifest.pod["spec"], "volumes")
+    volumes: Json = {str(volume.get("name")): volume.get("hostPath") for volume in defined}
+    for name, volume in volumes.items():
+        if problem := _type_problem(volume, paths):
+            yield f"volume {name} in {where} {problem}", (str(volume.get("path")), name)
+    for container in manifest.containers:
+        mounted = mappings(container, "volumeMounts")
+        mounts = {str(mount.get("mountPath")).rstrip("/"): mount for mount in mounted}
+        for name in {str(mount.get("name")) for mount in mounts.values()} - volumes.keys():
+            yield f"{where} mounts the volume {name}, which it does not define", (name,)
+        for flag, path in _effective_flags(container):
+            problem = ""
+            if manifest.name in view.components and _INPUT_FLAG.fullmatch(flag):
+                problem = _file_problem(path, mounts, volumes, paths)
+            elif manifest.name == ETCD and flag in _DATA_FLAGS and not _containing(path, mounts):
+                problem = "is not mounted into the pod, so etcd starts without its data"
+            if problem:
+                yield f"--{flag} in {where} names {path}, which {problem}", (path,)
+
+
+def _type_problem(host_path: object, paths: dict[str, str]) -> str:
+    """Describe how a hostPath's type differs from what is on the node, or return ""."""
+    if not isinstance(host_path, dict):
+        return ""
+    kind, path = str(host_path.get("type")), str(host_path.get("path"))
+    wanted = kind.removesuffix("OrCreate").lower()
+    actual = paths.get(posixpath.normpath(path), "unknown").replace("empty", "file")
+    if wanted not in {"file", "directory"} or actual in {wanted, "unknown"}:
+        return ""
+    if actual != "absent":
+        return f"has type {kind}, but {path} is a {actual}"
+    return "" if kind.endswith("OrCreate") else f"has type {kind}, but {path} does not exist"
+
+
+def _effective_flags(container: Json) -> list[tuple[str, str]]:
+    """Return each flag with its last value, or with all values if it can be repeated."""
+    argv = arguments(container)
+    repeated = [(flag, value) for flag, value in flag_occurrences(argv) if flag in REPEATED]
+    return list(dict.fromkeys([*parse_flags(argv).items(), *repeated]))
+
+
+def _containing(path: str, mounts: dict[str, Json]) -> list[str]:
+    return [mount for mount in mounts if f"{path}/".startswith(f"{mount}/")]
+
+
+def _file_problem(path: str, mounts: dict[str, Json], volumes: Json, paths: dict[str, str]) -> str:
+    if not path.startswith("/"):
+        return ""
+    if not (containing := _containing(path, mounts)):
+        exists = paths.get(posixpath.normpath(path)) != "absent"
+        return "is not mounted into the pod" if exists else "does not exist"
+    mount = max(containing, key=len)
+    volume = volumes.get(str(mounts[mount].get("name")))
+    if not isinstance(volume, dict) or "subPath" in mounts[mount]:
+        return ""
+    source = posixpath.normpath(f"{volume.get('path')}{path[len(mount) :]}")
+    problems = {"absent": "does not exist", "directory": "is a directory", "empty": "is empty"}
+    problem = problems.get(paths.get(source, ""), "")
+    return f"is mounted from {source}, which {problem}" if problem and source != path else problem
