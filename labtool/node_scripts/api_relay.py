@@ -10,9 +10,7 @@ import threading
 from typing import Any
 
 from labtool.node_scripts.helpers import kubeconfig_context
-
-# Even the metadata of a Secret can contain its values.
-_SECRET_RESPONSES = ('{"kind":"Secret', '{"kind":"PartialObjectMetadata')
+from labtool.node_scripts.object_redaction import redact_response
 
 
 def get(
@@ -28,16 +26,8 @@ def get(
         return {"error": f"{server}: {error}"}
     finally:
         connection.close()
-    if "/secrets" in path and text.startswith(_SECRET_RESPONSES):
-        text = _without_values(json.loads(text))
+    text = redact_response(path, text)
     return {"status": response.status, "text": text, "date": response.getheader("Date", "")}
-
-
-def _without_values(body: dict[str, Any]) -> str:
-    for secret in body.get("items") or [body]:
-        secret["data"] = dict.fromkeys(secret.get("data", ()), "")
-        secret["metadata"].pop("annotations", None)  # `kubectl apply` repeats the values there
-    return json.dumps(body)
 
 
 def local_context(kubeconfig: str) -> ssl.SSLContext:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from typing import Any
 
@@ -10,9 +11,12 @@ from labtool.node_scripts.redaction import (
     redact_arguments,
     redact_header,
     redact_setting,
+    redact_text,
     redact_variable,
 )
 
+_LOG_PATH = re.compile(r"/api/v1/namespaces/[^/]+/pods/[^/]+/log\b")
+_DATA_PATH = re.compile(r"/api/v1/(namespaces/[^/]+/)?(?P<plural>secrets|configmaps)\b")
 _LIST_RULES = {"env": redact_variable, "httpHeaders": redact_header}
 # A diagnosis reads the values of only these ConfigMaps.
 _COMPONENT_CONFIG = re.compile(
@@ -39,17 +43,25 @@ def redact_object(value: Any, key: str = "") -> Any:
     return {name: redact_object(child, name) for name, child in value.items()}
 
 
-def redact_response(body: dict[str, Any]) -> dict[str, Any]:
-    """Return what may be sent of an object or a list. Secrets and ConfigMaps keep their keys."""
-    redacted: dict[str, Any] = redact_object(body)
-    kind = body.get("kind")
-    for obj in redacted.get("items") or [redacted]:
-        if kind in {"Secret", "SecretList"}:
-            obj["data"] = dict.fromkeys(obj.get("data", ()), "")
-            obj["metadata"].pop("annotations", None)
-        elif kind in {"ConfigMap", "ConfigMapList"}:
-            _redact_config_map(obj)
-    return redacted
+def redact_response(path: str, text: str) -> str:
+    """Return what may be sent of a response. Secrets and ConfigMaps keep their keys."""
+    if _LOG_PATH.match(path):
+        return redact_text(text)
+    try:
+        body = redact_object(json.loads(text))
+    except ValueError:
+        return redact_text(text)
+    resource = _DATA_PATH.match(path)
+    if resource and body.get("kind") != "Status":
+        redact = _redact_secret if resource["plural"] == "secrets" else _redact_config_map
+        for obj in body.get("items", [body]) or ():
+            redact(obj)
+    return json.dumps(body, separators=(",", ":"))
+
+
+def _redact_secret(obj: dict[str, Any]) -> None:
+    obj["data"] = dict.fromkeys(obj.get("data", ()), "")
+    obj["metadata"].pop("annotations", None)  # these can repeat the values
 
 
 def _redact_config_map(obj: dict[str, Any]) -> None:

@@ -29,6 +29,48 @@ useradd -m -p '*' ops
 install -D -o ops /etc/ssh/labtool/authorized_keys/root /home/ops/.ssh/authorized_keys
 echo 'ops ALL=(ALL) NOPASSWD:ALL' >/etc/sudoers.d/ops
 """
+SCHEDULER = "/etc/kubernetes/manifests/kube-scheduler.yaml"
+DROP_INS = "/etc/systemd/system/kubelet.service.d"
+ADD_CREDENTIALS = rf"""
+printf '[Service]\nEnvironment="AWS_SECRET_ACCESS_KEY={SECRET}"\n' >{DROP_INS}/30-own.conf
+echo 'REGISTRY_PASS={SECRET}' >>/etc/default/kubelet
+printf '[plugins.own.headers]\nAuthorization = ["{SECRET}"]\n' >>/etc/containerd/config.toml
+variable='{{name: OTEL_EXPORTER_OTLP_HEADERS, value: "team={SECRET}"}}'
+sed "s|^    image:|    env: [$variable]\n&|" {SCHEDULER} >/root/new.yaml
+mv /root/new.yaml {SCHEDULER}
+kubectl -n kube-system create configmap own --from-literal=a={SECRET}
+kubectl run own --image=absent --image-pull-policy=Never --env=OWN={SECRET} -- --password {SECRET}
+"""
+# The script, the reported reason, and what the user must do before the printed command.
+UNIT_FAULTS = {
+    "missing-config": (
+        "rm /var/lib/kubelet/config.yaml; systemctl restart kubelet",
+        "cannot start because /var/lib/kubelet/config.yaml is missing",
+        "",
+    ),
+    "masked": (
+        # A package installs its unit in /usr, which allows a mask in /etc.
+        """systemctl disable --now kubelet
+        mv /etc/systemd/system/kubelet.service /usr/lib/systemd/system/
+        systemctl mask kubelet""",
+        "kubelet.service on m1 is inactive and masked",
+        "",
+    ),
+    "other-condition": (
+        rf"""printf '[Unit]\nConditionPathExistsGlob=/root/ready*\n' >{DROP_INS}/40-own.conf
+        systemctl daemon-reload; systemctl restart kubelet""",
+        "requires ConditionPathExistsGlob=/root/ready",
+        "touch /root/ready; ",
+    ),
+}
+
+
+@pytest.fixture(scope="module")
+def stock_node(labs):
+    """One node that kubeadm set up. Its tests leave harmless changes behind."""
+    lab = labs.create("1-node", "stock-own", "--stock")
+    yield lab
+    lab.delete()
 
 
 @pytest.fixture
@@ -235,3 +277,30 @@ def test_inventory_commands_work_with_calico_and_sudo(labs, run, tmp_path):
     token = lab.script("m1", "sed -n 's/.*token: //p' /etc/cni/net.d/calico-kubeconfig").strip()
     assert token[-40:] not in (tmp_path / "received").read_text()
     lab.delete()
+
+
+def test_credentials_stay_on_the_node(stock_node, run):
+    lab, options = stock_node, {"groups": {"control_plane": ["m1"]}}
+    lab.script("m1", ADD_CREDENTIALS)
+
+    def is_reported():
+        notes = [note["what"] for note in run(lab, "status", **options).data["notes"]]
+        return f"the variable OTEL_EXPORTER_OTLP_HEADERS was added to {SCHEDULER} on m1" in notes
+
+    until(is_reported, 90, "the variable is reported")
+    run(lab, "explain", "service/kube-dns", "-n", "kube-system", code=0, **options)
+    run(lab, "explain", "pod/own", code=1, **options)
+    run(lab, "diagram", code=0, **options)
+    assert run(lab, "etcd", "check", "--skip=S10", **options).data["findings"]
+    lab.kubectl("delete", "pod", "own", "--force")
+
+
+@pytest.mark.parametrize("fault", UNIT_FAULTS)
+def test_printed_command_starts_a_unit_that_could_not_start(stock_node, run, fault):
+    lab, options = stock_node, {"groups": {"control_plane": ["m1"]}}
+    script, reason, preparation = UNIT_FAULTS[fault]
+    lab.script("m1", script)
+    cause = wait_for_cause(run, lab, reason, **options)["causes"][0]
+    assert cause["what"] in lab.run("status", "--json", code=None).out
+    lab.script("m1", preparation + cause["next_step"].partition("on m1: sudo ")[2])
+    until(lambda: not run(lab, "status", **options).code, 120, "the cluster is healthy")
