@@ -16,7 +16,7 @@ from labtool.provision.providers import Provider
 from labtool.training.classroom import record, tasks
 from labtool.training.classroom.record import ClassExam, Classroom
 from labtool.training.scenarios import exam, library, phrases, score_history
-from labtool.training.scenarios.exam import Exam, Examiner
+from labtool.training.scenarios.exam import Exam, Examiner, clock
 
 
 def announce(name: str, drawn: Exam) -> None:
@@ -98,9 +98,7 @@ def keep_grades(labs: Iterable[str]) -> None:
     """Make the grades of running exams final. The server then ends these exams."""
     for lab in filter(exam.of_class, labs):
         with exam.lock(lab, seconds=30):
-            own = exam.require(lab)
-            # Neither the open task nor the outage counts, but the exam remains started.
-            own = replace(own, began=0.0, idle=0.0, spent=own.spent or 1.0)
+            own = clock.discard_running_time(exam.require(lab))
             exam.save(lab, replace(own, ended=own.ended or time.time(), final=True))
 
 

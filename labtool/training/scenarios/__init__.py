@@ -11,7 +11,7 @@ grading.py        runs one check
 selftest.py       tests a scenario's solutions and mistakes (`labtool scenario test`)
 progress.py       records which scenarios the user has solved
 failed_check.py   the check that a student in a class is failing
-exam.py           timed exams, with tasks drawn by the curriculum's weights
+exam/             timed exams, with tasks drawn by the curriculum's weights
 score.py          the score report of one exam
 score_history.py  stores the score reports of all exams
 readiness.py      finds the weakest competencies in the stored reports

@@ -25,6 +25,7 @@ from labtool.provision.providers.docker import DockerProvider
 from labtool.training.scenarios import (
     attempts,
     curriculum,
+    grading,
     library,
     play,
     progress,
@@ -34,7 +35,7 @@ from labtool.training.scenarios import (
 )
 from labtool.training.scenarios import exam as exams
 from labtool.training.scenarios.attempts import Attempt
-from labtool.training.scenarios.exam import Exam, Examiner, TaskGrade
+from labtool.training.scenarios.exam import Exam, Examiner, TaskGrade, grader
 from labtool.training.scenarios.grading import CheckResult, CheckState
 from labtool.training.scenarios.model import Scenario, read
 from labtool.training.ui import actions, practice
@@ -91,9 +92,9 @@ def test_exam_state_round_trips_through_its_file() -> None:
 def test_exam_detects_deletion_of_a_protected_object() -> None:
     """Otherwise, deleting and recreating objects would pass nearly every task."""
     right = CheckResult(SERVICE.checks[0], CheckState.PASSED)
-    assert exams._earned_points([right, CheckResult(None, CheckState.PASSED)], ())
+    assert grader.earned_points([right, CheckResult(None, CheckState.PASSED)], ())
     for state in (CheckState.FAILED, CheckState.UNKNOWN):
-        assert not exams._earned_points([right, CheckResult(None, state)], ())
+        assert not grader.earned_points([right, CheckResult(None, state)], ())
 
 
 class FakeExam:
@@ -115,8 +116,8 @@ class FakeExam:
         monkeypatch.setattr(play, "check", lambda _, __, attempt: self.answers[attempt.scenario.id])
         monkeypatch.setattr(play, "reset", lambda _, __, attempt, ___: self.reset(attempt))
         self.provider = cast("DockerProvider", SimpleNamespace(states=lambda _: self.states))
-        monkeypatch.setattr(exams.grading, "unready_api_servers", lambda *_: [])
-        monkeypatch.setattr(exams.grading, "boot_id", lambda *_: "first boot")
+        monkeypatch.setattr(grading, "unready_api_servers", lambda *_: [])
+        monkeypatch.setattr(grading, "boot_id", lambda *_: "first boot")
         self.examiner = Examiner(self.lab, self.provider, Console(quiet=True))
 
     def play(self, task: Scenario) -> Attempt:
