@@ -65,7 +65,8 @@ def split(args: tuple[str, ...], second: str, console: Console) -> tuple[Classro
             f"expected [CLASS] {second}; quote a name that has spaces",
             next_step="labtool class status",
         )
-    return load(args[0] if args[1:] else None, console), args[-1]
+    class_name = args[0] if len(args) > 1 else None
+    return load(class_name, console), args[-1]
 
 
 def students(
@@ -82,23 +83,37 @@ def students(
     Raises:
         UsageError: a named student's lab is unavailable, or all labs are.
     """
-    wanted = list(dict.fromkeys(map(classroom.student, who))) or classroom.students
-    if lost := remote.lost(classroom, wanted):
-        if who or not (wanted := [student for student in wanted if student not in lost]):
-            raise remote.lost_error(classroom.name, lost)
-        console.warn(f"skipping these students, whose hosts are unavailable: {names(lost)}")
-    available = [s for s in labs.complete(classroom) if s in wanted and (stopped or not s.stopped)]
-    others = [student for student in wanted if student not in available]
-    verb = "start" if others and others[0].stopped and others[0].ready else "create"
-    problem = f"the labs of these students are stopped or incomplete: {names(others)}"
-    advice = f"labtool class {verb} {classroom.name}"
+    wanted = list(dict.fromkeys(map(classroom.student, who))) if who else classroom.students
     if not wanted:
         raise UsageError(f"class {classroom.name} has no students", next_step="labtool class add")
-    if others and (who or not available):
+    reachable = _reachable(classroom, wanted, console, require_all=bool(who))
+    available = [student for student in labs.complete(classroom) if student in reachable]
+    if not stopped:
+        available = [student for student in available if not student.stopped]
+    skipped = [student for student in reachable if student not in available]
+    if not skipped:
+        return available
+    problem = f"the labs of these students are stopped or incomplete: {names(skipped)}"
+    verb = "start" if skipped[0].stopped and skipped[0].ready else "create"
+    advice = f"labtool class {verb} {classroom.name}"
+    if who or not available:
         raise UsageError(problem, next_step=advice)
-    if others:
-        console.warn(f"{problem}. They are skipped. next: {advice}")
+    console.warn(f"{problem}. They are skipped. next: {advice}")
     return available
+
+
+def _reachable(
+    classroom: Classroom, group: Sequence[Student], console: Console, *, require_all: bool
+) -> Sequence[Student]:
+    """Return the students whose host is available. There must be at least one."""
+    lost = remote.lost(classroom, group)
+    if not lost:
+        return group
+    reachable = [student for student in group if student not in lost]
+    if require_all or not reachable:
+        raise remote.lost_error(classroom.name, lost)
+    console.warn(f"skipping these students, whose hosts are unavailable: {names(lost)}")
+    return reachable
 
 
 def names(group: Sequence[Student]) -> str:

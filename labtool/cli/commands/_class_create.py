@@ -216,7 +216,8 @@ def add_student(name: str, student_name: str, console: Console, *, yes: bool) ->
     def added(classroom: Classroom) -> Student:
         return next(s for s in classroom.students if roster.key(s.name) == roster.key(student_name))
 
-    if not (classroom := record.read(name)).hosts:
+    classroom = record.read(name)
+    if not classroom.hosts:
         return added(_create_locally(classroom, _Creation([student_name], yes), console))
     with labs.class_lock(name):
         planned = record.read(name).with_students([student_name])
@@ -274,16 +275,18 @@ def _place(
 
 def _confirm_creation(planned: Classroom, console: Console, *, yes: bool) -> None:
     """Check the host, and print how many labs are to be created and which are discarded."""
-    if missing := labs.check(planned, console):
-        intact = {topology.name for topology in lab.known() if lab.is_ready(topology)}
-        if used := [f"{s.lab} of {s.name}" for s in missing if s.builds and s.lab in intact]:
-            console.warn(f"the deletion or reset of these labs was interrupted: {', '.join(used)}")
-            console.confirm("Discard them, and create new ones?", yes=yes)
-        what = f"{counted(len(missing), 'lab')}, for {_class.names(missing)}"
-        if console.interactive and not yes:
-            console.confirm(f"Create {what}?")
-        else:
-            console.info(f"Creating {what}.")
+    missing = labs.check(planned, console)
+    if not missing:
+        return
+    intact = {topology.name for topology in lab.known() if lab.is_ready(topology)}
+    if used := [f"{s.lab} of {s.name}" for s in missing if s.builds and s.lab in intact]:
+        console.warn(f"the deletion or reset of these labs was interrupted: {', '.join(used)}")
+        console.confirm("Discard them, and create new ones?", yes=yes)
+    what = f"{counted(len(missing), 'lab')}, for {_class.names(missing)}"
+    if console.interactive and not yes:
+        console.confirm(f"Create {what}?")
+    else:
+        console.info(f"Creating {what}.")
 
 
 def _update_course(
@@ -320,12 +323,12 @@ def _requested(
         spec = create.spec_from_options(dict.fromkeys(_NOT_FOR_CLASSES) | options, console)
     course, fields = options.get("course"), blueprint.shared_fields(spec, console)
     if not save and "limits" not in spec.model_fields_set:
-        stored = record.read(name) if record.file(name).exists() else None
-        if stored:
-            limits = stored.spec.get("limits")
+        if record.file(name).exists():
+            limits = record.read(name).spec.get("limits")
         else:
             limits = capacity.default_limits(spec, console, local=not options["on_hosts"])
-        fields |= {"limits": limits} if limits else {}
+        if limits:
+            fields["limits"] = limits
     return Classroom(
         name=name,
         spec=fields,
@@ -337,11 +340,12 @@ def _requested(
 
 def _require_same_labs(existing: Classroom, requested: Classroom) -> None:
     name = existing.name
-    old, new = (
-        {"course": c.course_source or c.course, "save": c.save}
-        | blueprint.lab_spec(c.spec, name).model_dump()
-        for c in (existing, requested)
-    )
+
+    def settings(classroom: Classroom) -> dict[str, Any]:
+        sources = {"course": classroom.course_source or classroom.course, "save": classroom.save}
+        return sources | blueprint.lab_spec(classroom.spec, name).model_dump()
+
+    old, new = settings(existing), settings(requested)
     if existing.course:  # its images are those that could be pulled at the time
         new["images"] = old["images"]
     if different := [field for field in old | new if old.get(field) != new.get(field)]:

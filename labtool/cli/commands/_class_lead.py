@@ -18,7 +18,7 @@ from labtool.model.state import lab
 from labtool.training.classroom import batch, blueprint, exams, record, scores, tasks
 from labtool.training.classroom.hosts import mirror, remote
 from labtool.training.classroom.record import ClassExam, Classroom, Student
-from labtool.training.scenarios.exam import Examiner
+from labtool.training.scenarios.exam import Exam, Examiner
 
 _DRAW_OPTIONS = [p for p in exam_command.start.params if p.name not in {"lab", "lang"}]
 
@@ -48,32 +48,34 @@ def assign(
     students = _class.students(classroom, who, console)
     topology = blueprint.topology(classroom.spec, students[0])
     tasks.require_supported(topology, provider, task)
-    if classroom.hosts:
-        current = {s: mirror.state(classroom.name, s.lab).current for s in students}
-        others = [s for s, open_task in current.items() if not open_task or open_task.id != task.id]
-        # Only the host can tell whether a lesson would replace a cluster.
-        if getattr(task, "lesson", 0) and others and not topology.creates_cluster:
-            console.confirm("Replace the clusters that are not ready for this lesson?", yes=yes)
-    else:
-        others = _matching(students, lambda name: not tasks.is_open(name, task))
+    others = _without_task(classroom, students, task)
+    # Only the host can tell whether a lesson would replace a cluster.
+    may_rebuild = getattr(task, "lesson", 0) and not topology.creates_cluster
+    if classroom.hosts and others and may_rebuild:
+        console.confirm("Replace the clusters that are not ready for this lesson?", yes=yes)
     if rebuilt := _matching(others, lambda name: tasks.rebuilds(lab.find(name), provider, task)):
         console.confirm(f"Replace the clusters that {_class.names(rebuilt)} built?", yes=yes)
     _confirm_reset(classroom, [s for s in others if s not in rebuilt], console, yes=yes)
+    flags = ["--yes", "--offline"] if offline else ["--yes"]
     operation = batch.Operation(
         "Start the task",
         lambda s: tasks.start(lab.find(s.lab), provider, task, console, offline=offline),
-        [
-            "class",
-            "assign",
-            classroom.name,
-            task.id,
-            "--yes",
-            *["--offline"] * offline,
-            "--student",
-        ],
+        ["class", "assign", classroom.name, task.id, *flags, "--student"],
     )
     _class.run(classroom, operation, students, console)
     console.info(f"{task.id} is open for {counted(len(students), 'student')}.")
+
+
+def _without_task(
+    classroom: Classroom, students: Sequence[Student], task: tasks.Task
+) -> list[Student]:
+    def lacks_task(lab_name: str) -> bool:
+        if not classroom.hosts:
+            return not tasks.is_open(lab_name, task)
+        current = mirror.state(classroom.name, lab_name).current
+        return current is None or current.id != task.id
+
+    return _matching(students, lacks_task)
 
 
 def _matching(students: Sequence[Student], test: Callable[[str], object]) -> list[Student]:
@@ -81,7 +83,8 @@ def _matching(students: Sequence[Student], test: Callable[[str], object]) -> lis
     matches = []
     for student in students:
         with suppress(LabtoolError):
-            matches += [student] if test(student.lab) else []
+            if test(student.lab):
+                matches.append(student)
     return matches
 
 
@@ -116,31 +119,19 @@ def start(
     """
     classroom = _class.load(name, console)
     name, provider = classroom.name, _class.provider(classroom)
-    students, draws = _class.students(classroom, who, console), any(map(_class.is_given, options))
-    repeats = classroom.open_exam or (who and not draws and classroom.exams)
-    class_exam, drawn = classroom.exams[-1] if repeats else None, None
+    students = _class.students(classroom, who, console)
     if classroom.share and not classroom.open_exam:
         raise UsageError("this host has not received the exam")
-    if draws or class_exam is None:
-        if class_exam and options["seed"] is None:
-            options["seed"] = class_exam.seed
-        topology = blueprint.topology(classroom.spec, students[0])
-        drawn = exam_command.draw(topology, provider, console, **options)
-        # The options of the open exam resume an interrupted start.
-        if class_exam and (drawn.tasks, drawn.minutes) != (class_exam.tasks, class_exam.minutes):
-            exams.require_none_open(classroom)
-    if class_exam:
-        done = {"in progress", "not graded"} | (set() if who else {"finished"})
-        by_lab = {score.lab: score for score in scores.read(classroom).scores}
-        students = [
-            student
-            for student in students
-            if by_lab[student.lab].state not in done or (who and exams.awaits_cleanup(student.lab))
-        ]
-        for score in (by_lab[s.lab] for s in students if by_lab[s.lab].state == "finished"):
-            console.warn(f"this attempt replaces the score of {score.student} ({score.per_cent}%)")
-    _confirm_reset(classroom, students, console, yes=yes)
-    if drawn and not class_exam:
+    has_draw_options = any(map(_class.is_given, options))
+    is_retake = bool(who and classroom.exams) and not has_draw_options
+    if classroom.open_exam or is_retake:
+        if has_draw_options:
+            _require_same_draw(classroom, students[0], options, console)
+        students = _without_attempt(classroom, students, console, retake=bool(who))
+        _confirm_reset(classroom, students, console, yes=yes)
+    else:
+        drawn = _draw(classroom, students[0], options, console)
+        _confirm_reset(classroom, students, console, yes=yes)
         exams.announce(name, drawn)
     class_exam = _open_for(name, students)
     remote.sync(name, console)
@@ -159,6 +150,43 @@ def start(
 
 
 start.params += _DRAW_OPTIONS
+
+
+def _draw(
+    classroom: Classroom, student: Student, options: dict[str, Any], console: Console
+) -> Exam:
+    topology = blueprint.topology(classroom.spec, student)
+    return exam_command.draw(topology, _class.provider(classroom), console, **options)
+
+
+def _require_same_draw(
+    classroom: Classroom, student: Student, options: dict[str, Any], console: Console
+) -> None:
+    """Accept only the options of the open exam, which resume an interrupted start."""
+    open_exam = classroom.exams[-1]
+    if options["seed"] is None:
+        options = options | {"seed": open_exam.seed}
+    drawn = _draw(classroom, student, options, console)
+    if (drawn.tasks, drawn.minutes) != (open_exam.tasks, open_exam.minutes):
+        exams.require_none_open(classroom)
+
+
+def _without_attempt(
+    classroom: Classroom, students: Sequence[Student], console: Console, *, retake: bool
+) -> list[Student]:
+    """Return the students who can start the latest exam. `retake` includes those who finished."""
+    by_lab = {score.lab: score for score in scores.read(classroom).scores}
+    selected = []
+    for student in students:
+        score = by_lab[student.lab]
+        if score.is_running and not (retake and exams.awaits_cleanup(student.lab)):
+            continue
+        if score.state == "finished":
+            if not retake:
+                continue
+            console.warn(f"this attempt replaces the score of {score.student} ({score.per_cent}%)")
+        selected.append(student)
+    return selected
 
 
 def _open_for(name: str, students: Sequence[Student]) -> ClassExam:
@@ -195,10 +223,11 @@ def end(
     working = [student for student in working if not remote.lost(classroom, [student])]
     if students := [student for student in working if not student.stopped]:
         console.confirm(f"End the exam of {_class.names(students)}?", yes=yes)
+        flags = ["--yes", "--accept-zero"] if accept_zero else ["--yes"]
         operation = batch.Operation(
             "Grade the exam",
             lambda s: exams.end(Examiner(lab.find(s.lab), provider, console, accept_zero)),
-            ["class", "exam", "end", name, "--yes", *["--accept-zero"] * accept_zero, "--student"],
+            ["class", "exam", "end", name, *flags, "--student"],
             retry=f"labtool class exam end {name}",
         )
         _class.run(classroom, operation, students, console)
@@ -241,7 +270,8 @@ def scores_(
     console: Console, name: str | None, number: int | None, csv_file: Path | None, *, as_json: bool
 ) -> None:
     """Show or export the scores of the latest exam."""
-    results = scores.read(classroom := _class.load(name, console), number or 0)
+    classroom = _class.load(name, console)
+    results = scores.read(classroom, number or 0)
     if csv_file:
         try:
             csv_file.write_bytes(scores.as_csv(results).encode())

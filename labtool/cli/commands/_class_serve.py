@@ -76,7 +76,9 @@ def serve(
 
     Each link gives root access to one lab. The links stay the same when you serve the class again.
     """
-    classroom, language = record.read(name := record.select(name)), phrases.language(lang)
+    name = record.select(name)
+    classroom = record.read(name)
+    language = phrases.language(lang)
     address = _address(classroom, options)
     if address.listen != site.LOOPBACK and in_controller():
         raise UsageError(
@@ -89,9 +91,7 @@ def serve(
     with record.lock(name, "serve", f"class {name} is already being served"):
         endpoint, provider = _site(name, address, console), _class.provider(classroom)
         router = ClassServer(name, endpoint, provider, language, xterm.ensure(console))
-        last_port = classroom.address.port if classroom.address else None
-        last_port = last_port or int(classroom.origin.rpartition(":")[2] or DEFAULT_PORT)
-        sockets = endpoint.bind(last_port if port is None else port)
+        sockets = endpoint.bind(_last_port(classroom) if port is None else port)
         port = sockets[0].getsockname()[1]
         app_sockets = endpoint.bind(min(port + 1, site.MAX_PORT)) if endpoint.app_url else []
         origin = endpoint.url or endpoint.origin(port)
@@ -115,6 +115,12 @@ def serve(
         asyncio.run(_run(router, endpoint, sockets, app_sockets))
     if not record.file(name).exists():
         console.info(f"Class {name} was deleted.")
+
+
+def _last_port(classroom: Classroom) -> int:
+    if classroom.address and classroom.address.port:
+        return classroom.address.port
+    return int(classroom.origin.rpartition(":")[2] or DEFAULT_PORT)
 
 
 async def _run(
@@ -181,7 +187,8 @@ def links(  # noqa: PLR0913 - one per option
     as_json: bool,
 ) -> None:
     """Print the links, or replace leaked ones. Send each student only their own."""
-    classroom = record.read(name := record.select(name))
+    name = record.select(name)
+    classroom = record.read(name)
     if not classroom.origin:
         raise LabtoolError(
             f"class {name} has no links yet, because they contain the server's address",
@@ -189,11 +196,13 @@ def links(  # noqa: PLR0913 - one per option
         )
     leaked = {*classroom.students} if replace_all else {*map(classroom.student, replace)}
     old_tokens = {classroom.token, *(student.token for student in classroom.students)}
+    count = len(leaked)
     if replace_trainer or replace_all:
+        count += 1
         classroom = record.update_fields(name, token=new_token())
     for student in leaked:
         classroom = record.update_student(name, student.lab, token=new_token())
-    if count := len(leaked) + (replace_trainer or replace_all):
+    if count:
         console.info(f"Replaced {counted(count, 'link')}. No lab was changed.")
     if replace_trainer and not replace_all:
         console.warn(

@@ -96,9 +96,11 @@ def status(console: Console, name: str | None, lang: str | None, *, as_json: boo
 
 
 def _failing(row: overview.Row) -> str:
-    if not (row.current and (failing := row.current.failing)):
+    failing = row.current.failing if row.current else None
+    if failing is None:
         return "-"
-    return f"{'STUCK: ' * failing.stuck}{failing.check} ({counted(failing.times, 'time')})"
+    text = f"{failing.check} ({counted(failing.times, 'time')})"
+    return f"STUCK: {text}" if failing.stuck else text
 
 
 def _describe(task: overview.Activity) -> str:
@@ -107,8 +109,10 @@ def _describe(task: overview.Activity) -> str:
         facts.append(f"exam task {task.step} of {task.steps}")
     elif task.steps:
         facts.append(f"{task.step} of {task.steps} steps passed")
-    facts += [counted(task.hints, "hint")] if task.hints else []
-    facts += ["solved"] if task.solved else []
+    if task.hints:
+        facts.append(counted(task.hints, "hint"))
+    if task.solved:
+        facts.append("solved")
     return f"{task.title} ({', '.join(facts)})"
 
 
@@ -132,7 +136,8 @@ def reset(
             f"class {name} has no host {host!r}",
             next_step=f"add it with labtool class create {name} --hosts INVENTORY",
         )
-    if moves := host not in {None, student.host}:
+    moves = host not in {None, student.host}
+    if moves:
         console.warn("saves do not move to another host")
     elif remote.lost(classroom, [student]):
         raise remote.lost_error(name, [student])

@@ -63,7 +63,10 @@ def run(
 def _run_children(
     operation: Operation, students: Sequence[Student], console: Console, workers: int
 ) -> None:
-    queued, running, errors, done = list(students), dict[Student, Job](), list[str](), 0
+    queued = list(students)
+    running: dict[Student, Job] = {}
+    errors: list[str] = []
+    done = 0
     try:
         with console.step(operation.title) as step:
             while running or queued:
@@ -75,9 +78,10 @@ def _run_children(
                 for student in [student for student, job in running.items() if not job.running]:
                     if error := _collect(student, running.pop(student), console):
                         errors.append(error)
-                        queued = [] if operation.stop_on_error else queued
                     else:
                         done += 1
+                if errors and operation.stop_on_error:
+                    queued.clear()
             step.update(f"{done} of {len(students)} labs")
             step.failed = bool(errors)
     finally:

@@ -35,19 +35,19 @@ def require(spec: LabSpec, count: int, total: int, console: Console) -> None:
     engine.require_supported()
     with console.step(f"Check the host for {counted(count, 'lab')}") as step:
         host, daemon = host_facts.gather(), engine.facts()
-        one = plan(spec, host, used_subnets=(), api_port=0)
-        together = replace(one, nodes=one.nodes * count)
+        lab = plan(spec, host, used_subnets=(), api_port=0)
+        together = replace(lab, nodes=lab.nodes * count)
         memory = check_memory(
             count,
-            resource_checks.needed_memory_mib(one) + addons_mib(spec),
+            resource_checks.needed_memory_mib(lab) + addons_mib(spec),
             resource_checks.available_memory_mib(host, daemon),
-            spec.limits.memory * len(one.cluster_nodes),
+            spec.limits.memory * len(lab.cluster_nodes),
         )
         # The checks of the first lab cover the node image.
         disks = resources.gather(daemon, api_port=0, image_present=True)
-        cpus = check_cpus(one, total, host.cpus)
+        cpus = check_cpus(lab, total, host.cpus)
         inspection.require([memory, *resource_checks.check_disk(together, daemon, disks)])
-        inspection.require(resource_checks.check_limits(one, daemon))
+        inspection.require(resource_checks.check_limits(lab, daemon))
         # This comes last, because as root it raises the limits.
         limits = resource_checks.check_inotify(together, host, daemon)
         inspection.enforce([memory, cpus, *root_step.collect(limits)], console)
@@ -57,13 +57,13 @@ def require(spec: LabSpec, count: int, total: int, console: Console) -> None:
 def room(spec: LabSpec, extra_mib: int, *, has_bundle: bool) -> int:
     """Return how many more labs pass the memory and disk checks of `require`."""
     daemon, host = engine.require_supported(), host_facts.gather()
-    one = plan(spec, host, used_subnets=(), api_port=0)
-    inspection.require(resource_checks.check_limits(one, daemon))
-    each = resource_checks.needed_memory_mib(one) + extra_mib + _WORK_MIB
+    lab = plan(spec, host, used_subnets=(), api_port=0)
+    inspection.require(resource_checks.check_limits(lab, daemon))
+    each = resource_checks.needed_memory_mib(lab) + extra_mib + _WORK_MIB
     disks = resources.gather(daemon, api_port=0, image_present=True)
     disks = replace(disks, image_present=has_bundle, compiles=False)
     for count in range(resource_checks.available_memory_mib(host, daemon) // each, 0, -1):
-        findings = resource_checks.check_disk(replace(one, nodes=one.nodes * count), daemon, disks)
+        findings = resource_checks.check_disk(replace(lab, nodes=lab.nodes * count), daemon, disks)
         if all(finding.level is not Level.FAIL for finding in findings):
             return count
     return 0
@@ -81,8 +81,11 @@ def default_limits(spec: LabSpec, console: Console, *, local: bool = True) -> di
         console.warn(f"the nodes get no limits, because {spec.limits_conflict}")
         return {}
     limits = {"memory": 2048 + addons_mib(spec), "cpus": 2, "processes": 8192}
-    limits["cpus"] += spec.patience > 1  # the API server then requests a whole CPU
-    for name in engine.facts().unenforced if local else ():
+    if spec.patience > 1:  # the API server then requests a whole CPU
+        limits["cpus"] += 1
+    if not local:
+        return limits
+    for name in engine.facts().unenforced:
         console.warn(f"the nodes' {name} cannot be limited on this host; see docker info")
         del limits[name]
     return limits
@@ -103,7 +106,9 @@ def restore_limits(labs: Sequence[Topology], console: Console) -> None:
 
 def creation_workers(spec: LabSpec) -> int:
     """Return how many labs to create at a time. Each node keeps about one core busy meanwhile."""
-    return max((os.cpu_count() or 1) // max(sum(parse_topology(spec.topology)), 1), 1)
+    cores = os.cpu_count() or 1
+    nodes = max(sum(parse_topology(spec.topology)), 1)
+    return max(cores // nodes, 1)
 
 
 def check_cpus(lab: Topology, count: int, cpus: int) -> Finding:
@@ -127,13 +132,14 @@ def check_memory(count: int, lab_mib: int, available_mib: int, limit_mib: int = 
     """Check that the labs and their students' work fit into the available memory."""
     each = lab_mib + _WORK_MIB
     text = f"{available_mib} MiB available; {count} x {each} MiB = {count * each} MiB needed"
-    if count * each <= available_mib < (peak := (count - 1) * each + limit_mib):
+    if count * each > available_mib:
+        advice = (
+            f"this host has room for {counted(available_mib // each, 'more such lab')}: use fewer "
+            "students or a smaller topology, or stop other labs (labtool list)"
+        )
+        return Finding(Level.FAIL, "memory", text, advice)
+    peak = (count - 1) * each + limit_mib
+    if peak > available_mib:
         text += f", but {peak} MiB if one lab reaches its limits"
         return Finding(Level.WARN, "memory", text, "use fewer students, or lower limits.memory")
-    if count * each <= available_mib:
-        return Finding(Level.OK, "memory", text)
-    advice = (
-        f"this host has room for {counted(available_mib // each, 'more such lab')}: use fewer "
-        "students or a smaller topology, or stop other labs (labtool list)"
-    )
-    return Finding(Level.FAIL, "memory", text, advice)
+    return Finding(Level.OK, "memory", text)

@@ -21,7 +21,8 @@ def _heartbeat(name: str, lab: str) -> Path:
 
 
 def _last_served(name: str, lab: str) -> float:
-    return file.stat().st_mtime if (file := _heartbeat(name, lab)).exists() else 0.0
+    file = _heartbeat(name, lab)
+    return file.stat().st_mtime if file.exists() else 0.0
 
 
 def resume(name: str, lab: str, paused: float) -> None:
@@ -33,7 +34,10 @@ def resume(name: str, lab: str, paused: float) -> None:
     now = time.time()
 
     def later(began: float) -> float:
-        return began and began + max(now - max(paused, began), 0)
+        if not began:  # this clock is not running
+            return began
+        lost_seconds = now - max(paused, began)
+        return began + max(lost_seconds, 0)
 
     with exam.lock(lab, seconds=0):
         if (running := exam.current(lab)) and not running.ended:
@@ -51,7 +55,8 @@ def resume(name: str, lab: str, paused: float) -> None:
 
 def note_served(name: str, lab: str, provider: Provider) -> None:
     """Record that a lab's exam is being served, and give back any time in which it was not."""
-    if time.time() - (last := _last_served(name, lab)) > _OUTAGE_SECONDS:
+    last = _last_served(name, lab)
+    if time.time() - last > _OUTAGE_SECONDS:
         # After a reboot, the server may start before the lab. The outage then continues.
         if not record.is_running(lab, provider):
             raise UsageError(f"lab {lab} is stopped")

@@ -73,13 +73,15 @@ def changes(copy: Path, source: Path) -> list[str]:
 
 def write(name: str, source: Path) -> Path:
     """Replace the copy of a class's course, and return its directory."""
-    store, entries = Path(os.path.realpath(record.directory(name))) / "course", _entries(source)
+    store = Path(os.path.realpath(record.directory(name))) / "course"
+    entries = _entries(source)
     top = loader.repository(source) or source.parent
     relative = source.relative_to(top.parent)
     staging, previous = store.with_suffix(".new"), store.with_suffix(".old")
     for leftover in (staging, previous):
         shutil.rmtree(leftover, ignore_errors=True)
-    (root := staging / relative).mkdir(parents=True)
+    root = staging / relative
+    root.mkdir(parents=True)
     (root / ORIGINAL).symlink_to(source)
     if loader.repository(source):
         (staging / top.name / _GIT).touch()

@@ -48,7 +48,9 @@ def require_none_open(classroom: Classroom) -> None:
 def running(lab: str, class_exam: ClassExam) -> Exam | None:
     """Return the lab's exam if it is this one, and its first task was set up."""
     own = exam.current(lab)
-    return own if own and own.supervised and own.seed == class_exam.seed and own.started else None
+    if own is None or not own.started:
+        return None
+    return own if own.supervised and own.seed == class_exam.seed else None
 
 
 def awaits_cleanup(lab: str) -> bool:

@@ -46,11 +46,15 @@ def check(planned: Classroom, console: Console) -> Sequence[Student]:
     Raises:
         LabtoolError: the labs do not fit on the host, or a name is taken.
     """
-    missing, provider = without_lab(planned), None if planned.hosts else DockerProvider()
+    missing = without_lab(planned)
+    provider = None if planned.hosts else DockerProvider()
     for student in missing:
         _require_free_name(planned.name, student, provider)
+    if provider is None:  # each host checks its own capacity
+        return missing
     # An incomplete lab is deleted first, which frees its memory.
-    if provider and (count := sum(not record.is_running(s.lab, provider) for s in missing)):
+    count = sum(not record.is_running(student.lab, provider) for student in missing)
+    if count:
         spec = blueprint.lab_spec(planned.spec, missing[0].lab)
         capacity.require(spec, count, len(planned.students), console)
     return missing
@@ -94,7 +98,8 @@ def create(
 
 def store_new(requested: Classroom, save: Save | None, console: Console) -> None:
     """Store a class with its save and course, unless it exists. The caller must hold its lock."""
-    if record.file(name := requested.name).exists():
+    name = requested.name
+    if record.file(name).exists():
         return
     if save:
         from_save.keep(save, name, console)
@@ -253,7 +258,8 @@ def _build(name: str, student: Student, console: Console) -> None:
         raise
     except KeyboardInterrupt as error:
         raise KeyboardInterrupt(f"resume with {resume}") from error
-    if not ((file := progress.own_file(student.lab)).exists() and student.builds):
+    file = progress.own_file(student.lab)
+    if not student.builds or not file.exists():
         paths.private_dir(file.parent)
         paths.write_private(file, b"{}")
     record.update_student(name, student.lab, ready=True, stopped=0.0, builds=student.builds + 1)

@@ -135,10 +135,7 @@ class Reader:
         if not (student.ready and topology and record.has_lab(classroom.name, student.lab)):
             state: State = "missing" if student.ready else "not ready"
             return Row(student.name, student.lab, state, (), None, solved)
-        running = {state == "running" for state in self._provider.states(topology).values()}
-        if student.stopped:  # the link stays closed, even if the lab was started by other means
-            running = {False}
-        state = "running" if all(running) else "degraded" if any(running) else "stopped"
+        state = self._state(student, topology)
         ports = tuple(
             map("{host_port}:{node_port}/{protocol}".format_map, topology.published_ports)
         )
@@ -146,6 +143,14 @@ class Reader:
             return Row(student.name, student.lab, state, ports, self._activity(student.lab), solved)
         except LabtoolError as error:  # one lab must not hide the others
             return Row(student.name, student.lab, state, ports, None, solved, error.what)
+
+    def _state(self, student: Student, topology: Topology) -> State:
+        running = [state == "running" for state in self._provider.states(topology).values()]
+        if student.stopped:  # the link stays closed, even if the lab was started by other means
+            return "stopped"
+        if all(running):
+            return "running"
+        return "degraded" if any(running) else "stopped"
 
     def _activity(self, lab_name: str) -> Activity | None:
         if running_exam := exam.current(lab_name):

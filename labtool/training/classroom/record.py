@@ -297,22 +297,25 @@ def write(classroom: Classroom) -> Classroom:
     """Store a class atomically, and return it."""
     paths.private_dir(_classes_dir())
     paths.private_dir(directory(classroom.name))
-    newer = ("self_signed", "url", "app_url", "port")
-    unset: dict[str, Any] = {
-        "address": {field for field in newer if not getattr(classroom.address, field, None)}
-    }
-    unset |= {
-        f: True
-        for f in ("hosts", "one_per_host", "bundle", "no_pull", "share")
-        if not getattr(classroom, f)
-    }
-    unset |= {} if classroom.hosts else {"students": {"__all__": {"host"}}}
     schema = _SCHEMA_WITH_HOSTS if classroom.hosts else SCHEMA
-    text = json.dumps(
-        {"schema": schema, **classroom.model_dump(mode="json", exclude=unset)}, indent=1
-    )
+    fields = classroom.model_dump(mode="json", exclude=_unused_newer_fields(classroom))
+    text = json.dumps({"schema": schema, **fields}, indent=1)
     paths.write_private(file(classroom.name), text.encode(), durable=True)
     return classroom
+
+
+def _unused_newer_fields(classroom: Classroom) -> dict[str, Any]:
+    """Return the fields to omit, so that a class without newer features keeps its format."""
+    unused: dict[str, Any] = {"address": set()}
+    for field in ("self_signed", "url", "app_url", "port"):
+        if not getattr(classroom.address, field, None):
+            unused["address"].add(field)
+    for field in ("hosts", "one_per_host", "bundle", "no_pull", "share"):
+        if not getattr(classroom, field):
+            unused[field] = True
+    if not classroom.hosts:
+        unused["students"] = {"__all__": {"host"}}
+    return unused
 
 
 def update(name: str, change: Callable[[Classroom], Classroom]) -> Classroom:

@@ -42,6 +42,11 @@ class Score:
     points: dict[str, int] = field(default_factory=dict)
     problem: str = ""
 
+    @property
+    def is_running(self) -> bool:
+        """Whether the student's exam has started, and has not been graded."""
+        return self.state in {"in progress", "not graded"}
+
 
 @dataclass(frozen=True, slots=True)
 class Results:
@@ -79,7 +84,7 @@ def read(classroom: Classroom, number: int = 0) -> Results:
 def running(classroom: Classroom) -> dict[str, Score]:
     """Return the labs in which the open exam has started, and has not been graded."""
     scores = read(classroom).scores if classroom.open_exam else ()
-    return {score.lab: score for score in scores if score.state in {"in progress", "not graded"}}
+    return {score.lab: score for score in scores if score.is_running}
 
 
 def _unfinished(classroom: Classroom, student: Student, number: int) -> Score | None:
@@ -95,25 +100,41 @@ def _unfinished(classroom: Classroom, student: Student, number: int) -> Score | 
 
 
 def _score(classroom: Classroom, student: Student, number: int) -> Score:
-    """Return the student's latest result from before any later exam that repeats this one."""
-    name, lab, (class_exam, *later) = student.name, student.lab, classroom.exams[number - 1 :]
-    # Another host's clock may be wrong, so its times count only if the seed is ambiguous.
-    by_time = not student.host or sum(e.seed == class_exam.seed for e in classroom.exams) > 1
+    is_open = not classroom.exams[number - 1].ended
     try:
-        if not class_exam.ended and (unfinished := _unfinished(classroom, student, number)):
-            return unfinished
-        for file in reversed(score_history.files(lab)):
-            ended = score_history.ended(file)
-            if by_time and (ended < class_exam.started or (later and ended > later[0].started)):
-                continue
-            if (report := results.read([file])[0]).seed == class_exam.seed and report.supervised:
-                points = {current_id(task.scenario): task.reached for task in report.tasks}
-                summary = report.per_cent, report.passed, round(report.minutes)
-                return Score(name, lab, "finished", *summary, ended, points)
+        score = _unfinished(classroom, student, number) if is_open else None
+        score = score or _finished(classroom, student, number)
     except (LabtoolError, OSError, ValueError, OverflowError, RecursionError):
         # One lab must not hide the others.
-        return Score(name, lab, "unreadable")
-    return Score(name, lab, "not started")
+        return Score(student.name, student.lab, "unreadable")
+    return score or Score(student.name, student.lab, "not started")
+
+
+def _finished(classroom: Classroom, student: Student, number: int) -> Score | None:
+    """Return the student's latest result from before any later exam that repeats this one."""
+    class_exam, *later = classroom.exams[number - 1 :]
+    # Another host's clock may be wrong, so its times count only if the seed is ambiguous.
+    seeds = [exam.seed for exam in classroom.exams]
+    by_time = not student.host or seeds.count(class_exam.seed) > 1
+    for file in reversed(score_history.files(student.lab)):
+        ended = score_history.ended(file)
+        too_early = ended < class_exam.started
+        too_late = bool(later) and ended > later[0].started
+        if by_time and (too_early or too_late):
+            continue
+        report = results.read([file])[0]
+        if report.supervised and report.seed == class_exam.seed:
+            return Score(
+                student.name,
+                student.lab,
+                "finished",
+                per_cent=report.per_cent,
+                passed=report.passed,
+                minutes=round(report.minutes),
+                ended=ended,
+                points={current_id(task.scenario): task.reached for task in report.tasks},
+            )
+    return None
 
 
 def as_csv(exam: Results) -> str:

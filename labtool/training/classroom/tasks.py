@@ -31,12 +31,12 @@ def find(classroom: Classroom, name: str) -> Task:
     Raises:
         UsageError: there is none, or it cannot be loaded.
     """
-    source, path = Path(classroom.course_source or classroom.course), Path(os.path.realpath(name))
+    source = Path(classroom.course_source or classroom.course)
+    path = Path(os.path.realpath(name))
     for entry in _course(classroom):
-        if path == source / entry.path or name in {
-            entry.path,
-            entry.scenario and entry.scenario.id,
-        }:
+        matches_path = name == entry.path or path == source / entry.path
+        matches_id = entry.scenario is not None and name == entry.scenario.id
+        if matches_path or matches_id:
             if entry.scenario is None:
                 raise entry.error or UsageError(f"cannot load {name}")
             return entry.scenario

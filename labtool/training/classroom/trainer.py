@@ -22,7 +22,7 @@ from labtool.training.classroom import (
     tasks,
 )
 from labtool.training.classroom.hosts import mirror
-from labtool.training.classroom.record import Classroom, Student
+from labtool.training.classroom.record import ClassExam, Classroom, Student
 from labtool.training.scenarios import exam
 from labtool.training.scenarios.model import Scenario
 from labtool.training.ui import practice, server
@@ -139,26 +139,42 @@ class Trainer:
 
     def supervise_exam(self) -> None:
         """Give back the time of an outage, and grade each student whose time is up."""
-        # A host may have been lost while the trainer ended the exam.
-        if not (self._classroom.exams if self._classroom.share else self._classroom.open_exam):
+        classroom = self._classroom
+        if not classroom.exams:
             return
-        class_exam = self._classroom.exams[-1]
-        for student in (s for s in self._classroom.students if s.ready and not s.stopped):
-            with suppress(LabtoolError, OSError):  # the lab is busy, stopped or damaged
-                own = exams.running(student.lab, class_exam)
-                if not own or (own.ended and not (own.final or class_exam.ended)):
-                    continue  # the trainer decides about an exam that could not be graded
-                clocks.note_served(self._classroom.name, student.lab, self._provider)
-                # A starting lab cannot be graded, and a running command may give time back.
-                with labs.lock(self._classroom.name, student, 0), exam.lock(student.lab, seconds=0):
-                    is_due = class_exam.ended or exam.require(student.lab).is_over
-                # Grading everyone at once could overload the host, so that checks time out.
-                grading = sum(job.running for job in self._exam_ends.latest.values())
-                is_due &= time.monotonic() > self._retry_at.get(student.lab, 0)
-                if is_due and grading < batch.default_workers():
-                    self._retry_at[student.lab] = time.monotonic() + _RETRY_SECONDS
-                    command = ["exam", "end", student.lab, *["--accept-zero"] * class_exam.ended]
-                    self._exam_ends.start(student.lab, "exam end", command)
+        # A host continues, because it may have been lost while the trainer ended the exam.
+        if not (classroom.open_exam or classroom.share):
+            return
+        class_exam = classroom.exams[-1]
+        for student in classroom.students:
+            if student.ready and not student.stopped:
+                with suppress(LabtoolError, OSError):  # the lab is busy, stopped or damaged
+                    self._supervise(student, class_exam)
+
+    def _supervise(self, student: Student, class_exam: ClassExam) -> None:
+        own = exams.running(student.lab, class_exam)
+        if own is None:
+            return
+        grading_failed = own.ended and not own.final
+        if grading_failed and not class_exam.ended:  # the trainer decides what to do
+            return
+        clocks.note_served(self._classroom.name, student.lab, self._provider)
+        # A starting lab cannot be graded, and a running command may give time back.
+        with labs.lock(self._classroom.name, student, 0), exam.lock(student.lab, seconds=0):
+            is_due = class_exam.ended or exam.require(student.lab).is_over
+        if is_due:
+            self._start_grading(student.lab, accept_zero=class_exam.ended)
+
+    def _start_grading(self, lab_name: str, *, accept_zero: bool) -> None:
+        if time.monotonic() <= self._retry_at.get(lab_name, 0):
+            return
+        # Grading everyone at once could overload the host, so that checks time out.
+        running = sum(job.running for job in self._exam_ends.latest.values())
+        if running >= batch.default_workers():
+            return
+        self._retry_at[lab_name] = time.monotonic() + _RETRY_SECONDS
+        flags = ["--accept-zero"] if accept_zero else []
+        self._exam_ends.start(lab_name, "exam end", ["exam", "end", lab_name, *flags])
 
     def close(self) -> None:
         """Cancel all actions and wait for them."""

@@ -39,8 +39,10 @@ def snapshot(
     for index, student in enumerate(classroom.students):
         name, own = student.lab, running.get(student.lab)
         solved = progress.solved(name) if progress.own_file(name).exists() else {}
-        inputs = solved, exam.of_class(name), score_history.files(name)
-        revision = hashlib.sha256(repr(inputs).encode()).hexdigest()[:16]
+        own_exam = exam.of_class(name)
+        reports = score_history.files(name)
+        revision = hashlib.sha256(repr((solved, own_exam, reports)).encode()).hexdigest()[:16]
+        is_known = known.get(name) == revision
         states[name] = student.model_dump(include={"builds", "stopped"}) | {
             "ready": student in complete,
             "rows": {language: students[index] for language, students in rows.items()},
@@ -50,7 +52,7 @@ def snapshot(
             "ungraded": bool(own and own.state == "not graded"),
             "exam_problem": own.problem if own else "",
             "revision": revision,
-            "results": None if known.get(name) == revision else _results(name, *inputs),
+            "results": None if is_known else _results(name, solved, own_exam, reports),
         }
     return dict(mirror.Snapshot.model_validate(states).model_dump(mode="json"))
 

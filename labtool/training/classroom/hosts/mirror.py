@@ -11,6 +11,7 @@ import json
 import math
 from contextlib import suppress
 from dataclasses import dataclass, fields
+from itertools import islice
 from pathlib import Path
 from typing import Annotated, Any, TypeVar
 
@@ -122,36 +123,53 @@ def store(name: str, host: str, response: str | bytes, requested: float = math.i
     with record.lock(name, f"mirror-{host}", f"the copy of host {host} is locked", seconds=30):
         for student in record.read(name).students_on(host):
             file = _file(name, student.lab)
-            if student.lab in labs and not (file.exists() and file.stat().st_mtime > requested):
+            is_outdated = file.exists() and file.stat().st_mtime > requested
+            if student.lab in labs and not is_outdated:
                 _store_lab(name, student, labs[student.lab])
 
 
 def _store_lab(name: str, student: Student, lab: LabState) -> None:
     if _is_final(name, student.lab):  # a returning host still reports the exam as running
         lab.exam = 0
-    text = json.dumps(_printable(lab.model_dump(mode="json", exclude={"results"})))
-    if len(text) > _MAX_STATE_BYTES:
-        row = overview.Row("", "", "degraded", (), None, (), "the lab's description is too large")
-        kept = lab.model_dump(include={"exam", "ungraded", "revision"})
-        text = LabState(rows=dict.fromkeys(phrases.LANGUAGES, row), **kept).model_dump_json()
-    paths.private_dir(_file(name, student.lab).parent)
-    if results := lab.results:
-        solved = results.model_dump(include={"solved"}, exclude_defaults=True)["solved"]
-        paths.private_dir((file := progress.own_file(student.lab)).parent)
-        solved = (progress.solved(student.lab) if file.exists() else {}) | solved
-        solved = dict([*solved.items()][:_MAX_SOLVED])
-        paths.write_private(file, json.dumps(solved).encode(), durable=True)
-        for report in results.reports:
-            _store_report(name, student.lab, report)
-        if results.unfinished:
-            unfinished = results.unfinished.model_dump_json().encode()
-            paths.write_private(_file(name, student.lab, "exam"), unfinished, durable=True)
-        elif not lab.exam:  # the host may have lost the exam
-            abandon_exam(name, student.lab)
-    paths.write_private(_file(name, student.lab), text.encode())
+    file = _file(name, student.lab)
+    paths.private_dir(file.parent)
+    if lab.results:
+        _store_results(name, student.lab, lab.results, in_exam=bool(lab.exam))
+    paths.write_private(file, _bounded_json(lab).encode())
     now = {"ready": lab.ready, "builds": max(lab.builds, student.builds), "stopped": lab.stopped}
     if student != student.model_copy(update=now):
         record.update_student(name, student.lab, **now)
+
+
+def _store_results(name: str, lab: str, results: Results, *, in_exam: bool) -> None:
+    _store_progress(lab, results)
+    for report in results.reports:
+        _store_report(name, lab, report)
+    if results.unfinished:
+        unfinished = results.unfinished.model_dump_json().encode()
+        paths.write_private(_file(name, lab, "exam"), unfinished, durable=True)
+    elif not in_exam:  # the host may have lost the exam
+        abandon_exam(name, lab)
+
+
+def _store_progress(lab: str, results: Results) -> None:
+    """Add the solved tasks that a host reports to those that are already known."""
+    file = progress.own_file(lab)
+    known = progress.solved(lab) if file.exists() else {}
+    reported = results.model_dump(include={"solved"}, exclude_defaults=True)["solved"]
+    solved = dict(islice((known | reported).items(), _MAX_SOLVED))
+    paths.private_dir(file.parent)
+    paths.write_private(file, json.dumps(solved).encode(), durable=True)
+
+
+def _bounded_json(lab: LabState) -> str:
+    """Return a lab's state without its results, or a placeholder if it is too large."""
+    text = json.dumps(_printable(lab.model_dump(mode="json", exclude={"results"})))
+    if len(text) <= _MAX_STATE_BYTES:
+        return text
+    row = overview.Row("", "", "degraded", (), None, (), "the lab's description is too large")
+    kept = lab.model_dump(include={"exam", "ungraded", "revision"})
+    return LabState(rows=dict.fromkeys(phrases.LANGUAGES, row), **kept).model_dump_json()
 
 
 def _printable(value: Any) -> Any:
@@ -169,8 +187,10 @@ def _store_report(name: str, lab: str, report: Report) -> None:
         return
     if len([*received.parent.glob(f"{lab}_*")]) >= 5 * MAX_REPORTS:
         raise ProviderError(f"lab {lab} has too many score reports")
-    data, ended = report.data.encode(), {e.seed: e.ended for e in record.read(name).exams}
-    paths.write_private(pending := _file(name, lab, "report"), data)
+    ended = {exam.seed: exam.ended for exam in record.read(name).exams}
+    data = report.data.encode()
+    pending = _file(name, lab, "report")
+    paths.write_private(pending, data)
     with suppress(UsageError, ValueError, RecursionError):
         score_history.ended(received)  # validates its time
         parsed = score_reports.read([pending])[0]
@@ -189,13 +209,16 @@ def ignored_reports(name: str, lab: str) -> list[Path]:
 
 def abandon_exam(name: str, lab: str) -> None:
     """Score a running exam with the tasks that were graded, unless it has a final report."""
-    if (known := state(name, lab)).exam:
-        with suppress(FileNotFoundError):
-            report = parse(Report, _file(name, lab, "exam").read_bytes())
-            if all(file.stem < f"{lab}_{report.time}" for file in score_history.files(lab)):
-                _store_report(name, lab, report)
-        known.exam = 0
-        paths.write_private(_file(name, lab), known.model_dump_json().encode())
+    known = state(name, lab)
+    if not known.exam:
+        return
+    with suppress(FileNotFoundError):
+        report = parse(Report, _file(name, lab, "exam").read_bytes())
+        is_newest = all(file.stem < f"{lab}_{report.time}" for file in score_history.files(lab))
+        if is_newest:
+            _store_report(name, lab, report)
+    known.exam = 0
+    paths.write_private(_file(name, lab), known.model_dump_json().encode())
 
 
 def finalize_score(name: str, lab: str) -> None:

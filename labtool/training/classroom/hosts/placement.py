@@ -52,7 +52,8 @@ def _rooms(classroom: Classroom, hosts: Sequence[str], console: Console) -> dict
     errors = remote.each("Check the hosts", check, hosts, console)
     first_names: dict[str, str] = {}
     for host, room in sorted(rooms.items()):
-        if (other := first_names.setdefault(room.identity or host, host)) != host:
+        other = first_names.setdefault(room.identity or host, host)
+        if other != host:
             errors[host] = UsageError(f"it is listed under two names: {other} is the same host")
     remote.require_success(errors, "cannot use", "fix these hosts, and repeat the command")
     return {host: rooms[host] for host in hosts}
@@ -66,21 +67,23 @@ def plan(
     Raises:
         PreflightError: they do not fit.
     """
-    rooms, placed = _rooms(classroom, hosts, console), {}
+    rooms = _rooms(classroom, hosts, console)
     others = [student for student in classroom.students if student not in students]
     total = Counter(student.host for student in others)
     free = Counter({host: room.labs for host, room in rooms.items()})
     free -= Counter(s.host for s in others if s.stopped or not s.ready)  # these use no memory yet
     if classroom.one_per_host:
-        free &= Counter(host for host in hosts if not total[host])
+        free = Counter({host: 1 for host in free if not total[host]})
     if free.total() < len(students):
         raise PreflightError(
             f"the hosts have room for {free.total()} of {counted(len(students), 'new lab')}",
             cause="\n".join(f"{host}: {counted(free[host], 'more lab')}" for host in hosts),
             next_step="add hosts with --hosts, or use fewer students or a smaller topology",
         )
+    placed = {}
     for student in students:
-        host = min(+free, key=lambda host: (total[host] + 1) / rooms[host].cpus)
+        with_room = [host for host, count in free.items() if count]
+        host = min(with_room, key=lambda host: (total[host] + 1) / rooms[host].cpus)
         free[host] -= 1
         total[host] += 1
         placed[student] = student.model_copy(update={"host": host, "ready": False, "stopped": 0.0})
@@ -101,30 +104,42 @@ def create(
     The caller must hold the class's lock.
     """
     name = planned.name
-
-    def merge(stored: Classroom) -> Classroom:
-        students = {student.lab: student for student in stored.students}
-        for new in planned.students:
-            if (old := students.setdefault(new.lab, new)).host != new.host:
-                mirror.abandon_exam(name, new.lab)
-                students[new.lab] = new.model_copy(update={"token": old.token})
-        fields = {
-            f: getattr(planned, f) for f in ("hosts", "one_per_host", "bundle", "last_number")
-        }
-        return stored.model_copy(update=fields | {"students": tuple(students.values())})
-
-    record.update(name, merge)
+    record.update(name, partial(_with_plan, planned))
     classroom = remote.sync(name, console)
-    if missing := [student for student in labs.without_lab(classroom) if only in {"", student.lab}]:
-        arguments = ["class", "create", name, "--yes", *[f"--parallel={workers}"] * bool(workers)]
-        arguments += [f"--only={only}"] if only else []
-        lost = remote.lost(classroom, missing)
-        reachable = [student for student in missing if student not in lost]
-        _load_bundle(classroom, [student.host for student in reachable], console)
-        remote.run(classroom, "Create the labs", arguments, reachable, console)
-        if lost:
-            raise remote.lost_error(name, lost)
+    missing = labs.without_lab(classroom)
+    arguments = ["class", "create", name, "--yes"]
+    if workers:
+        arguments.append(f"--parallel={workers}")
+    if only:
+        arguments.append(f"--only={only}")
+        missing = [student for student in missing if student.lab == only]
+    if not missing:
+        return classroom
+    lost = remote.lost(classroom, missing)
+    reachable = [student for student in missing if student not in lost]
+    _load_bundle(classroom, [student.host for student in reachable], console)
+    remote.run(classroom, "Create the labs", arguments, reachable, console)
+    if lost:
+        raise remote.lost_error(name, lost)
     return record.read(name)
+
+
+def _with_plan(planned: Classroom, stored: Classroom) -> Classroom:
+    """Add a plan's hosts and students to a class. A student who moves ends their exam."""
+    students = {student.lab: student for student in stored.students}
+    for new in planned.students:
+        old = students.setdefault(new.lab, new)
+        if old.host != new.host:
+            mirror.abandon_exam(planned.name, new.lab)
+            students[new.lab] = new.model_copy(update={"token": old.token})
+    fields = {
+        "students": tuple(students.values()),
+        "hosts": planned.hosts,
+        "one_per_host": planned.one_per_host,
+        "bundle": planned.bundle,
+        "last_number": planned.last_number,
+    }
+    return stored.model_copy(update=fields)
 
 
 def move(name: str, lab: str, host: str, console: Console) -> None:
@@ -145,10 +160,11 @@ def forget(classroom: Classroom, hosts: Sequence[str], console: Console) -> None
 
 def _load_bundle(classroom: Classroom, names: list[str], console: Console) -> None:
     name, directory = classroom.name, record.directory(classroom.name)
-    hosts = [*map(classroom.host, dict.fromkeys(names))]
-    if not (hosts := [host for host in hosts if not host.has_bundle]):
+    hosts = [host for host in map(classroom.host, dict.fromkeys(names)) if not host.has_bundle]
+    if not hosts:
         return
-    bundle, in_use = Path(classroom.bundle or directory / "bundle"), directory / "hosts-in-use"
+    bundle = Path(classroom.bundle or directory / "bundle")
+    in_use = directory / "hosts-in-use"
     # Otherwise, a host on which students have been root could supply the other hosts' binaries.
     if not bundle.exists() and (classroom.bundle or in_use.exists()):
         raise UsageError(

@@ -7,13 +7,14 @@ import tarfile
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Sequence
-from concurrent.futures import wait
+from concurrent.futures import Future, wait
 from pathlib import Path
 from typing import IO
 
 from labtool import parallel
 from labtool.console import Console, summarize
 from labtool.errors import LabtoolError
+from labtool.process import ExecResult
 from labtool.training.classroom import batch, labs, record
 from labtool.training.classroom.hosts import mirror, outgoing, share, ssh
 from labtool.training.classroom.record import Classroom, Student
@@ -114,8 +115,10 @@ def _pack(classroom: Classroom, host: record.Host, archive: IO[bytes]) -> None:
 def sync(name: str, console: Console, *, retry: bool = False) -> Classroom:
     """Update the hosts, if there are any, and return the class. `retry` includes the lost ones."""
     classroom = record.read(name)
-    retried = [host for host in classroom.active_hosts if retry and not _times_out(name, host)]
-    if hosts := [*available(classroom), *retried]:
+    hosts = available(classroom)
+    if retry:
+        hosts += [host for host in classroom.active_hosts if not _times_out(name, host)]
+    if hosts:
         errors = each("", lambda host: sync_host(name, host, console), hosts, console)
         for host, error in errors.items():
             console.warn(mirror.problem(name, host) or error.what)
@@ -166,12 +169,7 @@ def run(
         argv = [*arguments[:-1], *who] if arguments[-1] == "--student" else arguments
         seconds = _COMMAND_SECONDS + _SECONDS_PER_LAB * len(who)
         command = parallel.start(ssh.run, classroom, host, [ssh.LABTOOL, *argv], b"", seconds)
-        while wait([command], _PROBE_SECONDS).not_done:
-            try:
-                sync_host(classroom.name, host, console)  # fails if only the host's sshd works
-            except LabtoolError:
-                if wait([command], _PROBE_SECONDS).not_done or not command.exception():
-                    sync_host(classroom.name, host, console)  # it may only have been busy
+        _wait_while_responsive(command, classroom.name, host, console)
         batch.repeat_warnings(host, command.result().error, console)
 
     try:
@@ -180,6 +178,20 @@ def run(
         raise KeyboardInterrupt("the hosts finish their step; then repeat the command") from error
     sync(classroom.name, console)
     require_success(errors, f"{title.lower()}: failed on", console.command_line())
+
+
+def _wait_while_responsive(
+    command: Future[ExecResult], name: str, host: str, console: Console
+) -> None:
+    """Wait for a command, and raise LabtoolError if labtool on its host fails twice in a row."""
+    while wait([command], _PROBE_SECONDS).not_done:
+        try:
+            sync_host(name, host, console)  # fails if only the host's sshd works
+        except LabtoolError:
+            wait([command], _PROBE_SECONDS)
+            if command.done() and command.exception():
+                return  # the caller reports the command's own error
+            sync_host(name, host, console)  # it may only have been busy
 
 
 def clean(classroom: Classroom, hosts: Iterable[str], console: Console) -> dict[str, LabtoolError]:
