@@ -14,6 +14,7 @@ courses.py     data and actions for scenarios in Killercoda's format
 markdown.py    parses their Markdown
 document.py    sanitizes it into the tree that the page draws
 node_ports.py  relays the nodes' HTTP ports to other origins
+http_heads.py  reads and writes the HTTP heads of that relay
 open_port.py   the endpoint that starts such a relay
 actions.py     the labtool commands that the page may run
 jobs.py        runs them as child processes

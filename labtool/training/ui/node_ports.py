@@ -27,6 +27,7 @@ from subprocess import PIPE
 from labtool.errors import LabtoolError, UsageError
 from labtool.model.plan.node import Node
 from labtool.training.ui.connections import HttpConnection
+from labtool.training.ui.http_heads import END_OF_HEAD, RejectedError, Request, response_status
 from labtool.training.ui.site import Site
 
 # The oldest listener closes when a lab needs more.
@@ -38,64 +39,9 @@ _REQUEST_SECONDS = 120
 _CHUNK = 1 << 16
 _COOKIE = "labtool-port-"
 _ENTRY = re.compile(r"/\.labtool/([\w-]+)(/[!-~]*)", re.ASCII)
-_REQUEST_LINE = re.compile(r"[A-Z-]+ (/[^\s]*) HTTP/1\.[01]")
-_RESPONSE_HEAD = re.compile(rb"(HTTP/1\.[01] (\d{3})\b[^\r\n]*\r?\n)(?![ \t])(.*)", re.DOTALL)
 
 # Returns a command line that runs a command on a node.
 Remote = Callable[[Node, list[str]], list[str]]
-
-
-class _RejectedError(Exception):
-    """Ends a connection with a response of the relay's own."""
-
-    def __init__(self, status: HTTPStatus, text: str, *headers: str) -> None:
-        body = f"{text}\n".encode()
-        lines = [
-            f"HTTP/1.1 {status.value} {status.phrase}",
-            "Content-Type: text/plain; charset=utf-8",
-            f"Content-Length: {len(body)}",
-            "X-Content-Type-Options: nosniff",
-            "Cache-Control: no-store",
-            "Referrer-Policy: no-referrer",
-            "Connection: close",
-            *headers,
-        ]
-        self.response = "\r\n".join([*lines, "", ""]).encode("latin-1") + body
-
-
-@dataclass(frozen=True, slots=True)
-class _Request:
-    """The head of a request."""
-
-    line: str
-    target: str
-    headers: list[tuple[str, str]]
-
-    @classmethod
-    async def read(cls, reader: asyncio.StreamReader) -> _Request:
-        try:
-            head = await reader.readuntil(b"\r\n\r\n")
-        except asyncio.LimitOverrunError:
-            raise _RejectedError(HTTPStatus.BAD_REQUEST, "The headers are too large.") from None
-        line, *fields = head.decode("latin-1").split("\r\n")[:-2]
-        if not (match := _REQUEST_LINE.fullmatch(line)):
-            raise _RejectedError(HTTPStatus.BAD_REQUEST, "This port expects HTTP/1.1.")
-        pairs = (text.partition(":") for text in fields)
-        return cls(line, match[1], [(name, value.strip()) for name, _, value in pairs])
-
-    def header(self, name: str) -> str:
-        return "; ".join(value for key, value in self.headers if key.lower() == name)
-
-    @property
-    def cookies(self) -> list[str]:
-        return [cookie.strip() for cookie in self.header("cookie").split(";") if cookie.strip()]
-
-    def without_keys(self) -> bytes:
-        """Return the head without the cookies of any listener."""
-        cookies = "; ".join(cookie for cookie in self.cookies if not cookie.startswith(_COOKIE))
-        lines = [f"{name}: {value}" for name, value in self.headers if name.lower() != "cookie"]
-        lines += [f"Cookie: {cookies}"] if cookies else []
-        return "\r\n".join([self.line, *lines, "", ""]).encode("latin-1")
 
 
 @dataclass(slots=True)
@@ -119,27 +65,25 @@ class Listener:
         """The path that admits a browser. The path to open follows it."""
         return f"/.labtool/{self.key}"
 
-    def admit(self, request: _Request) -> None:
+    def admit(self, request: Request) -> None:
         """Return only if the request may reach the node."""
         cookie = f"{_COOKIE}{self.local_port}={self.key}"
         entry = _ENTRY.fullmatch(request.target)
         if entry and hmac.compare_digest(entry[1], self.key):
             secure = "; Secure" if self.site.tls or self.origin else ""
-            raise _RejectedError(
+            raise RejectedError(
                 HTTPStatus.SEE_OTHER,
                 "",
-                f"Set-Cookie: {cookie}; Path=/; HttpOnly; SameSite=Lax{secure}",
-                "Location: /" + entry[2].lstrip("/\\"),
+                ("Set-Cookie", f"{cookie}; Path=/; HttpOnly; SameSite=Lax{secure}"),
+                ("Location", "/" + entry[2].lstrip("/\\")),
             )
         if not any(hmac.compare_digest(c.encode(), cookie.encode()) for c in request.cookies):
-            raise _RejectedError(HTTPStatus.FORBIDDEN, "Open this port from labtool's web UI.")
+            raise RejectedError(HTTPStatus.FORBIDDEN, "Open this port from labtool's web UI.")
         # A service worker would outlive the listener, and a later web UI may get the same origin.
         if request.header("service-worker"):
-            raise _RejectedError(HTTPStatus.FORBIDDEN, "Service workers are not supported.")
-        if request.header("transfer-encoding") or not re.fullmatch(
-            r"[0-9]{0,15}", request.header("content-length")
-        ):
-            raise _RejectedError(HTTPStatus.LENGTH_REQUIRED, "Send a Content-Length header.")
+            raise RejectedError(HTTPStatus.FORBIDDEN, "Service workers are not supported.")
+        if request.header("transfer-encoding"):
+            raise RejectedError(HTTPStatus.LENGTH_REQUIRED, "Send a Content-Length header.")
 
 
 class NodePorts:
@@ -197,7 +141,7 @@ class NodePorts:
         listener: Listener,
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
-        routed: tuple[HttpConnection, _Request] | None = None,
+        routed: tuple[HttpConnection, Request] | None = None,
     ) -> None:
         site = listener.site
         connection, request = routed or (_connection(writer.transport), None)
@@ -209,7 +153,7 @@ class NodePorts:
                 listener.admit(request)
                 site.connections.count(connection, listener.key)
                 await self._relay(listener, request, reader, writer)
-        except _RejectedError as rejection:
+        except RejectedError as rejection:
             writer.write(rejection.response)
         finally:
             del self._connections[connection]
@@ -218,12 +162,12 @@ class NodePorts:
     async def _relay(
         self,
         listener: Listener,
-        first: _Request,
+        first: Request,
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
     ) -> None:
         if self._relays >= _MAX_CONNECTIONS:
-            raise _RejectedError(HTTPStatus.SERVICE_UNAVAILABLE, "Too many open connections.")
+            raise RejectedError(HTTPStatus.SERVICE_UNAVAILABLE, "Too many open connections.")
         self._relays += 1
         try:
             node, port = listener.node, listener.port
@@ -246,7 +190,7 @@ class NodePorts:
         finally:
             self._relays -= 1
         if not responded:
-            raise _RejectedError(
+            raise RejectedError(
                 HTTPStatus.BAD_GATEWAY,
                 f"No response from port {port} of node {node.name}.\n{error}\n"
                 "The application must serve plain HTTP and listen on 0.0.0.0. Start it, and reload "
@@ -257,13 +201,13 @@ class NodePorts:
 async def route(site: Site, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     """Hand a reverse proxy's connection to the listener that its Host header names."""
     connection = _connection(writer.transport)
-    with closing(writer), suppress(OSError, EOFError, asyncio.CancelledError, _RejectedError):
+    with closing(writer), suppress(OSError, EOFError, asyncio.CancelledError, RejectedError):
         request = await _accept(site, connection, reader, writer)
         if serve := site.apps.get(request.header("host").partition(".")[0]):
             await serve(reader, writer, (connection, request))
         else:
             text = "Open this port from labtool's web UI. The proxy must keep the Host header."
-            writer.write(_RejectedError(HTTPStatus.FORBIDDEN, text).response)
+            writer.write(RejectedError(HTTPStatus.FORBIDDEN, text).response)
 
 
 async def _accept(
@@ -271,12 +215,12 @@ async def _accept(
     connection: HttpConnection,
     reader: asyncio.StreamReader,
     writer: asyncio.StreamWriter,
-) -> _Request:
+) -> Request:
     site.connections.count(connection)
     async with asyncio.timeout(_REQUEST_SECONDS):
         if site.tls:  # it starts here, so that unfinished handshakes count too
             await writer.start_tls(site.tls)
-        return await _Request.read(reader)
+        return await Request.read(reader)
 
 
 def _connection(transport: asyncio.WriteTransport) -> HttpConnection:
@@ -301,13 +245,13 @@ def _bind_after(site: Site, ui_port: int) -> list[socket]:
 
 
 async def _upload(
-    listener: Listener, request: _Request, reader: asyncio.StreamReader, node: asyncio.StreamWriter
+    listener: Listener, request: Request, reader: asyncio.StreamReader, node: asyncio.StreamWriter
 ) -> None:
     """Forward a connection's requests. The responses need no parsing."""
     try:
-        with suppress(OSError, EOFError, _RejectedError):
+        with suppress(OSError, EOFError, RejectedError):
             while True:
-                node.write(request.without_keys())
+                node.write(request.without_cookies(_COOKIE))
                 if request.header("upgrade").lower() == "websocket":
                     await _copy(reader, node)
                     return
@@ -317,7 +261,7 @@ async def _upload(
                     remaining -= len(chunk)
                     await node.drain()
                 await node.drain()
-                listener.admit(request := await _Request.read(reader))
+                listener.admit(request := await Request.read(reader))
     finally:
         node.close()
 
@@ -334,16 +278,21 @@ async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> b
 
 async def _copy_last(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> bool:
     """Copy a response, and forbid the proxy to reuse the connection, maybe for another student."""
-    with suppress(EOFError, asyncio.LimitOverrunError):
-        while head := _RESPONSE_HEAD.fullmatch(await source.readuntil(b"\r\n\r\n")):
-            line, status, headers = head.groups()
-            if status == b"101" or int(status) >= HTTPStatus.OK:  # other 1xx responses are dropped
-                target.write(
-                    line + (b"" if status == b"101" else b"Connection: close\r\n") + headers
-                )
-                await _copy(source, target)
-                return True
-    return False
+    while True:
+        try:
+            head = await source.readuntil(END_OF_HEAD)
+        except (EOFError, asyncio.LimitOverrunError):
+            return False
+        status = response_status(head)
+        if status is None:
+            return False
+        if status >= HTTPStatus.OK:
+            head = head.replace(b"\n", b"\nConnection: close\r\n", 1)
+        elif status != HTTPStatus.SWITCHING_PROTOCOLS:
+            continue  # other informational responses are dropped
+        target.write(head)
+        await _copy(source, target)
+        return True
 
 
 async def _finish(child: asyncio.subprocess.Process) -> str:

@@ -247,3 +247,22 @@ async def test_proxy_reaches_a_node_port_by_name_and_reuses_no_connection(scene)
 async def test_node_port_never_falls_back_to_the_origin_of_the_proxy(scene):
     with pytest.raises(UsageError, match="--app-url"):
         await scene.ports.open(NODE, scene.port, Site(url="https://labs.test"), 8800)
+
+
+@in_scene
+async def test_node_port_relays_http_1_0_but_no_ambiguous_request(scene):
+    listener, _ = await scene.open()
+    cookie = f"Cookie: labtool-port-{listener.local_port}={listener.key}"
+    statuses = {
+        "A: b": b"200",
+        "Transfer-Encoding: chunked": b"411",
+        "Content-Length: 1\r\nContent-Length: 2": b"400",
+        "Content-Length : 1": b"400",
+        "A: b\n\nGET /second HTTP/1.0": b"400",
+    }
+    for fields, status in statuses.items():
+        reader, writer = await asyncio.open_connection("127.0.0.1", listener.local_port)
+        writer.write(f"GET / HTTP/1.0\r\n{cookie}\r\n{fields}\r\n\r\n".encode())
+        assert (await reader.read()).split()[1] == status
+        writer.close()
+    assert scene.seen == ["/"]
