@@ -294,6 +294,14 @@ def test_late_student_gets_the_same_exam_and_nobody_starts_twice(run, examined):
     assert exam.current("k8s-2").tasks == first.tasks
 
 
+def test_retake_replaces_a_final_exam_that_no_server_has_cleaned_up(run, examined):
+    exams.keep_grades(["k8s-1"])
+    run("exam", "start")
+    assert exam.require("k8s-1").final
+    run("exam", "start", "--student=Anna")
+    assert not exam.require("k8s-1").final
+
+
 def test_stopped_or_damaged_lab_does_not_keep_the_others_from_being_graded(run, examined):
     run("exam", "start")
     record.update_student("k8s", "k8s-1", stopped=1.0)
