@@ -19,7 +19,7 @@ from labtool.node_scripts.redaction import (
     redact_variable,
 )
 
-_STRING = r""""(?:[^"\\]|\\[\s\S])*"|'(?:[^']|'')*'"""
+_STRING = r""""(?:[^"\\]|\\[\s\S])*"|'(?:[^']|'')*'(?!')"""
 # Unlike a string that lacks its closing quote, this is followed by the end of a value.
 _QUOTED_VALUE = re.compile(rf"(?m)(?:{_STRING})(?=[ \t\r]*(?:[,}}\]#]|$))")
 # A comment has a `sign`. The other alternatives skip strings, which may contain one.
@@ -43,10 +43,11 @@ _COMPONENT_MANIFEST = re.compile(
 )
 # The header of a TOML table, or a key in YAML, JSON or TOML.
 _FIELD = re.compile(
-    r"""(?m)^[ \t]*\[+(?P<table>[\w"][^\s\],]*)\]+[ \t#]*\r?$"""
+    r"""(?m)^[ \t]*\[+ *(?P<table>[\w"'][^\n,]*?) ?\]+[ \t#]*\r?$"""
     r"""|(?<![^\s{,])(?P<key>["']?\w[\w."'/-]*)[ \t]*(?P<sign>=|:(?!//))[ \t]*"""
 )
 _LIST = re.compile(rf"""\[(?:{_STRING}|[^\]"'])*\]""")
+_FLAT_MAPPING = re.compile(rf"""\{{(?:{_STRING}|[^{{}}"'])*\}}""")
 _LONG_STRING = re.compile(r"(?s)(\"{3}|'{3}).*?\1")
 _MAPPING = re.compile(r"""\{|[\s#]*\n\s*["']?[\w.-]+["']?:\s""")
 _HEADERS = re.compile(r"""(?i)(?<!http)headers?["']?(\.|$)""")
@@ -86,6 +87,8 @@ def _replaced(value: str, content: str) -> str:
         return value
     opening = value[0] if value.startswith(('"', "'")) else ""
     closing = opening if value.rstrip().endswith(opening) else ""
+    if value.strip().isdecimal():  # a bare word is invalid in JSON and TOML
+        opening = closing = '"'
     space = " " if value[:1].isspace() else ""
     return space + opening + content + closing + "\n" * (value.count("\n") - content.count("\n"))
 
@@ -100,7 +103,8 @@ def _environment_line(line: re.Match[str]) -> str:
 def _assignment(word: re.Match[str]) -> str:
     """Redact a NAME=VALUE that may be quoted as a whole."""
     name, sign, value = _unquoted(word[0]).partition("=")
-    if name.startswith("--"):  # a flag that is outside its variable's quotes
+    # A comment within the line, or a flag that is outside its variable's quotes.
+    if name == "#" or (sign and name.startswith("--")):
         return word[0]
     if not sign:
         return _replaced(word[0], MARK)
@@ -110,7 +114,7 @@ def _assignment(word: re.Match[str]) -> str:
 
 def _directive(line: re.Match[str]) -> str:
     prefix, name, value = line.groups()
-    if name.lower() == "environment":
+    if re.fullmatch(r"(?i)env\w*ment", name):  # it may be misspelled
         return prefix + _WORD.sub(_assignment, value)
     if name.startswith("SetCredential"):
         return prefix + _replaced(value, MARK)
@@ -129,7 +133,7 @@ class _Fields:
         self._is_component = bool(_COMPONENT_MANIFEST.search(text))
         self._table = ""  # the current TOML table
         self._list = ""  # the key of the latest list
-        self._headers_end = 0  # where the latest mapping of headers ends
+        self._headers_end = 0  # where the latest mapping of headers or variables ends
 
     def redacted(self) -> str:
         text, parts, position = self._text, [], 0
@@ -149,12 +153,12 @@ class _Fields:
     def _value(self, field: re.Match[str]) -> str:
         """Return the text of a key's value, which may have several lines."""
         text, start = self._text, field.end()
-        for pattern in (_LONG_STRING, _QUOTED_VALUE, _LIST):
+        for pattern in (_LONG_STRING, _QUOTED_VALUE, _LIST, _FLAT_MAPPING):
             if enclosed := pattern.match(text, start):
                 return enclosed[0]
         line_start = text.rfind("\n", 0, field.start()) + 1
         block = _block(text, start, column=field.start() - line_start)
-        if block.startswith(("{", "|", ">", "\r", "\n", "#")):
+        if block.startswith(("{", "&", "|", ">", "\r", "\n", "#")):
             return block
         is_in_braces = text[: field.start()].rstrip().endswith(("{", ","))
         if is_in_braces:
@@ -164,16 +168,16 @@ class _Fields:
 
     def _replacement(self, field: re.Match[str], value: str) -> str:
         key, content = _unquoted(field["key"]), _unquoted(value)
-        if _MAPPING.match(value):
-            if _HEADERS.search(key):
-                self._headers_end = field.end() + len(value)
-            return value
-        if re.match(r"\[|[\s#]*\n *- ", value):
-            self._list = key
-            return self._redacted_list(field, value)
         if key == "value":
             rule = _VALUE_RULES.get(self._list, redact_variable)
             return _replaced(value, rule(self._item_name(field, value), content))
+        if _MAPPING.match(value):
+            if _HEADERS.search(key) or key == "env":
+                self._headers_end = field.end() + len(value)
+            return value
+        if re.match(r"(&\S+ *)?(\[|[\s#]*\n *- )", value):
+            self._list = key
+            return self._redacted_list(field, value)
         if self._is_header(field) and content:
             return _replaced(value, redact_header(key, content))
         # A taint or a selector has a `key`.

@@ -28,6 +28,7 @@ _HARMLESS_VARIABLE = re.compile(
 # Other variables are harmless if both their name and their value match.
 _HARMLESS_FORMS = (
     (r"ETCD_\w+", r"\d[\d.hmsun]*"),
+    (r"KUBELET_\w+", r"--.*"),
     (r"\w+_PORT", r"\d{1,5}"),
     (r"\w+_(HOST|ADDR)", r"[a-z\d.-]+(:\d+)?"),
     (r".*", r"\d{1,3}(\.\d{1,3}){3}([:/]\d+)?"),
@@ -45,7 +46,7 @@ _PUBLIC_NAME = re.compile(
 )
 _SWITCH = re.compile(r"(?i)(true|false|null)?")
 # The name of a key's file, or a type of etcd's --auth-token.
-_REFERENCE = re.compile(r"/(etc|var|run|opt|srv|usr)/[\w./-]+|[\w./-]+\.(key|pem)|simple|jwt,\S+")
+_REFERENCE = re.compile(r"(/[a-z\d._-]+){2,}|[\w./-]+\.(key|pem)|simple|jwt,\S+")
 _ORIGIN = re.compile(r"([a-z][a-z\d+:]*://)(?:\S*@)?([\w.-]+(?::\d+)?)(/?$|[/?])")
 
 _PRIVATE_KEY = re.compile(r"(?s)-----BEGIN [A-Z ]*PRIVATE KEY.*?(-----END [A-Z ]*-----|\Z)")
@@ -65,7 +66,10 @@ _ASSIGNMENT = re.compile(
 # A flag, up to its value, which may be the next word or the next item of a JSON or YAML list.
 _FLAG = re.compile(
     r"""(?<![\w-])--?(?P<name>[A-Za-z][\w.-]*)
-    (?: = | (?:["']?,\s* | ["']?\s*\n[\s#]*-\ +(?:[|>]-?\s+)? | (?:[ \t]|\\\n)+) (?!\s|["']?--) )
+    (?: =
+      | (?: ["']?,\s* | ["']?[ \t\r#]*\n[\s#]*-\ +(?:[|>]-?\s+)? | (?:[ \t]|\\\n)+ )
+        (?!\s|["']?--)
+    )
     (?P<quote>\\?["'])?""",
     re.VERBOSE,
 )
@@ -164,11 +168,15 @@ def _without_secret_flags(text: str) -> str:
         start = flag.end()
         if start <= position:
             continue
-        ending = _END_OF_VALUE
-        if flag["quote"]:
-            ending = re.compile(rf"(?m)(?<!\\){re.escape(flag['quote'])}(?!\w|')|$")
-        end = next(ending.finditer(text, start)).start()
+        end = next(_end_of_value(flag).finditer(text, start)).start()
         if _is_secret_flag(flag["name"], text[start:end]):
             parts += [text[position:start], MARK]
             position = end
     return "".join(parts) + text[position:]
+
+
+def _end_of_value(flag: re.Match[str]) -> re.Pattern[str]:
+    if flag["quote"]:
+        return re.compile(rf"(?m)(?<!\\){re.escape(flag['quote'])}(?!\w|')|$")
+    is_list_item = flag.string.endswith("- ", 0, flag.start())
+    return re.compile(r"(?m)( +#)? *\r?$") if is_list_item else _END_OF_VALUE

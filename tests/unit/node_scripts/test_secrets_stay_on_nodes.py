@@ -40,6 +40,10 @@ FILES = [
     ("pod.yaml", "command:\n- sh\n- -c\n- |\n  backup §\nargs: [-a, §]"),
     ("pod.yaml", "env:\n- name: GOGC\n- value: §\n  name: bgp_peers\n- {name: A, value: §}"),
     ("pod.yaml", "env:\n- name: A\n  value: |\n    a: §\n\n    §\n- name: B\n  value:\n    §"),
+    ("pod.yaml", "tolerations:\n- key: a\nenv: &a\n- name: A\n  value: §\n- value: [§]"),
+    ("pod.yaml", f"{API_SERVER}command:\n- --token # new\n- §\n- --password=a, -§"),
+    ("config.toml", "[ a.headers ]\nX-Own = '§'\n[b]\npassword = 1234"),
+    ("10-own.conflist", '{"env": {"own": "§"}, "token": 5}'),
     ("pod.yaml", "httpHeaders:\n- name: X-Own\n  value: §"),
 ]
 
@@ -75,6 +79,7 @@ def test_secret_in_a_file_stays_on_the_node_and_the_file_stays_valid(sent, name,
             "config.yaml",
             "authorization:\n  mode: Webhook\nregisterWithTaints:\n- key: a\n  value: b",
         ),
+        ("10-own.conflist", '{"headers": {"Host": "a"}, "type": "bridge"}'),
         ("etcd.yaml", "initial-cluster-token: a\nauth-token: simple\nkey-file: k\ndiscovery-key:"),
         ("pod.yaml", f"{API_SERVER}command:\n- --kubelet-client-key=/own/a.key\n- --colour=red"),
         ("pod.yaml", "env:\n- value: 4GiB\n  name: GOMEMLIMIT\n- name: address\n  value: 10.0.0.9"),
