@@ -40,15 +40,32 @@ class Merge:
             base = {}
         sides = (base, edited, new)
         if all(isinstance(side, dict) for side in sides):
-            merged = {k: self.values(*(s.get(k, ABSENT) for s in sides)) for k in edited | new}
-            return {key: value for key, value in merged.items() if value is not ABSENT}
+            return self._mappings(*sides)
         if all(isinstance(side, list) for side in sides):
-            named = [by_name(side) for side in sides]
-            return list(self.values(*named).values()) if all(named) else self._sequences(*sides)
+            return self._lists(*sides)
         if all(isinstance(side, str) and "\n" in side for side in sides):
             return self.text(*sides)
         self.conflict = True
         return new
+
+    def _mappings(
+        self, base: dict[Any, Any], edited: dict[Any, Any], new: dict[Any, Any]
+    ) -> dict[Any, Any]:
+        merged = {}
+        for key in edited | new:
+            value = self.values(
+                base.get(key, ABSENT), edited.get(key, ABSENT), new.get(key, ABSENT)
+            )
+            if value is not ABSENT:
+                merged[key] = value
+        return merged
+
+    def _lists(self, base: list[Any], edited: list[Any], new: list[Any]) -> list[Any]:
+        """Match the items by name if they have unique names, and otherwise by position."""
+        named = [by_name(base), by_name(edited), by_name(new)]
+        if all(named):
+            return list(self.values(*named).values())
+        return self._sequences(base, edited, new)
 
     def text(self, base: str, edited: str, new: str) -> str:
         """Merge YAML by structure, because tools reformat it, and other text by line."""
@@ -87,14 +104,19 @@ class Merge:
 
 def _edits(base: list[Any], other: list[Any]) -> list[_Edit]:
     """Return the slices of `base` to replace, split so that adjacent edits do not conflict."""
-    a, b = ([json.dumps(x, sort_keys=True, default=str) for x in side] for side in (base, other))
+    matcher = difflib.SequenceMatcher(None, _hashable(base), _hashable(other), autojunk=False)
     edits: list[_Edit] = []
-    for tag, i, j, k, m in difflib.SequenceMatcher(None, a, b, autojunk=False).get_opcodes():
-        if tag == "replace" and j - i == m - k:
-            edits += [(i + n, i + n + 1, [other[k + n]]) for n in range(j - i)]
+    for tag, start, end, other_start, other_end in matcher.get_opcodes():
+        items = other[other_start:other_end]
+        if tag == "replace" and len(items) == end - start:
+            edits += [(index, index + 1, [item]) for index, item in enumerate(items, start)]
         elif tag != "equal":
-            edits.append((i, j, other[k:m]))
+            edits.append((start, end, items))
     return edits
+
+
+def _hashable(items: list[Any]) -> list[str]:
+    return [json.dumps(item, sort_keys=True, default=str) for item in items]
 
 
 def by_name(items: list[Any]) -> dict[str, Any]:
@@ -102,8 +124,13 @@ def by_name(items: list[Any]) -> dict[str, Any]:
     named: dict[str, Any] = {}
     for item in items:
         name = _name(item)
-        named[str(item) if name in named and name[2:] in REPEATED else name] = item
-    return named if len(named) == len(items) and "" not in named else {}
+        is_repeated_flag = name in named and name[2:] in REPEATED
+        if is_repeated_flag:
+            name = str(item)
+        if not name or name in named:
+            return {}
+        named[name] = item
+    return named
 
 
 def _name(item: Any) -> str:
@@ -145,7 +172,9 @@ def file(
         base_keys, user_keys, new_keys = (
             set(encryption.parse(version).keys) for version in (base or new, edited, new)
         )
-        keep_edited = new_keys - base_keys <= user_keys and (keep or bool(user_keys - new_keys))
+        has_added_keys = user_keys.issuperset(new_keys - base_keys)
+        has_own_keys = bool(user_keys - new_keys)
+        keep_edited = has_added_keys and (keep or has_own_keys)
         return (edited, False) if keep_edited else (new, True)
     if base is None or not keep:
         return new, True
@@ -162,11 +191,14 @@ def _kubeconfig(edited: bytes, new: bytes, *, keep_context: bool) -> tuple[bytes
     parsed = documents(edited)
     if len(parsed) != 1:
         return new, True
-    user_config, (merged,) = parsed[0], documents(new)
+    [user_config] = parsed
+    [merged] = documents(new)
     replaced = False
     for section in ("clusters", "contexts", "users"):
         entries = user_config.get(section)
-        existing = {_name(e): e for e in entries if _name(e)} if isinstance(entries, list) else {}
+        if not isinstance(entries, list):
+            entries = []
+        existing = {_name(entry): entry for entry in entries if _name(entry)}
         restored = existing | by_name(merged[section])
         replaced |= restored != existing
         merged[section] = list(restored.values())

@@ -21,13 +21,14 @@ _REQUESTED_IPS = "metallb.io/loadBalancerIPs"
 
 def last_addresses(ranges: Iterable[str]) -> tuple[str, ...]:
     """Return a pool's last address in each family. A range is `first-last` or a CIDR."""
-    ends = (
-        ipaddress.ip_address(entry.rpartition("-")[2].strip())
-        if "-" in entry
-        else ipaddress.ip_network(entry)[-1]
-        for entry in ranges
-    )
-    return tuple({end.version: str(end) for end in ends}.values())
+    by_family = {}
+    for entry in ranges:
+        if "-" in entry:
+            last = ipaddress.ip_address(entry.rpartition("-")[2].strip())
+        else:
+            last = ipaddress.ip_network(entry)[-1]
+        by_family[last.version] = str(last)
+    return tuple(by_family.values())
 
 
 def objects(topology: Topology) -> Manifests:

@@ -85,7 +85,10 @@ def add_command(console: Console, args: tuple[str, ...]) -> None:
     names = {add_on.name for add_on in add_ons}
     _change(console, topology, add=names, add_own=own)
     example = add_ons[0].example if add_ons else own[0].record.example
-    console.info(f"next: {example and f'{example}   or   '}labtool verify {topology.name}")
+    next_step = f"labtool verify {topology.name}"
+    if example:
+        next_step = f"{example}   or   {next_step}"
+    console.info(f"next: {next_step}")
 
 
 @command.command(
