@@ -33,8 +33,14 @@ def flag_occurrences(arguments: Iterable[str]) -> Iterator[tuple[str, str]]:
     """Yield each flag's name, without dashes, and its value. A flag without a value is `true`."""
     for argument, following in itertools.pairwise([*arguments, "--"]):
         name, equals, value = argument.lstrip("-").partition("=")
-        if name and _FLAG.match(argument):
-            yield name, value if equals else "true" if _FLAG.match(following) else following
+        if not name or not _FLAG.match(argument):
+            continue
+        if equals:
+            yield name, value
+        elif _FLAG.match(following):
+            yield name, "true"
+        else:
+            yield name, following
 
 
 def parse_flags(arguments: Iterable[str]) -> dict[str, str]:

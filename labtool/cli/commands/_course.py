@@ -203,9 +203,9 @@ class Player:
         topology = self.runner.topology
         log = f"labtool shell {topology.name} {topology.masters[0].name} -- cat"
         last = outcome.output.rpartition("\n")[2][:300] if outcome.kind == "background" else ""
+        detail = f" ({last})" if last else ""
         self.console.warn(
-            f"the {outcome.kind} script {outcome.file} {problem}{f' ({last})' if last else ''}. "
-            f"next: {log} {outcome.log}"
+            f"the {outcome.kind} script {outcome.file} {problem}{detail}. next: {log} {outcome.log}"
         )
 
     def _print_page(self, scenario: Scenario, page: Page, *, expand: bool) -> None:
@@ -255,7 +255,9 @@ class Player:
 def _last_lines(output: str) -> str:
     lines = output.splitlines()
     omitted = len(lines) - _OUTPUT_LINES
-    return "\n".join([f"({omitted} lines omitted)"] * (omitted > 0) + lines[-_OUTPUT_LINES:])
+    if omitted > 0:
+        lines = [f"({omitted} lines omitted)", *lines[omitted:]]
+    return "\n".join(lines)
 
 
 def _result_as_dict(result: CheckResult) -> dict[str, Any]:

@@ -67,7 +67,11 @@ def prepare(topology: Topology) -> Provider:
     command_path = (
         context.command_path.removeprefix(context.find_root().command_path) if context else ""
     )
-    kind = "--blank" if topology.blank else "--stock" if topology.stock else ""
+    kind = ""
+    if topology.blank:
+        kind = "--blank"
+    elif topology.stock:
+        kind = "--stock"
     for command, alternative in _REJECTED.get(kind, {}).items():
         # The surrounding spaces make this match whole words only.
         if f"{command_path} ".startswith(f" {command} "):

@@ -110,13 +110,13 @@ def command(
         elif looks_healthy and not failures:
             console.info(display.scope(topology.name))
     is_incomplete = observation.unobserved or summary.unread_queries(observation)
-    healthy = (
-        api == "ready"
-        and all(r["machine"] == "running" and r["kubernetes"] in {"Ready", "-"} for r in rows)
-        and not failures
-        and not (strict and (diagnosis.causes or is_incomplete))
-    )
-    click.get_current_context().exit(0 if healthy else 1)
+    is_up = api == "ready" and all(map(_is_node_up, rows)) and not failures
+    fails_strict = strict and (diagnosis.causes or is_incomplete)
+    click.get_current_context().exit(0 if is_up and not fails_strict else 1)
+
+
+def _is_node_up(row: dict[str, str]) -> bool:
+    return row["machine"] == "running" and row["kubernetes"] in {"Ready", "-"}
 
 
 def _check_lab(
@@ -170,8 +170,9 @@ def _table(rows: list[dict[str, Any]]) -> Table:
 
 def _colored(text: str) -> Text:
     bad = {"missing", "NotReady", "not ready", "no answer", "no leader", "DOWN", "exited"}
-    style = "green" if text in _HEALTHY_STATES - {"-"} else "red" if text in bad else ""
-    return Text(text, style=style)
+    if text in _HEALTHY_STATES - {"-"}:
+        return Text(text, style="green")
+    return Text(text, style="red" if text in bad else "")
 
 
 # -- --watch ------------------------------------------------------------------------------

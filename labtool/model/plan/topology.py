@@ -256,7 +256,12 @@ class Topology:
 
     @property
     def _unsupported(self) -> dict[Feature, tuple[str, str]]:
-        kind = "blank" if self.blank else "stock" if self.stock else self.spec.get("provider", "")
+        if self.blank:
+            kind = "blank"
+        elif self.stock:
+            kind = "stock"
+        else:
+            kind = self.spec.get("provider", "")
         return capabilities.UNSUPPORTED.get(kind, {})
 
     def supports(self, feature: Feature) -> bool:

@@ -47,6 +47,7 @@ def _volume_path(volume: PersistentVolume, node: str) -> str:
         return ""
     spec = manifest["spec"]
     terms = spec.get("nodeAffinity", {}).get("required", {}).get("nodeSelectorTerms", ())
-    names = [v for term in terms for e in term.get("matchExpressions", ()) for v in e["values"]]
+    expressions = [expression for term in terms for expression in term.get("matchExpressions", ())]
+    names = [value for expression in expressions for value in expression["values"]]
     source = spec.get("hostPath") or spec.get("local") or {}
     return str(source.get("path", "")) if node in names else ""

@@ -35,11 +35,11 @@ def even_count_warning(before: int, after: int) -> str:
     """Return a warning if a change leaves an even number of voting members, or else ""."""
     if after % 2 == 1:
         return ""
-    detail = (
-        f"the {after}{'nd' if after == 2 else 'th'} member adds no fault tolerance"  # noqa: PLR2004
-        if after > before
-        else f"{before} tolerated the loss of {failure_tolerance(before)}"
-    )
+    if after > before:
+        ordinal = "2nd" if after == 2 else f"{after}th"  # noqa: PLR2004
+        detail = f"the {ordinal} member adds no fault tolerance"
+    else:
+        detail = f"{before} tolerated the loss of {failure_tolerance(before)}"
     return (
         f"{after} voting etcd members need {quorum_size(after)} for quorum and tolerate the "
         f"loss of {failure_tolerance(after)}; {detail}. Use {after - 1} or {after + 1} members"

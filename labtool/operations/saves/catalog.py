@@ -265,7 +265,8 @@ def saves(lab: str) -> list[Save]:
 
 def images() -> frozenset[str]:
     """Return the node images that saves depend on. A save stores only changes to its image."""
-    return frozenset(i for lab in labs() for save in saves(lab) for i in save.images.values())
+    all_saves = [save for lab in labs() for save in saves(lab)]
+    return frozenset(image for save in all_saves for image in save.images.values())
 
 
 def find(lab: str, name: str) -> Save:

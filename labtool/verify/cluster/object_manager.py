@@ -137,12 +137,12 @@ class ObjectManager:
 
     def mutations(self) -> dict[str, str]:
         """Describe the objects that admission mutated, at most one per set."""
-        return {
-            name: change
-            for name in self._uses
-            for path, body in manifests.SETS[name](self.topology)
-            if (change := self._mutations.get((path, body["metadata"]["name"])))
-        }
+        by_set = {}
+        for name in self._uses:
+            for path, body in manifests.SETS[name](self.topology):
+                if change := self._mutations.get((path, body["metadata"]["name"])):
+                    by_set[name] = change
+        return by_set
 
     def _create_all(self) -> None:
         wait("the API is ready", lambda: self.api.response("GET", "/readyz").is_success, seconds=10)

@@ -44,7 +44,9 @@ def api_url(node: ProbeTarget) -> str:
 
     A broken load balancer then has no effect on the checks of a control-plane node.
     """
-    return f"https://{f'{node.url_host}:6443' if node.is_master else node.topology.endpoint}"
+    if node.is_master:
+        return f"https://{node.url_host}:6443"
+    return f"https://{node.topology.endpoint}"
 
 
 def api_version_job(node: ProbeTarget) -> Jobs:

@@ -91,8 +91,8 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     max_mtu = device_mtu - CILIUM.headers[family]
     command = f"ip -{family[-1]} -j route show default"
     out, error = cluster.shell(pod_on("probe", node.name), command)
-    mtus = [metric.get("mtu") for route in json.loads(out or "[]") for metric in
-             route.get("metrics", [])]  # fmt: skip
+    routes = json.loads(out or "[]")
+    mtus = [metric.get("mtu") for route in routes for metric in route.get("metrics", [])]
     # It can be lower, because Cilium uses the smallest MTU of the node's interfaces.
     expect(
         len(mtus) == 1 and mtus[0] <= max_mtu,

@@ -186,9 +186,11 @@ def test_expiry(node: NodeView) -> None:
         # The kubelet renews its own certificate, at 90% of any lifetime at the latest.
         minimum = 0 if path == KUBELET_CLIENT else MIN_VALID_DAYS
         ca_option = " --ca all" if path.endswith("ca.crt") else ""
+        required_days = min(max(lifetime.days / 12, minimum), MAX_VALID_DAYS)
+        expiry = "has expired" if days < 0 else f"expires in {days:.0f} days"
         expect(
-            days > min(max(lifetime.days / 12, minimum), MAX_VALID_DAYS),
-            f"{path} on {node.name} {'has expired' if days < 0 else f'expires in {days:.0f} days'}",
+            days > required_days,
+            f"{path} on {node.name} {expiry}",
             fix=f"labtool certs renew {node.topology.name}{ca_option}",
             tried=f"openssl x509 -enddate -in {path}",
             got=certificate.not_valid_after_utc,

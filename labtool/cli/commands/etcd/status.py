@@ -97,8 +97,11 @@ def render(status: ClusterStatus, *, advise: bool = True) -> RenderableType:
     """Render the member table and the quorum summary."""
     rows = []
     for row in overview.rows(status):
-        faulty = row.error or row.role == overview.FOREIGN_ROLE
-        style = "red" if faulty else "bold" if row.role == "leader" else ""
+        style = ""
+        if row.error or row.role == overview.FOREIGN_ROLE:
+            style = "red"
+        elif row.role == "leader":
+            style = "bold"
         rows.append([Text(cell, style=style) for cell in row.cells()])
     # `diverged` lists the members that lack writes that another member has applied.
     degraded = not quorum.quorum(status).established or status.diverged

@@ -74,7 +74,8 @@ class Operation(BaseModel):
     def __str__(self) -> str:
         verb = {"read": "read", "write": "wrote", "cas": "swapped"}[self.op]
         change = f"{self.expected!r} for {self.value!r}" if self.op == "cas" else f"{self.value!r}"
-        span = f"[{self.start:g}, {'?' if self.end is None else f'{self.end:g}'}]"
+        end = "?" if self.end is None else f"{self.end:g}"
+        span = f"[{self.start:g}, {end}]"
         failed = "" if self.ok else " (failed)"
         at = f" at revision {self.revision}" if self.revision is not None else ""
         return f"client {self.client} {verb} {self.key} {change}{failed}{at} {span}"

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from itertools import combinations, islice, permutations
+from itertools import combinations, islice, permutations, product
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -124,14 +124,14 @@ class Sites:
     @property
     def shapes(self) -> dict[Link, Shape]:
         """The one-way delay and loss for every ordered pair of members in different sites."""
-        # Dividing by 2000 converts milliseconds for a round trip to seconds for one direction.
-        return {
-            (source, target): Shape(network.rtt / 2000, network.jitter / 2000, network.loss)
-            for pair, network in self.networks.items()
-            for a, b in permutations(pair)
-            for source in self.members[a]
-            for target in self.members[b]
-        }
+        shapes = {}
+        for pair, network in self.networks.items():
+            # Dividing by 2000 converts milliseconds for a round trip to seconds for one direction.
+            shape = Shape(network.rtt / 2000, network.jitter / 2000, network.loss)
+            for source, target in permutations(pair):
+                for link in product(self.members[source], self.members[target]):
+                    shapes[link] = shape
+        return shapes
 
 
 def load(path: Path, members: Sequence[str] | None = None) -> Sites:
