@@ -411,7 +411,9 @@ def test_etcd_status_suggests_replacing_a_member_that_diverged_from_the_quorum()
     )
     remote = replace(etcd_fakes.LAB, spec={**etcd_fakes.LAB.spec, "provider": "ssh"})
     over_ssh = quorum.describe(replace(cluster, target=etcd_fakes.target(remote)))[-1]
-    assert over_ssh.endswith("labtool etcd snapshot lab FILE; labtool etcd restore lab FILE")
+    assert over_ssh.endswith(
+        "labtool etcd snapshot lab FILE && labtool etcd restore lab FILE --keep"
+    )
     with pytest.raises(LabtoolError, match="m1: missing writes that m2 had applied"):
         recover._has_usable_quorum(cluster)
 
