@@ -13,7 +13,7 @@ from dataclasses import replace
 from labtool import parallel
 from labtool.clients.kube import blank
 from labtool.console import Console, counted
-from labtool.errors import ProviderError
+from labtool.errors import CrashLoopError, ProviderError, WaitTimeoutError
 from labtool.model.plan.node import Node
 from labtool.model.plan.restarted import Restarted
 from labtool.model.plan.topology import Topology
@@ -74,7 +74,7 @@ def wait_ready(
     `check` is called while something is pending, and can end the wait by raising an error.
     """
     # lightkube takes 0.3 s to import, so only commands that wait load it.
-    from labtool.clients.etcd import alarms  # noqa: PLC0415
+    from labtool.clients.etcd import alarms, quorum  # noqa: PLC0415
     from labtool.clients.kube import readiness  # noqa: PLC0415
 
     if not topology.creates_cluster:
@@ -93,7 +93,13 @@ def wait_ready(
             step.update(pending)
             check()
 
-        readiness.wait_ready(topology, on_progress, restarted)
+        try:
+            readiness.wait_ready(topology, on_progress, restarted)
+        except CrashLoopError:
+            raise  # it quotes the cause
+        except WaitTimeoutError:
+            quorum.reject_if_lost(topology)
+            raise
         if restarted and restarted.nodes and restarted.pods:
             record_boot(topology, DockerProvider(), restarted.since.timestamp())
         step.update(counted(len(topology.cluster_nodes), "node"))

@@ -7,11 +7,12 @@ from typing import Any
 
 import click
 
-from labtool.cli.commands import _inventory
+from labtool.cli.commands import _causes, _inventory
 from labtool.console import Console
 from labtool.diagnosis.diagram.diagram_svg import as_svg
 from labtool.diagnosis.diagram.diagram_text import as_mermaid, as_text
 from labtool.diagnosis.diagram.monitor import observe
+from labtool.diagnosis.root_cause.model import ETCD
 
 
 @click.command(
@@ -47,6 +48,9 @@ def command(
     if as_json:
         console.data(asdict(snapshot))
     elif output == "text":
+        if len(topology.etcd_members) > 1 and not snapshot.leaders.get(ETCD):
+            causes = _causes.diagnosis(topology, provider).causes
+            _causes.show(console, topology, [cause for cause in causes if cause.quorum_loss])
         console.show(as_text(snapshot))
     else:
         console.raw(as_svg(snapshot) if output == "svg" else as_mermaid(snapshot))

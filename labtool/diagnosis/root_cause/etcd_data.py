@@ -15,13 +15,15 @@ def is_damaged(facts: NodeFacts) -> bool:
     status = status_of(facts)
     if status and status.has_leader:
         return False  # any error is from before a repair
-    errors = upstream_errors.crash(facts.components.get(ETCD, Instance()), facts.time)
+    member = facts.components.get(ETCD, Instance())
+    errors = upstream_errors.crash(member, facts.time)
     if not errors:
         return False
     has_no_data = (facts.drift or {}).get("etcd_data") is False
     if has_no_data and upstream_errors.CANNOT_JOIN.search(errors[0]):
         return True
-    return upstream_errors.is_damaged_data(errors[0])
+    log = "\n".join(line for _, line in member.log or ())
+    return upstream_errors.is_damaged_data(errors[0]) and upstream_errors.is_damaged_data(log)
 
 
 def was_removed(facts: NodeFacts) -> bool:

@@ -112,9 +112,11 @@ CANNOT_JOIN = re.compile(r"error validating peerURLs|cannot fetch cluster info")
 REMOVED_MEMBER = "the member has been permanently removed from the cluster"
 
 
-def is_damaged_data(error: str) -> bool:
-    """Return whether the error with which etcd exits shows that its data is damaged or missing."""
-    return bool(_DAMAGED_DATA.search(error)) and not _UNAVAILABLE_DATA.search(error)
+def is_damaged_data(log: str) -> bool:
+    """Return whether etcd's errors show that its data is damaged or missing."""
+    # A panic repeats the message of the line before it, but not the reason.
+    errors = [line for line in log.splitlines() if _DAMAGED_DATA.search(line)]
+    return bool(errors) and not any(map(_UNAVAILABLE_DATA.search, errors))
 
 
 def classify(text: str) -> Kind | None:

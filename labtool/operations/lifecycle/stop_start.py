@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from labtool.console import Console
+from labtool.errors import LabtoolError
 from labtool.model.plan.topology import Topology
 from labtool.model.state import lab, operations
 from labtool.model.state.operations import OperationKind
@@ -62,6 +63,8 @@ def start(topology: Topology, provider: Provider, console: Console, *, wait: boo
                 return
             local_registry.restore(topology, console)
             if wait:
+                if not restarted.nodes:
+                    _warn_of_quorum_loss(topology, console)
                 power.wait_ready(topology, console, restarted)
                 name_servers.sync(topology, console)
             return
@@ -73,3 +76,13 @@ def start(topology: Topology, provider: Provider, console: Console, *, wait: boo
         run = Run(topology, provider, console)
         sequences.execute(sequences.REBUILD, run)
     sequences.execute(sequences.FOLLOW_UP, run)
+
+
+def _warn_of_quorum_loss(topology: Topology, console: Console) -> None:
+    """Report a lost quorum before a wait. It is no error, because members may still be starting."""
+    from labtool.clients.etcd import quorum  # noqa: PLC0415 - slow to import
+
+    try:
+        quorum.reject_if_lost(topology)
+    except LabtoolError as error:
+        console.warn(str(error))

@@ -15,10 +15,9 @@ pytestmark = [pytest.mark.e2e, pytest.mark.etcd, pytest.mark.feature("inventory-
 
 MASTERS = ["m1", "m2", "m3"]
 DAMAGE = """
-systemctl stop kubelet
-kill -KILL $(pidof etcd)
+kill -STOP $(pidof etcd)
 shred --iterations=1 --size=1M /var/lib/etcd/member/snap/db
-systemctl start kubelet
+kill -KILL $(pidof etcd)
 """
 SECOND_ETCD = f"""
 systemd-run --unit=etcd-events --service-type=notify etcd --data-dir=/run/etcd-events \
@@ -115,6 +114,8 @@ def test_advice_recovers_from_a_rack_failure(ha_lab, tmp_path):
             output = result.out or result.err
             assert "quorum is LOST" in output.splitlines()[0]
             assert f"labtool etcd recover {name} --keep" in output
+        for command in ("status", "diagram", "diff"):
+            assert "lost its quorum" in ha_lab.run(command, code=None).out.splitlines()[0]
         follow_status(ha_lab, tmp_path, "etcd recover")
         ha_lab.cli.run("scenario", "check", name)
         ha_lab.cli.run("scenario", "reset", name)

@@ -165,7 +165,7 @@ def corrupt_follower(injector: FaultInjector, seconds: float) -> Iterator[None]:
 
 
 def _reports_damage(log: str) -> bool:
-    return bool(is_damaged_data(log)) or _BBOLT_FRAME in log
+    return is_damaged_data(log) or _BBOLT_FRAME in log
 
 
 def serves_reads(injector: FaultInjector, name: str) -> bool:

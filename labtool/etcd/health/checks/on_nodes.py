@@ -64,6 +64,9 @@ def _check_planned_servers(topology: Topology, node: NodeFacts) -> HealthFinding
 
 def _check_redundant_servers(evidence: Evidence, node: NodeFacts) -> Iterator[HealthFinding]:
     """Check that the API server does not depend on a single etcd member on another node."""
+    if node.has_member and not node.etcd:
+        yield skipped(f"the URLs of etcd on {node.name} are unknown, because it is not running")
+        return
     members = evidence.cluster.members
     member_by_url = {url: str(member) for member in members for url in member.client_urls}
     local_urls = [url for url in node.client_urls if url in member_by_url]

@@ -162,6 +162,9 @@ def test_data_that_cannot_be_opened_is_not_taken_for_damaged(reason):
     recording = crash(lab(), "m2", f"panic: failed to open WAL: {reason}")
     assert reason in causes(recording)[0].what
     assert replacements(recording) == []
+    log = recording.observation["nodes"]["m2"]["components"]["etcd"]["log"]
+    log.append((log[0][0], "panic: failed to open WAL"))
+    assert replacements(recording) == []
 
 
 @pytest.mark.parametrize(

@@ -27,12 +27,14 @@ REFUSING = [replace(unreachable(i), error="Connection refused") for i in (2, 3)]
 
 
 def test_lost_quorum_is_the_only_urgent_problem():
-    nodes = (fake_node(1), *(fake_node(i, etcd={}, apiserver={}) for i in (2, 3)))
+    survivor = fake_node(1, etcd={"advertise-client-urls": SURVIVOR.url})
+    nodes = (survivor, *(fake_node(i, etcd={}) for i in (2, 3)))
     facts = evidence(cluster=cluster_status(SURVIVOR, *REFUSING, topology=None), machines=nodes)
     report = Report.of(facts, checks.select((), (), audit=True))
     assert report.alert.startswith("Urgent: 1 problem ")
     assert report.problems[0].what.startswith("quorum is LOST: 1 of 3")
     assert report.problems[0].advice.startswith("take a snapshot of m1")
+    assert not [problem for problem in report.problems if "API server on m2" in problem.what]
 
 
 def test_stock_lab_is_not_advised_a_command_that_it_rejects():
