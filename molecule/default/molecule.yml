@@ -1,6 +1,6 @@
 ---
 # The smallest lab, in Molecule's ansible-native form: labtool provides the nodes and the inventory.
-# `molecule test` creates it, runs every role twice, verifies it and deletes it.
+# `molecule test` creates it, runs every role twice, previews a change, verifies it and deletes it.
 dependency:
   name: galaxy
   enabled: false
@@ -31,7 +31,16 @@ ansible:
 # Galaxy is not needed, because all dependencies are in the repository.
 prerun: false
 scenario:
-  test_sequence: [destroy, syntax, create, converge, idempotence, side_effect, verify, destroy]
+  test_sequence:
+    - destroy
+    - syntax
+    - create
+    - converge
+    - idempotence
+    - side_effect
+    - side_effect ../shared/check.yml
+    - verify
+    - destroy
 verifier:
   name: testinfra
   directory: ${MOLECULE_PROJECT_DIRECTORY}/labtool/verify/suite
