@@ -47,6 +47,8 @@ def parse_flags(arguments: Iterable[str]) -> dict[str, str]:
     """Return the value of each flag by name. The last occurrence wins, unless it is a list."""
     flags: dict[str, str] = {}
     for name, value in flag_occurrences(arguments):
-        earlier = flags.get(name) if LISTS.fullmatch(name) else None
-        flags[name] = ",".join(filter(None, (earlier, value)))
+        if name in flags and LISTS.fullmatch(name):
+            flags[name] = ",".join(filter(None, (flags[name], value)))
+        else:
+            flags[name] = value
     return flags

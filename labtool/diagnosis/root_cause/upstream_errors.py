@@ -5,6 +5,7 @@ Only text that another program wrote is matched here, never labtool's own messag
 
 from __future__ import annotations
 
+import functools
 import itertools
 import json
 import re
@@ -29,6 +30,8 @@ _RENEW_SECONDS = 10
 # A shell or a container runtime reports a process that a signal ended with this code or higher.
 _SIGNALLED = 128
 _MAX_LENGTH = 420
+# Each step of a diagnosis reads the same log lines, and matching them is slow.
+_CACHED_LINES = 4096
 _PREFIX = re.compile(r'^([EWF]\d{4} \S+ +\d+ \S+\] |time="[^"]+" level=\w+ (msg=)?)')
 _FATAL = re.compile(
     r'^(Error: |F\d{4} |panic: |containerd: |exec )|"command failed"|level"?[:=]"?(fatal|panic)'
@@ -119,6 +122,7 @@ def is_damaged_data(log: str) -> bool:
     return bool(errors) and not any(map(_UNAVAILABLE_DATA.search, errors))
 
 
+@functools.lru_cache(_CACHED_LINES)
 def classify(text: str) -> Kind | None:
     """Return how a request to another component failed, or None for any other error."""
     return next((kind for kind, pattern in _KINDS.items() if pattern.search(text)), None)
@@ -231,7 +235,12 @@ def unit_exits(instance: Instance) -> list[tuple[float, int]]:
 
 
 def _errors(instance: Instance) -> list[tuple[float, str]]:
-    return [(logged, line) for logged, line in instance.log or () if not _NOISE.search(line)]
+    return [(logged, line) for logged, line in instance.log or () if not _is_noise(line)]
+
+
+@functools.lru_cache(_CACHED_LINES)
+def _is_noise(line: str) -> bool:
+    return bool(_NOISE.search(line))
 
 
 def _fatal(lines: list[tuple[float, str]]) -> list[tuple[float, str]]:

@@ -531,7 +531,8 @@ class Topology:
             if node.role in c.roles and c.name not in absent
         )
         extra_args = effective_flags(self.spec)
-        return tuple(configured(c.for_families(self.families), extra_args) for c in present)
+        families = self.families
+        return tuple(configured(c.for_families(families), extra_args) for c in present)
 
     @property
     def published_ports(self) -> list[dict[str, Any]]:

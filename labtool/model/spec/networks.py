@@ -6,6 +6,7 @@ primary family first.
 
 from __future__ import annotations
 
+import functools
 import ipaddress
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -78,6 +79,7 @@ def family(text: str) -> str:
     return IPV4 if ipaddress.ip_network(text, strict=False).version == 4 else IPV6  # noqa: PLR2004
 
 
+@functools.lru_cache
 def families(text: str) -> tuple[str, ...]:
     """Return the IP family of each comma-separated address or CIDR."""
     return tuple(family(part) for part in parts(text))

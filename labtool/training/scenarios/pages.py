@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from functools import partial
+from functools import cache, partial
 
+from jinja2 import Environment
 from markupsafe import Markup, escape
 
 from labtool import markup
@@ -19,9 +20,14 @@ def _with_code(text: str) -> Markup:
 
 def render(template: str, **values: object) -> str:
     """Render a Jinja template from this package."""
+    return _environment().get_template(template).render(**values)
+
+
+@cache  # so that a class's reports compile their template once
+def _environment() -> Environment:
     environment = markup.environment(__file__)
     environment.filters["inline_code"] = _with_code
     environment.filters["expand_shorthands"] = partial(solution_text.expand, namespace=NAMESPACE)
     environment.filters["helpers_used"] = solution_text.helpers_used
     environment.globals["helpers_file"] = solution_text.helpers_file()
-    return environment.get_template(template).render(**values)
+    return environment

@@ -83,15 +83,19 @@ class NodeView:
     def readers(self, path: str) -> list[str]:
         """Return the components whose manifest, configuration or flags refer to a file."""
         mention = re.compile(rf"{re.escape(path)}(?![\w./-])")
+        return [name for name, text in self._settings if mention.search(text)]
+
+    @functools.cached_property
+    def _settings(self) -> list[tuple[str, str]]:
+        """Pairs of a component and the text of one of its files, followed by its flags' values."""
         main_files = {KUBELET: KUBELET_CONFIG}
         return [
-            name
+            (name, f"{text} {' '.join(self.flags(name).values())}")
             for name, component in self.components.items()
             for text in (
                 self.facts.text(component.where),
                 self.facts.text(main_files.get(name, "")),
             )
-            if mention.search(f"{text} {' '.join(self.flags(name).values())}")
         ]
 
     def clue(

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import copy
 import difflib
+import functools
 import itertools
 import json
 import operator
@@ -56,16 +58,21 @@ def parse(path: str, text: str) -> Any:
         if path.endswith((".json", ".conflist")):
             return json.loads(text)
         if path.endswith((".yaml", ".yml")):
-            loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-            if re.search(r"[\s,\[{]\*\w", text):  # aliases can expand without limit
-                loader = _WithoutAliases
-            return next((d for d in yaml.load_all(text, loader) if d is not None), None)
+            return copy.deepcopy(_first_document(text))
     except yaml.MarkedYAMLError as error:
         line = error.problem_mark.line + 1 if error.problem_mark else 1
         raise InvalidFileError(f"is not valid YAML: {error.problem} (line {line})") from error
     except (ValueError, yaml.YAMLError, RecursionError) as error:
         raise InvalidFileError(f"cannot be parsed: {error}") from error
     return f"{text}\n"
+
+
+@functools.lru_cache  # several clues read each manifest
+def _first_document(text: str) -> Any:
+    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+    if re.search(r"[\s,\[{]\*\w", text):  # aliases can expand without limit
+        loader = _WithoutAliases
+    return next((d for d in yaml.load_all(text, loader) if d is not None), None)
 
 
 def mapping(text: str) -> dict[str, Any]:

@@ -5,6 +5,7 @@ python -P -m labtool.provision.providers.remote.inventory_reader FILE < ARGUMENT
 
 from __future__ import annotations
 
+import gc
 import json
 import re
 import shlex
@@ -197,6 +198,7 @@ def _host(
 
 
 if __name__ == "__main__":
+    gc.freeze()  # or Python would traverse Ansible's modules several times while it exits
     try:
         json.dump(read(sys.argv[1], **json.load(sys.stdin)), sys.stdout)
     except AnsibleError as error:
