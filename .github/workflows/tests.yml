@@ -5,6 +5,7 @@ name: Tests
 "on":
   push:
     branches: [main]
+    tags: ["v*"]
   pull_request:
   workflow_dispatch:
 
@@ -23,7 +24,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.x"]
+        # A change runs on the oldest Python. A release tag or a manual run adds the newest.
+        python: >-
+          ${{ fromJSON((github.ref_type == 'tag' || github.event_name == 'workflow_dispatch')
+          && '["3.11", "3.x"]' || '["3.11"]') }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -32,8 +36,6 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - run: ./lab test
-      - run: ./lab test build
-        if: matrix.python == '3.x'
 
   core:
     runs-on: ubuntu-24.04
@@ -51,4 +53,4 @@ jobs:
           path: ${{ env.LABTOOL_CACHE }}
           key: core-${{ hashFiles('pins/**', 'labtool/model/spec/**', 'labtool/provision/artifacts/**') }}
           restore-keys: core-
-      - run: ./lab test core
+      - run: ./lab test core build

@@ -54,13 +54,15 @@ def test_ruff_format_finds_no_unformatted_files() -> None:
 
 
 def test_mypy_finds_no_type_errors() -> None:
-    run_linter("mypy", "--strict", "--no-incremental")
+    run_linter("mypy", "--strict")
 
 
+@pytest.mark.build
 def test_yamllint_finds_no_problems() -> None:
     run_linter("yamllint", "--strict", *(yaml_files() or ["."]))
 
 
+@pytest.mark.build
 def test_ansible_lint_finds_no_problems() -> None:
     """Run the `production` profile on all Ansible content.
 
@@ -84,6 +86,7 @@ def files_to_lint(root: Path = ROOT) -> list[str]:
     return sorted(set(linters.project_files(root)) - linters.EXEMPT)
 
 
+@pytest.mark.build
 def test_shellcheck_finds_no_problems_in_scripts_and_scenarios() -> None:
     assert linters.shell_problems(ROOT, files_to_lint()) == []
 

@@ -44,6 +44,7 @@ def wheel(project: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return built
 
 
+@pytest.mark.build
 def test_wheel_contains_all_assets(wheel: Path) -> None:
     contents = set(zipfile.ZipFile(wheel).namelist())
     for directory in (*ASSETS, "scenarios"):
@@ -60,12 +61,14 @@ def test_wheel_contains_all_assets(wheel: Path) -> None:
     assert any(name.endswith("/licenses/LICENSE") for name in contents)
 
 
+@pytest.mark.build
 def test_wheel_excludes_secrets_and_tests(wheel: Path) -> None:
     contents = zipfile.ZipFile(wheel).namelist()
     assert not [n for n in contents if n.endswith((".key", ".pem", ".srl")) or "secret.key" in n]
     assert not [n for n in contents if n.split("/")[0] in {"tests", "molecule", "bench", "docs"}]
 
 
+@pytest.mark.build
 def test_ansible_galaxy_builds_a_complete_collection(project: Path, tmp_path: Path) -> None:
     """galaxy.yml and meta/requirements.txt must have the version of the package."""
     env = process.clean_environment({"ANSIBLE_HOME": str(tmp_path)})
@@ -101,6 +104,7 @@ def test_lock_file_installs_every_required_dependency() -> None:
     assert result.returncode == 0, result.stdout
 
 
+@pytest.mark.build
 def test_installed_wheel_works_outside_the_repository(wheel: Path, tmp_path: Path) -> None:
     """The wheel goes into a new virtual environment that borrows this one's dependencies."""
     target = tmp_path / "site"

@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.helpers.checkout import ROOT
 
 # These files describe earlier releases, whose pages had other paths.
@@ -30,12 +32,14 @@ def build(directory, extra=""):
     return subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)
 
 
+@pytest.mark.build
 def test_docs_site_builds_with_a_search_index(tmp_path):
     result = build(tmp_path)
     assert result.returncode == 0, result.stdout + result.stderr
     assert "PodDisruptionBudget" in (tmp_path / "site/search.json").read_text()
 
 
+@pytest.mark.build
 def test_a_broken_anchor_fails_the_docs_build(tmp_path):
     result = build(tmp_path, "\n[link](install.md#no-such-heading)\n")
     assert result.returncode != 0
