@@ -406,7 +406,7 @@ def role_names() -> list[str]:
 def _spec(role: str) -> dict[str, Any]:
     """Load a role's argument spec, which is the only source of its variables."""
     text = (_ROLES / role / "meta/argument_specs.yml").read_text(encoding="utf-8")
-    spec: dict[str, Any] = yaml.safe_load(text)["argument_specs"]["main"]
+    spec: dict[str, Any] = yaml.load(text, yaml.CSafeLoader)["argument_specs"]["main"]
     return spec
 
 

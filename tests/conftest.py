@@ -22,8 +22,8 @@ from labtool.model.plan.topology import Topology
 from labtool.model.spec.lab_spec import LabSpec
 from labtool.preflight import host_setup
 from labtool.provision.host import endpoint, host_facts
-from labtool.provision.providers.docker import DockerProvider
 from tests.helpers import stacks
+from tests.helpers.key_pool import KeyPool
 from tests.helpers.plans import plan
 from tests.plugins import groups, recording, scheduling, shards, shared_labs, tiers
 
@@ -57,6 +57,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="set by `./lab test`: start Docker if the tests need it, and install or report "
         "missing packages",
     )
+
+
+def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
+    """Choose the number of workers, unless -n does."""
+    arguments = [argument for argument in config.args if argument not in config.getini("testpaths")]
+    selection = tiers.Selection.parse(arguments, config.option.markexpr)
+    return scheduling.worker_count(selection, os.cpu_count() or 1)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -107,6 +114,8 @@ def pytest_sessionfinish(session: pytest.Session) -> Generator[None, None, None]
     controller = session.config.pluginmanager.get_plugin("dsession")
     is_interrupted = session.exitstatus == pytest.ExitCode.INTERRUPTED
     if controller and is_interrupted and session.config.stash[tiers.SELECTION].needs_docker:
+        from labtool.provision.providers.docker import DockerProvider  # noqa: PLC0415 - slow
+
         provider, prefix = (
             DockerProvider(),
             shared_labs.lab_prefix(controller.nodemanager.testrunuid),
@@ -147,10 +156,15 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     items[:] = sorted(requested, key=lambda item: (shared_labs.position(item), cost(item)))
 
 
-def pytest_collection_finish() -> None:
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
     """Keep the garbage collector from scanning every imported module again and again."""
-    gc.collect()
-    gc.freeze()
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 @pytest.fixture(autouse=True)
@@ -166,6 +180,7 @@ def _isolated_home(
     )
     # A command that runs in this process would leave its download settings behind.
     monkeypatch.setattr("labtool.model.spec.downloads._overrides", {})
+    monkeypatch.setattr("labtool.model.pki.store.new_key", KeyPool().new_key)
     monkeypatch.setenv("LABTOOL_HOME", str(tmp_path / "labtool-home"))
     for name in ("LABTOOL_CACHE", "LABTOOL_PYTHON", "KUBECONFIG", "DOCKER_HOST"):
         monkeypatch.delenv(name, raising=False)

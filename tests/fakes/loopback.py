@@ -245,7 +245,7 @@ def serving(upstream: Upstream, tls: ssl.SSLContext | None = None) -> Iterator[U
             server.socket = tls.wrap_socket(server.socket, server_side=True)
         server.daemon_threads = True
         upstream.port = server.server_port
-        thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
+        thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
         thread.start()
         try:
             yield upstream

@@ -22,8 +22,6 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-import docker
-
 from labtool import process
 from labtool.console import Console
 from labtool.errors import LabtoolError, PreflightError
@@ -230,6 +228,8 @@ def _running(stack: Stack, directory: Path) -> Iterator[list[str]]:
 
 def _remove_labs(url: str) -> None:
     """Remove everything but the images from the stack's daemon."""
+    import docker  # noqa: PLC0415 - slow, and every run of pytest imports this module
+
     with closing(docker.APIClient(url, timeout=600)) as api:
         for container in api.containers(all=True):
             api.remove_container(container, force=True)

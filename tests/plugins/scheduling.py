@@ -23,6 +23,7 @@ from xdist.scheduler import LoadScopeScheduling
 from xdist.workermanage import WorkerController
 
 from tests.plugins import groups
+from tests.plugins.tiers import Selection
 
 MAIN, SIDE = "main queue", "side queue"
 # Scenarios stay in the main queue: on a slow host, each queue would run at less than half speed.
@@ -30,6 +31,16 @@ _SIDE_MARKERS = ("side_queue", "dual_lab", "ipv6_lab")
 # These tests need both cores. A test that releases a lab's subnet and needs it again is also marked
 # `heavy`: each queue has its own state directory, so a lab in the side queue could take the subnet.
 _HEAVY_MARKERS = ("heavy", "drill", "vm", "stock-host", "conformance")
+# Each worker collects every test, so more workers would save little time.
+_MAX_WORKERS = 8
+
+
+def worker_count(selection: Selection, cores: int) -> int:
+    """Return the number of workers: two, except for whole tiers that need no Docker."""
+    if selection.needs_docker or selection.paths:
+        return 2
+    # Extra workers keep the cores busy while tests wait for a timeout or for the disk.
+    return min(cores + 2, _MAX_WORKERS)
 
 
 def queue_of(item: pytest.Item) -> str:
@@ -76,6 +87,16 @@ class Queues:
     def pytest_configure_node(self, node: WorkerController) -> None:
         """Pass the shared directory to a worker."""
         node.workerinput["queues"] = str(self._directory)
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_make_collect_report(
+        self, collector: pytest.Collector
+    ) -> Generator[None, object, object]:
+        """Let one worker compile a test module, so that the others find its bytecode."""
+        if not isinstance(collector, pytest.Module):
+            return (yield)
+        with self._lock(f"collect {collector.path.name}"):
+            return (yield)
 
     @pytest.hookimpl(tryfirst=True)  # before the worker reports its tests
     def pytest_collection_finish(self, session: pytest.Session) -> None:

@@ -47,7 +47,7 @@ def server() -> Iterator[int]:
     """Yield the port of a plain HTTP server."""
     Handler.late = 0
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as served:
-        thread = threading.Thread(target=served.serve_forever)
+        thread = threading.Thread(target=served.serve_forever, args=(0.01,))
         thread.start()
         yield served.server_address[1]
         served.shutdown()
@@ -180,7 +180,7 @@ def test_probe_web_job_authenticates_with_kubeconfig_certificate(tmp_path: Path)
     context.verify_mode = ssl.CERT_REQUIRED
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as served:
         served.socket = context.wrap_socket(served.socket, server_side=True)
-        thread = threading.Thread(target=served.serve_forever)
+        thread = threading.Thread(target=served.serve_forever, args=(0.01,))
         thread.start()
         job = {"kind": "web", "url": f"https://127.0.0.1:{served.server_address[1]}/a"}
         authenticated = probe.run_job({**job, "kubeconfig": str(kubeconfig)})

@@ -13,6 +13,8 @@ from tests.helpers import pace
 
 PACK = runpy.run_path(str(paths.asset("roles") / "class_host/files/pack.py"))
 INSTALLED = ".local/share/labtool"
+# With the installed Ansible imported first, a module does not compile its own copy for each task.
+RUN_MODULE = "import ansible, runpy, sys; runpy.run_path(sys.argv.pop(), run_name='__main__')"
 FAKE_LABTOOL = """
 echo "$1 $2" >>calls
 case "$1 $2" in
@@ -56,7 +58,7 @@ def test_first_host_creates_the_bundle_and_the_others_load_it_once(tmp_path: Pat
     hosts, bundle = {}, tmp_path / "my class.bundle"
     for name in ("first", "broken", "other"):
         home = tmp_path / name
-        write_script(home / "python", f'HOME={home} exec {sys.executable} "$@"')
+        write_script(home / "python", f'HOME={home} exec {sys.executable} -c "{RUN_MODULE}" "$@"')
         write_script(home / INSTALLED / "labtool", FAKE_LABTOOL)
         write_script(home / INSTALLED / "venv/bin/python", "cat >/dev/null")
         hosts[name] = {"ansible_python_interpreter": str(home / "python")}

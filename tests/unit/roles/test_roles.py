@@ -44,7 +44,7 @@ INVENTORY_VARIABLES = {"lab", "node"}
 
 def read(role: str, path: str) -> Any:
     """Parse a YAML file of a role."""
-    return yaml.safe_load((ROOT / "roles" / role / path).read_text(encoding="utf-8"))
+    return yaml.load((ROOT / "roles" / role / path).read_bytes(), yaml.CSafeLoader)
 
 
 def options(role: str) -> dict[str, dict[str, Any]]:

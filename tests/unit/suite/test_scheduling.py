@@ -11,6 +11,7 @@ from labtool.provision.host import engine
 from labtool.provision.providers.docker import DockerProvider
 from tests.helpers.sample_project import Project
 from tests.plugins import scheduling, shared_labs
+from tests.plugins.tiers import Selection
 
 SUITE = """
 import pathlib, time
@@ -79,6 +80,20 @@ def test_interrupted_run_deletes_only_the_labs_of_its_own_workers(tmp_path, monk
     finally:
         for lab in labs:
             provider.delete(lab)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "markers", "cores", "expected"),
+    [
+        ("", "", 2, 4),
+        ("unit build", "", 64, 8),
+        ("tests/unit/model", "", 64, 2),
+        ("unit core", "", 64, 2),
+        ("", "e2e", 64, 2),
+    ],
+)
+def test_only_whole_tiers_without_docker_get_more_workers(arguments, markers, cores, expected):
+    assert scheduling.worker_count(Selection.parse(arguments.split(), markers), cores) == expected
 
 
 def test_each_shared_lab_belongs_to_one_queue(live_tests):

@@ -159,7 +159,7 @@ def test_etcd_endpoint_that_closes_without_responding_leaves_quorum_unknown() ->
             """Close the connection without responding."""
 
     with HTTPServer(("127.0.0.1", 0), Silent) as server:
-        Thread(target=server.serve_forever, daemon=True).start()
+        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         url = f"http://127.0.0.1:{server.server_port}"
         cluster = inspection.inspect_cluster(target.of_endpoints([url], ClientTLS()))
         server.shutdown()

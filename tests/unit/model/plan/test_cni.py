@@ -41,6 +41,8 @@ NAMES = re.compile("calico|cilium|flannel", re.IGNORECASE)
 
 def cni_references(text: str) -> Iterator[str]:
     """Yield the identifiers and single-word strings in a module that name a CNI plugin."""
+    if not NAMES.search(text) and "cni" not in text:  # parsing every module takes seconds
+        return
     for node in ast.walk(ast.parse(text)):
         word = ""
         if isinstance(node, ast.Constant) and isinstance(node.value, str):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import io
 import tarfile
 from collections.abc import Callable, Iterator
@@ -11,8 +12,10 @@ from pathlib import Path
 import pytest
 
 from labtool.model.spec.versions import DEFAULT, RELEASES, Versions
+from labtool.provision.artifacts.node import debian
 from labtool.provision.artifacts.node.debian import Rootfs
 
+_cached_mirror = functools.cache(debian._mirror)
 STATUS = """\
 Package: libc6
 Version: 2.36
@@ -59,6 +62,12 @@ LINKS = {
     "usr/bin/pager": "/etc/alternatives/pager",
 }
 DIRECTORIES = ("usr", "usr/bin", "usr/lib", "usr/sbin", "etc", "etc/ssl", "etc/ssl/certs")
+
+
+@pytest.fixture
+def cached_mirror(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Ask apt for the host's Debian mirrors only once, because that can take a second."""
+    monkeypatch.setattr(debian, "_mirror", _cached_mirror)
 
 
 @pytest.fixture

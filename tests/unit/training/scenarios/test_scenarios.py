@@ -539,7 +539,7 @@ def test_scenario_texts_name_the_namespace_that_was_allocated() -> None:
     assert "/srv/shop-2/join" in _scenario_text.task(attempt.scenario, plan(), "en").plain
     for scenario in ALL:
         text = (scenario.directory / FILE).read_text(encoding="utf-8")
-        data = yaml.safe_load(text)
+        data = yaml.load(text, yaml.CSafeLoader)
         texts = [data["title"], data["story"], data["explanation"], *data["hints"]]
         texts += [item[part] for item in data["checks"] for part in ("claim", "advice")]
         assert not [entry for entry in texts if re.search(r"\bshop\b(?!\.example)", str(entry))]

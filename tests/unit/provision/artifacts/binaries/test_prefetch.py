@@ -30,7 +30,9 @@ ENTRY = Entry("rootfs", "x", "0" * 64)
 
 
 @pytest.fixture
-def mmdebstrap(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str], None]:
+def mmdebstrap(
+    tmp_path: Path, cached_mirror: None, monkeypatch: pytest.MonkeyPatch
+) -> Callable[[str], None]:
     """Return a function that installs a shell script as a fake mmdebstrap."""
     directory = tmp_path / "bin"
     directory.mkdir(exist_ok=True)

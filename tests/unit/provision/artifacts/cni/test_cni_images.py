@@ -61,7 +61,7 @@ def _obtain(parts: Collection[ArtifactPart], console: Console) -> None:
 
 @pytest.fixture
 def mmdebstrap(
-    tmp_path: Path, rootfs: Rootfs, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, rootfs: Rootfs, cached_mirror: None, monkeypatch: pytest.MonkeyPatch
 ) -> Callable[[str], None]:
     """Fake a small recipe, its binaries and mmdebstrap, so that no network is needed."""
     del rootfs

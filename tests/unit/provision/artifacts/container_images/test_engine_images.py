@@ -43,7 +43,7 @@ def served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Run the fake daemon on its own socket, and point DOCKER_HOST at it."""
     path = tmp_path / "engine.sock"
     with socketserver.UnixStreamServer(str(path), FakeDaemon) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         monkeypatch.setenv("DOCKER_HOST", f"unix://{path}")
         yield
         server.shutdown()
