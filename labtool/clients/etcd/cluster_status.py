@@ -185,11 +185,10 @@ class ClusterStatus:
         if self.target.routable:
             return ()
         has_peer_evidence = any(s.metrics or s.isolated for s in self.in_cluster)
-        return tuple(
-            s
-            for s in self.endpoints
-            if s.error and (s.responded or not has_peer_evidence or self.connected(s.name))
-        )
+        failed = [endpoint for endpoint in self.endpoints if endpoint.error]
+        if not has_peer_evidence:
+            return tuple(failed)
+        return tuple(s for s in failed if s.responded or self.connected(s.name))
 
     def connected(self, name: str) -> bool:
         """Return whether another member reports an active peer connection to this one."""
@@ -205,9 +204,10 @@ class ClusterStatus:
         """Return the most specific known reason why a member is unavailable."""
         urls = {u for m in self.members if m.name == name for u in m.client_urls}
         urls |= {name}  # an unlisted member is named by its URL
-        errors = [s.error for s in self.endpoints if s.error and (s.name == name or s.url in urls)]
-        if errors:
-            return errors[0]
+        for endpoint in self.endpoints:
+            is_own = endpoint.name == name or endpoint.url in urls
+            if is_own and endpoint.error:
+                return endpoint.error
         if foreign := next((s.status for s in self.foreign if s.name == name), None):
             other = f"another cluster, {foreign.cluster}"
             if foreign.cluster == self.cluster_id:
@@ -216,16 +216,14 @@ class ClusterStatus:
                 f"belongs to {other}, at revision {foreign.revision}: it started with empty "
                 "data or was restored separately"
             )
-        isolated = next(
-            (s for s in self.in_cluster if s.name == name and not s.linear.succeeded), None
-        )
-        if isolated:
-            return (
-                f"responds but cannot reach a quorum ({isolated.linear.error}); check its peer port"
-            )
-        if unstarted := next((m for m in self.members if str(m) == name and not m.name), None):
-            removal = f", or run: {unstarted.remove_command}" if self.with_quorum else ""
-            return f"was added and counts toward quorum; start it{removal}"
+        for endpoint in self.in_cluster:
+            read = endpoint.linear
+            if endpoint.name == name and not read.succeeded:
+                return f"responds but cannot reach a quorum ({read.error}); check its peer port"
+        for member in self.members:
+            if str(member) == name and not member.name:  # it has never started
+                removal = f", or run: {member.remove_command}" if self.with_quorum else ""
+                return f"was added and counts toward quorum; start it{removal}"
         if self.target.nodes and name in self.target.nodes.stopped:
             return "etcd is not running"
         return "does not respond"
@@ -330,9 +328,12 @@ def _deduplicate(target: Target, statuses: Sequence[MemberStatus]) -> tuple[Memb
 
     In a lab, each URL is a different node, whatever IDs it reports.
     """
-    by_member = {
-        s.status.member if s.status and not target.topology else s.url: s for s in statuses
-    }
+    by_member = {}
+    for endpoint in statuses:
+        if endpoint.status and not target.topology:
+            by_member[endpoint.status.member] = endpoint
+        else:
+            by_member[endpoint.url] = endpoint
     names = Counter(s.name for s in by_member.values())  # members of two clusters may share one
     named = (
         replace(s, name=f"{s.name} at {s.url}") if names[s.name] > 1 else s

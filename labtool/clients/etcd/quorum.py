@@ -76,9 +76,8 @@ def quorum(cluster: ClusterStatus) -> Quorum:
     # A member that is isolated from its peers still reports its own status.
     available = cluster.with_quorum if established else cluster.in_cluster
     # `voters` is keyed either by ID or by name, so collect both.
-    available_keys = {s.status.member for s in available if s.status} | {
-        s.name for s in available if not s.learner
-    }
+    available_keys = {s.status.member for s in available if s.status}
+    available_keys |= {s.name for s in available if not s.learner}
     unobserved = {s.name for s in cluster.unobserved}
     if established:  # a member that this host cannot query counts if its peers are connected to it
         available_keys |= {
@@ -101,9 +100,9 @@ def _inconclusive(cluster: ClusterStatus, voters: int) -> bool:
     isolated = sum(s.isolated for s in cluster.in_cluster)
     if cluster.target.routable:
         # Every voter was queried. A response from only a learner says nothing about the quorum.
-        return not isolated and any(
-            s.responded or (s.status and not s.learner) for s in cluster.endpoints
-        )
+        voter_has_status = any(s.status and not s.learner for s in cluster.endpoints)
+        has_response = voter_has_status or any(s.responded for s in cluster.endpoints)
+        return has_response and not isolated
     nodes = cluster.target.nodes
     if nodes and len(nodes.stopped) > failure_tolerance(max(voters, len(cluster.endpoints))):
         return False

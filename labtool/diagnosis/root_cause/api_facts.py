@@ -212,14 +212,16 @@ def _pod(api: JsonClient, pod: Json) -> Json:
 
 
 def _unready_for(api: JsonClient, obj: Json) -> float | None:
-    if (ready := condition(obj, "Ready")) and ready["status"] != "True":
+    ready = condition(obj, "Ready")
+    if ready and ready["status"] != "True":
         return api.age(ready["lastTransitionTime"] or obj["metadata"]["creationTimestamp"])
     return None
 
 
 def _fails(container: Json) -> bool:
     """Return whether a container cannot start or keeps exiting, in any phase of its back-off."""
-    state, last = container["state"], container.get("lastState", {})
+    state = container["state"]
+    last = container.get("lastState", {})
     if "waiting" in state:
         reason = str(state["waiting"].get("reason"))
         return reason.endswith(("BackOff", "Error", "Pull", "Name"))
@@ -228,24 +230,28 @@ def _fails(container: Json) -> bool:
 
 
 def _leases(api: JsonClient) -> dict[str, Json]:
-    return {
-        name: {
-            "holder": (lease["spec"].get("holderIdentity") or "").rpartition("_")[0],
-            "age": api.age(lease["spec"]["renewTime"]),
-            "held_for": api.age(lease["spec"].get("acquireTime") or lease["spec"]["renewTime"]),
-            "duration": lease["spec"].get("leaseDurationSeconds", 0),
+    leases = {}
+    for lease in api.items("coordination.k8s.io/v1", "leases", "kube-system"):
+        name = lease["metadata"]["name"]
+        if name not in ELECTED or not lease["spec"].get("renewTime"):
+            continue
+        spec = lease["spec"]
+        leases[name] = {
+            "holder": (spec.get("holderIdentity") or "").rpartition("_")[0],
+            "age": api.age(spec["renewTime"]),
+            "held_for": api.age(spec.get("acquireTime") or spec["renewTime"]),
+            "duration": spec.get("leaseDurationSeconds", 0),
         }
-        for lease in api.items("coordination.k8s.io/v1", "leases", "kube-system")
-        if (name := lease["metadata"]["name"]) in ELECTED and lease["spec"].get("renewTime")
-    }
+    return leases
 
 
 def _unavailable_apis(api: JsonClient) -> dict[str, str]:
-    return {
-        service["metadata"]["name"]: available.get("message", "")
-        for service in api.items("apiregistration.k8s.io/v1", "apiservices")
-        if (available := condition(service, "Available")) and available["status"] != "True"
-    }
+    messages = {}
+    for service in api.items("apiregistration.k8s.io/v1", "apiservices"):
+        available = condition(service, "Available")
+        if available and available["status"] != "True":
+            messages[service["metadata"]["name"]] = available.get("message", "")
+    return messages
 
 
 def _admission(api: JsonClient, timeout: float) -> str:

@@ -138,7 +138,9 @@ class Attribution:
     """Explains findings with the evidence of one observation."""
 
     def __init__(self, topology: Topology, observation: Observation, clues: Sequence[Clue]) -> None:
-        self._topology, self._observation, self._clues = topology, observation, clues
+        self._topology = topology
+        self._observation = observation
+        self._clues = clues
         self.dependencies = Dependencies(topology)
         names = [c.name for node in topology.nodes for c in topology.components(node)]
         addresses = [topology.loopback, *(node.address for node in topology.nodes)]
@@ -358,7 +360,8 @@ class Attribution:
 
     def _blocks_test_pods(self, owner: Explanation, symptom: Symptom) -> bool:
         """Return whether a broken part keeps the pods of a failed check from running."""
-        component, nodes = owner.finding.part.component, {part.node for part in owner.parts}
+        component = owner.finding.part.component
+        nodes = {part.node for part in owner.parts}
         if component in {*NEEDED_BY_PODS, self._topology.pod_network}:
             return symptom.uses_objects and {part.node for part in symptom.suspects} <= {*nodes, ""}
         # Without these, test pods are not created, not scheduled or not added to Services.

@@ -87,14 +87,7 @@ def _explain(
     """Explain the symptoms. `has_passed` says that checks ran, and that all of them passed."""
     stopped = {**stopped_nodes(observation), **checks.facts.stopped_nodes}
     facts = replace(checks.facts, machines=stopped, load=max(checks.facts.load, observation.load))
-    observed = symptoms.observed(topology, observation)
-    if has_passed:
-        # Checks that have just passed are better evidence than one failed request.
-        observed = [s for s in observed if s.down and s.kind is Kind.NOT_STARTED]
-    down = {symptom.suspects[0] for symptom in observed if symptom.down}
-    observed += [s for s in symptoms.of_defects(all_clues) if s.suspects[0] not in down]
-    if not (observed or has_passed):
-        observed += symptoms.of_changes(all_clues, observation)
+    observed = _observed_symptoms(topology, observation, all_clues, has_passed=has_passed)
     faults = [clue for clue in all_clues if clue.weight is Weight.FAULT]
     known = [
         BrokenPart(c.parts[0], down=True, blocked=c.parts[1:], fault=c) for c in faults if c.down
@@ -120,11 +113,37 @@ def _explain(
         supported = [s for e in explanations if _is_supported(e) for s in e.finding.symptoms]
         slow = [e.finding for e in explanations if not _is_supported(e)]
         explanations = explain([s for s in all_symptoms if s.timed_out and s not in supported])
-        for host in (e for e in explanations if e.finding.part.component == HOST):
-            shares = [(sum(s in host.finding.indirect for s in f.symptoms), f) for f in slow]
-            count, slowest = max(shares, key=lambda share: share[0], default=(0, None))
-            host.slowest = slowest if count and slowest and not slowest.fault else None
+        for explanation in explanations:
+            if explanation.finding.part.component == HOST:
+                explanation.slowest = _slowest(slow, explanation.finding.indirect)
     return explanations, facts
+
+
+def _observed_symptoms(
+    topology: Topology, observation: Observation, all_clues: Sequence[Clue], *, has_passed: bool
+) -> list[Symptom]:
+    """Return the symptoms that the observation and its clues show without any check."""
+    observed = symptoms.observed(topology, observation)
+    if has_passed:
+        # Checks that have just passed are better evidence than one failed request.
+        observed = [s for s in observed if s.down and s.kind is Kind.NOT_STARTED]
+    down = {symptom.suspects[0] for symptom in observed if symptom.down}
+    observed += [s for s in symptoms.of_defects(all_clues) if s.suspects[0] not in down]
+    if not observed and not has_passed:
+        observed += symptoms.of_changes(all_clues, observation)
+    return observed
+
+
+def _slowest(findings: Sequence[BrokenPart], timeouts: Sequence[Symptom]) -> BrokenPart | None:
+    """Return the finding that has most of an overloaded host's timeouts, unless it has a fault."""
+
+    def count(finding: BrokenPart) -> int:
+        return sum(symptom in timeouts for symptom in finding.symptoms)
+
+    slowest = max(findings, key=count, default=None)
+    if slowest is None or slowest.fault or count(slowest) == 0:
+        return None
+    return slowest
 
 
 def _is_supported(explanation: Explanation) -> bool:

@@ -51,31 +51,39 @@ def plan(topology: Topology, survey: Observation, known: Collection[str] = ()) -
     """Return what to observe again, or None if there is no need. `known` are suspect nodes."""
     halted = _halted(survey)
     unexplained = list(_unexplained(topology, survey, halted))
-    defects = [
-        clue
-        for clue in clues.find(topology, survey)
-        if clue.weight > Weight.CHANGE and not (clue.down and clue.parts[0] in halted)
-    ]
+    all_clues = list(clues.find(topology, survey))
+    defects = [clue for clue in all_clues if clue.weight > Weight.CHANGE]
+    defects = [clue for clue in defects if not (clue.down and clue.parts[0] in halted)]
     parts = [symptom.suspects[0] for symptom in unexplained]
-    parts += [part for clue in defects for part in (Part(NODE, clue.node), *clue.parts[:1])]
-    suspects = {*known, *(node for part in parts for node in _hosts(part, survey))}
-    # Only the API servers' logs show why a write fails or hangs.
-    if any(part.component in ELECTED for part in parts):
-        suspects |= {node.name for node in topology.masters}
-    suspects |= {node.name for node in topology.balancers if Part(ENDPOINT) in parts}
-    suspects |= {c.node for c in clues.find(topology, survey) if c.precedes(None) and not c.file}
+    for clue in defects:
+        parts += [Part(NODE, clue.node), *clue.parts[:1]]
+    suspects = {*known, *_nodes_with_logs(topology, survey, parts)}
+    suspects |= {clue.node for clue in all_clues if clue.precedes(None) and not clue.file}
     senders = {symptom.sender for symptom in unexplained}
-    for name, facts in survey.nodes.items() if not halted else ():
-        # Its log shows whether a running component that is unhealthy is only starting.
-        if any(map(_is_unhealthy, facts.components.values())):
-            suspects.add(name)
-        if _timed_out((facts.etcd or {}).get("error")):
-            senders.add(name)
-    suspects, senders = suspects & survey.nodes.keys(), senders & survey.nodes.keys()
+    if not halted:
+        for name, facts in survey.nodes.items():
+            # Its log shows whether a running component that is unhealthy is only starting.
+            if any(map(_is_unhealthy, facts.components.values())):
+                suspects.add(name)
+            if _timed_out((facts.etcd or {}).get("error")):
+                senders.add(name)
+    suspects.intersection_update(survey.nodes)
+    senders.intersection_update(survey.nodes)
     has_gaps = survey.api and survey.api.unread and not halted
     if not (suspects or senders or unexplained or defects or has_gaps):
         return None
     return FollowUp(frozenset(suspects), frozenset(senders))
+
+
+def _nodes_with_logs(topology: Topology, survey: Observation, parts: list[Part]) -> set[str]:
+    """Return the nodes whose logs may show why these parts fail."""
+    nodes = {node for part in parts for node in _hosts(part, survey)}
+    # Only the API servers' logs show why a write fails or hangs.
+    if any(part.component in ELECTED for part in parts):
+        nodes |= {node.name for node in topology.masters}
+    if Part(ENDPOINT) in parts:
+        nodes |= {node.name for node in topology.balancers}
+    return nodes
 
 
 def _halted(survey: Observation) -> list[Part]:
@@ -143,17 +151,20 @@ def _node(old: NodeFacts, new: NodeFacts) -> NodeFacts:
         for path, test in new.kubeconfigs.items()
         if test["error"] is not None and not _timed_out(test["error"])
     }
+    etcd_responded = new.etcd and not _timed_out(new.etcd.get("error"))
+    haproxy_responded = new.haproxy and not _timed_out(new.haproxy[:80])
+    tunnels = {address: error for address, error in new.tunnels.items() if address in old.tunnels}
     return replace(
         old,
         time=new.time or old.time,
         components=old.components | components,
         cri_timed_out=new.cri_timed_out if components else old.cri_timed_out,
-        etcd=new.etcd if new.etcd and not _timed_out(new.etcd.get("error")) else old.etcd,
-        haproxy=new.haproxy if new.haproxy and not _timed_out(new.haproxy[:80]) else old.haproxy,
+        etcd=new.etcd if etcd_responded else old.etcd,
+        haproxy=new.haproxy if haproxy_responded else old.haproxy,
         kubeconfigs=old.kubeconfigs | kubeconfigs,
         connections=_tests(old.connections, new.connections),
         queries=_tests(old.queries, new.queries),
-        tunnels=_errors(old.tunnels, {a: e for a, e in new.tunnels.items() if a in old.tunnels}),
+        tunnels=_errors(old.tunnels, tunnels),
         stale_addresses=new.stale_addresses,
         errors=list(dict.fromkeys([*old.errors, *new.errors])),
     )

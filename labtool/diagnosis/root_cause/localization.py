@@ -96,17 +96,16 @@ def localize(  # noqa: PLR0913, PLR0917 - all are independent inputs
     unexplained = _assign_symptoms(findings, symptoms, dependencies)
     # A part that is too slow also fails the health checks of others, which report no error.
     slow = {s.suspects[0] for s in unexplained if s in timeouts}
-    overload_symptoms = [
-        s
-        for s in unexplained
-        if s in timeouts or (s.observed and not s.error and s.suspects[0] in slow)
-    ]
+    overload_symptoms, others = [], []
+    for symptom in unexplained:
+        has_no_error = symptom.observed and not symptom.error
+        if symptom in timeouts or (has_no_error and symptom.suspects[0] in slow):
+            overload_symptoms.append(symptom)
+        else:
+            others.append(symptom)
     if overload_symptoms:
         findings.append(BrokenPart(Part(HOST), indirect=overload_symptoms, down=True))
-    return [
-        *findings,
-        *_misbehaving_parts([s for s in unexplained if s not in overload_symptoms], passed_runs),
-    ]
+    return [*findings, *_misbehaving_parts(others, passed_runs)]
 
 
 # --- parts that are down ---------------------------------------------------------------------

@@ -107,25 +107,13 @@ def _cause(topology: Topology, explanation: Explanation, facts: Facts) -> Cause:
     what, confidence, stated = _statement(explanation, facts)
     quotes = [quote for quote in explanation.errors if quote.text not in what]
     evidence = [f"{quote.source}: {quote.text}" for quote in quotes]
-    evidence += clue.details if clue in stated and clue else ()
-    if clue and clue in stated and clue.age is not None:
-        began = (
-            f", and the failure began {format_duration(age)} ago"
-            if (age := explanation.age)
-            else ""
-        )
-        evidence.append(f"The last change was {format_duration(max(clue.age, 0))} ago{began}.")
-    if not (clue and clue.weight is Weight.FAULT):
-        # A second defect is reported for its own part, unless that part shows no symptom yet.
-        changes = [
-            other
-            for other in explanation.fits
-            if other not in stated
-            and (other.weight is Weight.CHANGE or (clue and other.pattern == clue.pattern))
-        ]
-        is_sure = clue and clue.weight is Weight.CHANGE and confidence is Confidence.CONFIRMED
-        others = [c for c in changes if not is_sure or explanation.fits[c] >= Fit.OWN_CHANGE]
-        evidence += [f"also: {other.what}" for other in merged(others)[:_MAX_CLUES]]
+    stated_clue = clue if clue in stated else None
+    if stated_clue:
+        evidence += stated_clue.details
+        if stated_clue.age is not None:
+            evidence.append(_timing(stated_clue.age, explanation.age))
+    others = _further_clues(explanation, stated, confidence)
+    evidence += [f"also: {other.what}" for other in merged(others)[:_MAX_CLUES]]
     if finding.part.component == HOST:
         evidence.append("A timeout on an overloaded host does not show whether the lab is broken.")
     elif stated and confidence is Confidence.POSSIBLE and _is_busy(finding, facts):
@@ -134,15 +122,16 @@ def _cause(topology: Topology, explanation: Explanation, facts: Facts) -> Cause:
         evidence.append("The evidence does not identify the cause.")
     evidence += _effects([s for s in finding.symptoms if s.what not in what])
     logs = _logs_command(topology, explanation)
-    if clue and clue in stated and clue.fix:
-        next_step = clue.fix
+    if stated_clue and stated_clue.fix:
+        next_step = stated_clue.fix
     elif example and example.fix and finding.part.component != ADMISSION:
         next_step = example.fix
-    elif clue and clue in stated:
-        next_step = clue.command
+    elif stated_clue:
+        next_step = stated_clue.command
     else:
         next_step = logs or _next_step(topology, finding)
-    command = next((c for c in (clue.command if clue else "", logs) if c and c != next_step), "")
+    candidates = [clue.command, logs] if clue else [logs]
+    command = next((c for c in candidates if c and c != next_step), "")
     same_component = (
         part for part in explanation.parts if part.component == finding.part.component
     )
@@ -157,6 +146,31 @@ def _cause(topology: Topology, explanation: Explanation, facts: Facts) -> Cause:
         evidence=tuple(evidence),
         command=command,
     )
+
+
+def _timing(change_age: float, failure_age: float | None) -> str:
+    sentence = f"The last change was {format_duration(max(change_age, 0))} ago"
+    if failure_age:
+        sentence += f", and the failure began {format_duration(failure_age)} ago"
+    return f"{sentence}."
+
+
+def _further_clues(
+    explanation: Explanation, stated: Sequence[Clue], confidence: Confidence
+) -> list[Clue]:
+    """Return the clues to mention besides those that the statement names."""
+    best = explanation.clue
+    if not best or best.weight is Weight.FAULT:
+        return []
+    is_sure = best.weight is Weight.CHANGE and confidence is Confidence.CONFIRMED
+    further = []
+    for clue, fit in explanation.fits.items():
+        if clue in stated or (is_sure and fit < Fit.OWN_CHANGE):
+            continue
+        # A second defect is reported for its own part, unless that part shows no symptom yet.
+        if clue.weight is Weight.CHANGE or clue.pattern == best.pattern:
+            further.append(clue)
+    return further
 
 
 def may_be_busy(finding: BrokenPart) -> bool:
@@ -185,10 +199,11 @@ def merged(clues: Iterable[Clue]) -> list[Clue]:
 
 def _statement(explanation: Explanation, facts: Facts) -> tuple[str, Confidence, Sequence[Clue]]:
     """Return the sentence that states a cause, how sure it is, and the clues that it names."""
-    finding, clue, fit = explanation.finding, explanation.clue, explanation.fit
-    if clue and (
-        not finding.symptoms or (clue.weight is Weight.FAULT and fit >= Fit.RELATED_DEFECT)
-    ):
+    finding = explanation.finding
+    clue = explanation.clue
+    fit = explanation.fit
+    is_fitting_fault = clue and clue.weight is Weight.FAULT and fit >= Fit.RELATED_DEFECT
+    if clue and (is_fitting_fault or not finding.symptoms):
         return clue.what, Confidence.CONFIRMED, [clue]
     if finding.part.component == HOST:
         slowest = explanation.slowest
@@ -209,7 +224,9 @@ def _unconfirmed_statement(
     explanation: Explanation, symptom: str, facts: Facts
 ) -> tuple[str, Confidence, Sequence[Clue]]:
     """Like `_statement`, if no error quotes a clue."""
-    finding, clue, fit = explanation.finding, explanation.clue, explanation.fit
+    finding = explanation.finding
+    clue = explanation.clue
+    fit = explanation.fit
     example = _example(explanation)
     is_specific = not example.observed and example.kind not in NO_RESPONSE_KINDS
     if error := next((quote for quote in explanation.errors if quote.is_decisive), None):
@@ -221,13 +238,17 @@ def _unconfirmed_statement(
         return symptom, Confidence.UNKNOWN, []
     if clue and (fit >= Fit.OWN_CHANGE or not is_specific):
         equals = [other for other, its_fit in explanation.fits.items() if its_fit == fit]
-        named = [c for c in equals if c.pattern in {e.pattern for e in equals[:_MAX_CLUES]}]
-        is_likely = fit >= (Fit.RELATED_DEFECT if _is_busy(finding, facts) else Fit.OWN_CHANGE)
-        confidence = Confidence.LIKELY if is_likely else Confidence.POSSIBLE
-        named += [o for o in (explanation.origin,) if o and o not in named]
+        patterns = {other.pattern for other in equals[:_MAX_CLUES]}
+        named = [other for other in equals if other.pattern in patterns]
+        required_fit = Fit.RELATED_DEFECT if _is_busy(finding, facts) else Fit.OWN_CHANGE
+        confidence = Confidence.LIKELY if fit >= required_fit else Confidence.POSSIBLE
+        if explanation.origin and explanation.origin not in named:
+            named.append(explanation.origin)
         causes = "; ".join(other.what for other in merged(named))
         return f"{symptom}. {confidence.capitalize()} cause: {causes}", confidence, named
-    return symptom, Confidence.CONFIRMED if error or is_specific else Confidence.UNKNOWN, []
+    if error or is_specific:
+        return symptom, Confidence.CONFIRMED, []
+    return symptom, Confidence.UNKNOWN, []
 
 
 def _effects(symptoms: Sequence[Symptom]) -> tuple[str, ...]:

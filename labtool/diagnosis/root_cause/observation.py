@@ -196,8 +196,10 @@ class Observation:
 
     def instances(self, part: Part) -> Iterator[tuple[Part, NodeFacts, Instance]]:
         """Yield each observed instance of a part, with the facts of its node."""
-        for node in [part.node] if part.node else self.nodes:
-            if (facts := self.nodes.get(node)) and part.component in facts.components:
+        nodes = [part.node] if part.node else list(self.nodes)
+        for node in nodes:
+            facts = self.nodes.get(node)
+            if facts and part.component in facts.components:
                 yield Part(part.component, node), facts, facts.components[part.component]
 
     @classmethod

@@ -17,6 +17,7 @@ from labtool.diagnosis.root_cause.parts import (
     tests_dns,
 )
 from labtool.model import Json
+from labtool.model.plan.component_types import Component
 from labtool.model.plan.components import CLUSTER, KUBELET_PORT, Role, RunsAs
 from labtool.model.plan.node import CLIENT_PORT, PEER_PORT, Node
 from labtool.model.plan.runtimes import CRI_DOCKERD
@@ -33,24 +34,21 @@ def for_node(topology: Topology, node: Node, timeout: float, peers: Container[st
     has_services = node in topology.expected_nodes and topology.has_pod_network
     runtime = topology.runtime(node.name)
     leftovers = topology.cni.leftovers
-    name = f"kubernetes.default.svc.{topology.domain}"
+    tunnel = None
+    if has_services and topology.cni.tunnel:
+        # A refused connection also shows that the tunnel works.
+        tunnel = {"devices": [topology.cni.devices[IPV4]], "port": KUBELET_PORT}
+    queries = []
+    if has_services and tests_dns(topology, node):
+        name = f"kubernetes.default.svc.{topology.domain}"
+        queries.append({"component": DNS, "node": "", "host": topology.dns_address, "name": name})
     return {
         "timeout": timeout,
         "node": node.name,
         "has_record": topology.configures_cluster,
         "api_server": host_port(*address_of(topology, node, API)) if API in installed else "",
         "own_hosts": None if topology.is_lab else _own_hosts(topology),
-        "components": [
-            {
-                "name": component.name,
-                "processes": process_names(component),
-                "pods": pod_pattern(component, node),
-                "health": health
-                if (health := topology.health(component, node)).startswith("http")
-                else "",
-            }
-            for component in installed.values()
-        ],
+        "components": [_component(topology, node, component) for component in installed.values()],
         "etcd": topology.etcd_client(node) if ETCD in installed else "",
         "haproxy": topology.proxy_statistics if node in topology.api_proxies else "",
         "kubeconfigs": {
@@ -68,13 +66,18 @@ def for_node(topology: Topology, node: Node, timeout: float, peers: Container[st
             for component, peer, host, port in _connections(topology, node)
             if peer in peers or not peer
         ],
-        # A refused connection also shows that the tunnel works.
-        "tunnel": {"devices": [topology.cni.devices[IPV4]], "port": KUBELET_PORT}
-        if has_services and topology.cni.tunnel
-        else None,
-        "resolve": [{"component": DNS, "node": "", "host": topology.dns_address, "name": name}]
-        if has_services and tests_dns(topology, node)
-        else [],
+        "tunnel": tunnel,
+        "resolve": queries,
+    }
+
+
+def _component(topology: Topology, node: Node, component: Component) -> Json:
+    health = topology.health(component, node)
+    return {
+        "name": component.name,
+        "processes": process_names(component),
+        "pods": pod_pattern(component, node),
+        "health": health if health.startswith("http") else "",
     }
 
 

@@ -205,10 +205,12 @@ def _untested_services(topology: Topology, api: ApiFacts) -> Iterator[str]:
 def failing_for(observation: Observation, part: Part) -> float | None:
     """Return for how many seconds a part has been failing, if the API shows that."""
     api = observation.api or ApiFacts()
-    pods = [
-        p for p in api.pods or () if part.component in p["name"] and part.node in {"", p["node"]}
-    ]
-    ages = [item.get("unready_for") for item in (*pods, (api.nodes or {}).get(part.node, {}))]
-    if (lease := (api.leases or {}).get(part.component)) and lease["age"] > lease["duration"]:
+    node = (api.nodes or {}).get(part.node, {})
+    lease = (api.leases or {}).get(part.component)
+    pods = [pod for pod in api.pods or () if part.component in pod["name"]]
+    if part.node:
+        pods = [pod for pod in pods if pod["node"] == part.node]
+    ages = [item.get("unready_for") for item in (*pods, node)]
+    if lease and lease["age"] > lease["duration"]:
         ages.append(lease["age"])
     return max(filter(None, ages), default=None)

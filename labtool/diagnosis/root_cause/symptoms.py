@@ -102,8 +102,12 @@ def of_defects(clues: Iterable[Clue]) -> Iterator[Symptom]:
 
 def of_changes(clues: Iterable[Clue], observation: Observation) -> Iterator[Symptom]:
     """Yield the healthy components whose requests fail with a name or address that is new."""
-    for clue in (c for c in clues if c.weight is Weight.CHANGE and c.precedes(None) and c.parts):
-        part, terms = clue.parts[0], [t for t in clue.terms if re.search(r"\w[.:]\w+[.:/]", t)]
+    for clue in clues:
+        is_recent_change = clue.weight is Weight.CHANGE and clue.precedes(None)
+        if not is_recent_change or not clue.parts:
+            continue
+        part = clue.parts[0]
+        terms = [term for term in clue.terms if re.search(r"\w[.:]\w+[.:/]", term)]
         errors = (
             line
             for _, facts, instance in observation.instances(part)
@@ -160,7 +164,8 @@ def _unhealthy_state(
     component: Component, instance: Instance, facts: NodeFacts
 ) -> tuple[str, Kind, str]:
     """Like `_state`, for a component whose process runs but whose health endpoint fails."""
-    health, process = instance.health or {}, instance.process or {}
+    health = instance.health or {}
+    process = instance.process or {}
     if component.name == ETCD and summary.member(facts)["role"] == summary.NO_LEADER:
         return "is running without quorum", Kind.TIMEOUT, ""
     has_restarted = any(container["restarts"] for container in instance.containers or ())
@@ -203,7 +208,8 @@ def exited(instance: Instance, now: float) -> str:
 
 def _kubeconfigs(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[Symptom]:
     for path, kubeconfig in kubeconfigs(topology, node).items():
-        test, user = facts.kubeconfigs.get(path, {}), kubeconfig.component
+        test = facts.kubeconfigs.get(path, {})
+        user = kubeconfig.component
         # An administrator may have switched to a less privileged context on purpose.
         if upstream_errors.is_forbidden(test.get("error") or "") and not (
             user == KUBECTL and test["recent"]
@@ -222,20 +228,25 @@ def _connections(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[S
     for target in (target for target in facts.connections if target["error"]):
         peer = Part(target["component"], target["node"])
         address = host_port(target["host"], target["port"])
-        name, suspects = f"{peer.component} on {peer.node}", [peer, Part(NODE, node.name)]
+        name = f"{peer.component} on {peer.node}"
+        suspects = [peer, Part(NODE, node.name)]
         if peer.component == PROXY:
-            name, suspects = "the kubernetes Service", [peer, Part(API), *_api_servers(topology)]
+            name = "the kubernetes Service"
+            suspects = [peer, Part(API), *_api_servers(topology)]
         elif peer.component == ENDPOINT:
             name = f"the {ENDPOINT} {address} (its load balancer, virtual IP or DNS name)"
             # A load balancer needs a moment to notice that an API server has failed.
             suspects += [*_api_servers(topology), *(Part(NODE, n.name) for n in topology.balancers)]
-        what, error = f"{node.name} cannot connect to {name}", f"{address}: {target['error']}"
+        what = f"{node.name} cannot connect to {name}"
+        error = f"{address}: {target['error']}"
         yield _symptom(what, error_kind(target["error"], Kind.REFUSED), *suspects, error=error)
 
 
 def _queries(topology: Topology, node: Node, observation: Observation) -> Iterator[Symptom]:
     api = observation.api or ApiFacts()
-    expected = {"", *("timed out" for *_, only_pods in api.policies or () if only_pods)}
+    expected = {""}
+    if any(only_pods for *_, only_pods in api.policies or ()):
+        expected.add("timed out")
     # The Service keeps sending queries to a pod whose node is down, until that Node is NotReady.
     unreachable = [
         Part(NODE, pod["node"])
@@ -247,15 +258,12 @@ def _queries(topology: Topology, node: Node, observation: Observation) -> Iterat
         has_proxy = any(component.name == PROXY for component in topology.components(node))
         carriers = (PROXY, topology.pod_network) if has_proxy else (topology.pod_network,)
         path = [*(Part(name, node.name) for name in carriers), *unreachable]
-        responded = query["error"].isupper()  # a DNS response code
-        kind = Kind.REJECTED if responded else error_kind(query["error"], Kind.REFUSED)
-        yield _symptom(
-            what,
-            kind,
-            Part(DNS),
-            *([] if responded else path),
-            error=f"{query['host']}:53: {query['error']}",
-        )
+        error = f"{query['host']}:53: {query['error']}"
+        if query["error"].isupper():  # a DNS response code, so the path works
+            yield _symptom(what, Kind.REJECTED, Part(DNS), error=error)
+        else:
+            kind = error_kind(query["error"], Kind.REFUSED)
+            yield _symptom(what, kind, Part(DNS), *path, error=error)
 
 
 def _tunnels(topology: Topology, node: Node, observation: Observation) -> Iterator[Symptom]:
@@ -308,29 +316,39 @@ def _idle(topology: Topology, observation: Observation, api: ApiFacts) -> Iterat
             instance = facts.components.get(component.name, Instance())
             if not instance.process:
                 continue
-            age, state, kind, error = facts.time - instance.process["started"], "", Kind.ABSENT, ""
+            age = facts.time - instance.process["started"]
             is_ready = component.runs_as is RunsAs.DAEMON_SET and instance.pod in ready
-            if component.name in ELECTED:
-                lease = (api.leases or {}).get(component.name)
-                # The controller manager is healthy until it takes the Lease and starts its work.
-                is_unproven = not api.error and (not lease or age - lease["age"] < _STABLE_SECONDS)
-            else:
-                is_unproven = is_ready and (
-                    instance.health["status"] not in summary.SERVING
-                    if instance.health
-                    else age < _STABLE_SECONDS
-                )
-            if is_unproven and upstream_errors.has_crashed(instance, facts.time):
-                state, kind = exited(instance, facts.time), Kind.NOT_STARTED
-            elif (is_unproven and is_ready and instance.health) and (
-                age > _SETTLE_SECONDS
-                or (is_api_settled and upstream_errors.failing_requests(instance, facts.time))
-            ):
-                state, error = "is running but not healthy", _health_error(instance.health)
-                kind = error_kind(instance.health["text"], Kind.REFUSED)
-            if state:
-                what = f"{component.name} on {node.name} {state}"
-                yield _symptom(what, kind, Part(component.name, node.name), down=True, error=error)
+            if not _may_be_idle(component, instance, age, api, is_ready=is_ready):
+                continue
+            part = Part(component.name, node.name)
+            name = f"{component.name} on {node.name}"
+            if upstream_errors.has_crashed(instance, facts.time):
+                if state := exited(instance, facts.time):
+                    yield _symptom(f"{name} {state}", Kind.NOT_STARTED, part, down=True)
+            elif is_ready and instance.health:
+                fails = is_api_settled and upstream_errors.failing_requests(instance, facts.time)
+                if fails or age > _SETTLE_SECONDS:
+                    what = f"{name} is running but not healthy"
+                    kind = error_kind(instance.health["text"], Kind.REFUSED)
+                    error = _health_error(instance.health)
+                    yield _symptom(what, kind, part, down=True, error=error)
+
+
+def _may_be_idle(
+    component: Component, instance: Instance, age: float, api: ApiFacts, *, is_ready: bool
+) -> bool:
+    """Return whether a process that has run for `age` seconds has yet to show that it works."""
+    if component.name in ELECTED:
+        if api.error:
+            return False
+        # The controller manager is healthy until it takes the Lease and starts its work.
+        lease = (api.leases or {}).get(component.name)
+        return not lease or age - lease["age"] < _STABLE_SECONDS
+    if not is_ready:
+        return False
+    if instance.health:
+        return instance.health["status"] not in summary.SERVING
+    return age < _STABLE_SECONDS
 
 
 def _leaders(topology: Topology, observation: Observation, api: ApiFacts) -> Iterator[Symptom]:
@@ -357,18 +375,18 @@ def _backlog(topology: Topology, observation: Observation, api: ApiFacts) -> Ite
         working = min(*_uptimes(observation, API), lease.get("held_for", 0)) if is_renewed else 0
         for item in (item for item in api.backlog or () if item["component"] == name):
             if leaders and min(item["age"], working) > _WORK_SECONDS * topology.patience:
-                what, part = (
-                    f"{name} on {leaders[0].name} is the leader, but {item['what']}",
-                    Part(name, leaders[0].name),
-                )
+                what = f"{name} on {leaders[0].name} is the leader, but {item['what']}"
+                part = Part(name, leaders[0].name)
                 yield _symptom(what, Kind.ABSENT, part, Part(API, part.node))
                 break
 
 
 def _rejected_clients(topology: Topology, observation: Observation) -> Iterator[Symptom]:
     """Yield the running components that the API server or a kubelet keeps rejecting."""
+    if topology.configures_cluster:
+        return
     api_uptime = min(_uptimes(observation, API))
-    for node, facts in () if topology.configures_cluster else observation.nodes.items():
+    for node, facts in observation.nodes.items():
         if error := facts.kubelet_error:
             what = f"{API} on {node} cannot use the kubelet's API, so logs and exec fail"
             suspects = Part(API, node), Part(KUBELET, node)
@@ -393,23 +411,18 @@ def _uses_other_lease(facts: NodeFacts, component: str) -> bool:
 
 
 def _nodes(topology: Topology, api: ApiFacts) -> Iterator[Symptom]:
-    for node in topology.cluster_nodes if api.nodes is not None else ():
-        kubelet, registered = Part(KUBELET, node.name), (api.nodes or {}).get(node.name)
+    if api.nodes is None:
+        return
+    for node in topology.cluster_nodes:
+        kubelet = Part(KUBELET, node.name)
+        registered = api.nodes.get(node.name)
         if registered is None:
             if node in topology.expected_nodes:
                 yield _symptom(f"the cluster has no Node {node.name}", Kind.ABSENT, kubelet)
             continue
         for condition, (status, message) in registered["conditions"].items():
             if condition == "Ready" and status != "True":
-                no_network = upstream_errors.NO_NETWORK.search(message)
-                has_plugin = no_network and topology.pod_network
-                suspect = Part(topology.pod_network, node.name) if has_plugin else kubelet
-                kind = Kind.TIMEOUT if status == "Unknown" else Kind.ABSENT
-                what = f"node {node.name} is NotReady"
-                if no_network and not topology.has_pod_network:
-                    what += "; the lab was created without a CNI plugin"
-                runtime = Part(topology.runtime(node.name).unit, node.name)
-                yield _symptom(what, kind, suspect, runtime, error=message)
+                yield _not_ready(topology, node, status, message)
             elif condition.endswith("Pressure") and status == "True":
                 what = f"node {node.name} has the condition {condition}, so the kubelet evicts pods"
                 yield _symptom(what, Kind.ABSENT, kubelet, error=message)
@@ -417,6 +430,19 @@ def _nodes(topology: Topology, api: ApiFacts) -> Iterator[Symptom]:
             what = f"the API server cannot reach the kubelet on {node.name}, so logs and exec fail"
             kind = error_kind(error, Kind.REFUSED)
             yield _symptom(what, kind, kubelet, *_api_servers(topology), error=error)
+
+
+def _not_ready(topology: Topology, node: Node, status: str, message: str) -> Symptom:
+    """Return the symptom for the status and message of a Node's Ready condition."""
+    what = f"node {node.name} is NotReady"
+    suspect = KUBELET
+    if upstream_errors.NO_NETWORK.search(message):
+        suspect = topology.pod_network or KUBELET
+        if not topology.has_pod_network:
+            what += "; the lab was created without a CNI plugin"
+    kind = Kind.TIMEOUT if status == "Unknown" else Kind.ABSENT
+    runtime = Part(topology.runtime(node.name).unit, node.name)
+    return _symptom(what, kind, Part(suspect, node.name), runtime, error=message)
 
 
 def _sandboxes(topology: Topology, api: ApiFacts) -> Iterator[Symptom]:
@@ -454,21 +480,21 @@ def _workloads(topology: Topology, observation: Observation, api: ApiFacts) -> I
     seen = set()
     for node in topology.cluster_nodes:
         for component in topology.components(node):
-            anywhere = component.runs_as is RunsAs.DEPLOYMENT
-            key = (component.where, "" if anywhere else node.name)
-            if key in seen or not (anywhere or component.runs_as is RunsAs.DAEMON_SET):
+            if component.runs_as not in {RunsAs.DEPLOYMENT, RunsAs.DAEMON_SET}:
                 continue
+            is_per_node = component.runs_as is RunsAs.DAEMON_SET
+            part = Part(component.name, node.name if is_per_node else "")
+            if (component.where, part.node) in seen:
+                continue
+            seen.add((component.where, part.node))
             pattern = pod_pattern(component, node)
-            seen.add(key)
-            pods = [
-                pod
-                for pod in api.pods
-                if re.fullmatch(pattern, pod["name"]) and (anywhere or pod["node"] == node.name)
-            ]
-            part = Part(component.name, key[1])
+            pods = [pod for pod in api.pods if re.fullmatch(pattern, pod["name"])]
+            if is_per_node:
+                pods = [pod for pod in pods if pod["node"] == node.name]
             # During a rollout, an old pod keeps serving while the new ones fail.
             failing = [p for p in pods if p.get("fails") and p["node"] in observation.nodes]
-            if not any(pod["ready"] for pod in pods) and (pods or topology.creates_cluster):
+            is_expected = pods or topology.creates_cluster
+            if is_expected and not any(pod["ready"] for pod in pods):
                 yield _workload_symptom(component, part, pods, observation, topology.pod_network)
             elif failing:
                 yield _workload_symptom(component, part, failing, observation, topology.pod_network)
@@ -484,15 +510,19 @@ def _workload_symptom(
         return _symptom(f"{name} {state}", Kind.NOT_STARTED, part, down=True)
     namespace, _, workload = component.where.split("/")
     names = "|".join(pod["name"] for pod in pods) or rf"{namespace}_{workload}(-\w+)?"
-    error = next((pod["problem"] for pod in pods if pod["problem"]), "") or _latest_event(
-        observation.api or ApiFacts(), names
-    )
+    error = next((pod["problem"] for pod in pods if pod["problem"]), "")
+    if not error:
+        error = _latest_event(observation.api or ApiFacts(), names)
+    if not pods:
+        creators = (Part(CONTROLLER_MANAGER), Part(ADMISSION))
+        return _symptom(f"{name} has no pod", Kind.ABSENT, part, *creators, error=error)
     # A Deployment's pod depends on the node that it runs on, or else on the scheduler.
     placed = [Part(part.component, pod["node"]) if pod["node"] else Part(SCHEDULER) for pod in pods]
-    placed += [Part(pod_network, pod["node"]) for pod in pods if pod["node"] and not part.node]
-    suspects = [part, *placed] if pods else [part, Part(CONTROLLER_MANAGER), Part(ADMISSION)]
-    what = f"{name} has no ready pod" if pods else f"{name} has no pod"
-    if pods and all(pod.get("fails") for pod in pods):
+    if not part.node:
+        placed += [Part(pod_network, pod["node"]) for pod in pods if pod["node"]]
+    suspects = [part, *placed]
+    what = f"{name} has no ready pod"
+    if all(pod.get("fails") for pod in pods):
         what = f"{name} has a pod that fails to run"
     return _symptom(what, Kind.ABSENT, *dict.fromkeys(suspects), error=error)
 

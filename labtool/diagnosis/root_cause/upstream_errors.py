@@ -215,11 +215,8 @@ def crash(instance: Instance, now: float) -> list[str]:
     if not fatal and not any(code < _SIGNALLED or not process for code in codes):
         return []
     exited, error = (fatal or lines)[-1]
-    if (
-        instance.unit
-        and now - exited > _RECENT_SECONDS
-        and instance.unit["ActiveState"] != "failed"
-    ):
+    is_old = now - exited > _RECENT_SECONDS
+    if is_old and instance.unit and instance.unit["ActiveState"] != "failed":
         return []
     run = [line for logged, line in lines if abs(exited - logged) < _RUN_SECONDS and line != error]
     if _FALLBACK.search(error):
@@ -247,18 +244,17 @@ def _fatal(lines: list[tuple[float, str]]) -> list[tuple[float, str]]:
     """Return the errors that ended a run, including one that made a leader stop by itself."""
     fatal = []
     for (logged, line), (ended, following) in itertools.pairwise([*lines, (0.0, "")]):
-        stops_leader = (
-            _LEADER_STOPPED.search(following)
-            and ended - logged <= 1
-            and not any(
-                classify(other) in NO_RESPONSE_KINDS and not _LEADER_STOPPED.search(other)
-                for other_logged, other in lines
-                if other_logged > ended - _RENEW_SECONDS
-            )
-        )
+        precedes_stop = _LEADER_STOPPED.search(following) and ended - logged <= 1
+        stops_leader = precedes_stop and not _lacks_response(lines, since=ended - _RENEW_SECONDS)
         if stops_leader or _FATAL.search(line):
             fatal.append((logged, line))
     return fatal
+
+
+def _lacks_response(lines: list[tuple[float, str]], since: float) -> bool:
+    """Return whether a request got no response after this time, which also stops a leader."""
+    later = [line for logged, line in lines if logged > since and not _LEADER_STOPPED.search(line)]
+    return any(classify(line) in NO_RESPONSE_KINDS for line in later)
 
 
 def has_crashed(instance: Instance, now: float) -> bool:
@@ -267,14 +263,13 @@ def has_crashed(instance: Instance, now: float) -> bool:
     Every component exits now and then because the API server or its node restarts.
     """
     previous = next((c for c in instance.containers or () if not c["running"]), None)
+    if not previous:
+        return False
+    exited_with_error = 0 < (previous["exit_code"] or 0) < _SIGNALLED
+    if not exited_with_error or not _fatal(_errors(instance)):
+        return False
     errors = crash(instance, now)
-    return bool(
-        previous
-        and 0 < (previous["exit_code"] or 0) < _SIGNALLED
-        and _fatal(_errors(instance))
-        and errors
-        and not any(map(classify, errors))
-    )
+    return bool(errors) and not any(map(classify, errors))
 
 
 def failing_requests(instance: Instance, now: float) -> list[str]:

@@ -95,7 +95,14 @@ class HealthCheck:
 
     def run(self, evidence: Evidence) -> Iterator[HealthFinding]:
         """Yield the check's findings, labeled with its ID and source."""
-        for finding in [*self.function(evidence)] or [skipped("nothing to check was observed")]:
-            default = {Level.FAILED: Impact.OUTAGE, Level.WARNING: Impact.RISK}.get(finding.level)
-            impact = finding.impact or (default and (self.impact or default))
+        findings = list(self.function(evidence)) or [skipped("nothing to check was observed")]
+        for finding in findings:
+            impact = finding.impact or self._default_impact(finding.level)
             yield replace(finding, check=self.id, source=self.source, impact=impact)
+
+    def _default_impact(self, level: Level) -> Impact | None:
+        if level is Level.FAILED:
+            return self.impact or Impact.OUTAGE
+        if level is Level.WARNING:
+            return self.impact or Impact.RISK
+        return None

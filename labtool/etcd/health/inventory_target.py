@@ -47,7 +47,8 @@ class Nodes(NodeRelay):
     def handle_request(self, request: httpx2.Request) -> httpx2.Response:
         """Relay one request."""
         url, body = str(request.url), request.read().decode()
-        node, seconds = self._origin(url), request.extensions["timeout"]["read"]
+        node = self._origin(url)
+        seconds = request.extensions["timeout"]["read"]
         python = self._pythons[node.name]
         reply = call(python, etcd_probe.request, url, body, node.credentials, seconds)
         if "error" in reply:

@@ -131,12 +131,11 @@ def healthy(cluster: ClusterStatus) -> bool:
     state = quorum(cluster)
     # A member known only from the member list may be behind a firewall or outside a tunnel.
     hidden = [s for s in cluster.unobserved if s.url not in cluster.target.urls]
-    broken = (
-        any(s.error for s in cluster.endpoints if s not in hidden)
-        or cluster.foreign
-        or cluster.diverged
-    )
-    return state.established and not (state.missing or cluster.alarms or broken)
+    if any(s.error for s in cluster.endpoints if s not in hidden):
+        return False
+    if cluster.foreign or cluster.diverged or cluster.alarms:
+        return False
+    return state.established and not state.missing
 
 
 def as_dict(cluster: ClusterStatus) -> dict[str, Any]:

@@ -17,10 +17,13 @@ def seconds_to_quota(evidence: Evidence) -> float | None:
     earlier = {s.name: s.status for s in evidence.before.responding} if evidence.before else {}
     estimates = []
     for member in evidence.cluster.responding:
-        if (before := earlier.get(member.name)) and member.status and member.quota > 0:
-            # etcd reuses free pages before it extends the file.
-            room, growth = member.quota - member.status.in_use, member.status.in_use - before.in_use
-            estimates.append(max(room, 0) / growth * evidence.window if growth > 0 else math.inf)
+        before = earlier.get(member.name)
+        if not before or not member.status or member.quota <= 0:
+            continue
+        # etcd reuses free pages before it extends the file.
+        room = max(member.quota - member.status.in_use, 0)
+        growth = member.status.in_use - before.in_use
+        estimates.append(room / growth * evidence.window if growth > 0 else math.inf)
     return min(estimates, default=None)
 
 
@@ -35,7 +38,8 @@ def forecast(evidence: Evidence, seconds: float) -> str:
 def advice(evidence: Evidence) -> str:
     """Return what to do about a database that is nearly full."""
     command = evidence.target.command("defrag --compact")
-    if not (data := evidence.own_contents) or not data.live:
+    data = evidence.own_contents
+    if not data or not data.live:
         return (
             f"{command}, and delete unneeded objects now: pods and namespaces cannot be deleted "
             "once the quota is exceeded. --snapshot or --from FILE shows what fills the database"

@@ -52,7 +52,8 @@ def find(topology: Topology | None = None) -> Binaries:
     # labtool's own builds, in its artifact cache.
     built = [artifacts.tool_path(release, "etcd", name) for name in ("etcd", "etcdutl")]
     on_path = [Path(p) for p in map(shutil.which, ("etcd", "etcdutl")) if p]
-    for pair in (built, on_path) if topology else (on_path, built):
+    preference = (built, on_path) if topology else (on_path, built)
+    for pair in preference:
         # etcd and etcdutl
         if len(pair) == 2 and all(path.exists() for path in pair):  # noqa: PLR2004
             return Binaries(pair[0], pair[1], on_path=pair is on_path)

@@ -81,7 +81,8 @@ def _defrag_one(target: Target, member: MemberStatus, console: Console) -> Defra
         with target.client(member.url) as client:
             before, start_time = client.status().size, time.monotonic()
             client.defragment()
-            took, after = time.monotonic() - start_time, client.status().size
+            took = time.monotonic() - start_time
+            after = client.status().size
         step.update(
             f"{format_size(before)} to {format_size(after)}, unavailable for {format_timing(took)}"
         )

@@ -79,7 +79,8 @@ def _replaceable_node(topology: Topology, work: ChangeContext, name: str) -> Nod
     if reason := voter_change.removal_error(names, names, name):
         raise UsageError(reason, next_step=f"labtool etcd snapshot {topology.name}")
     node = topology.node(name)
-    if (state := retire.state(work.provider, topology, node)) != "running":
+    state = retire.state(work.provider, topology, node)
+    if state != "running":
         raise UsageError(
             f"node {node.machine} is {state}",
             next_step=f"labtool start {topology.name}, or if the node is lost: "

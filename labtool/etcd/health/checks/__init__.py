@@ -135,12 +135,21 @@ def select(
         UsageError: a check is unknown or requires an option, or no check remains.
     """
     included, excluded = _find(only), _find(skip)
-    included |= {*UPGRADE} if upgrading and included.isdisjoint(UPGRADE) else set()
-    known = (*CHECKS, *(AUDIT if audit else ()), *(UPGRADE if upgrading else ()))
-    for check in sorted((included | excluded) - {*known}, key=lambda check: check.id):
-        option = "--inventory" if check in AUDIT else "--upgrade-to"
-        raise UsageError(f"check {check.name} requires {option}")
-    chosen = [check for check in known if (check in included or not only) and check not in excluded]
+    known = list(CHECKS)
+    if audit:
+        known += AUDIT
+    if upgrading:
+        known += UPGRADE
+        if included.isdisjoint(UPGRADE):
+            included |= set(UPGRADE)
+    unavailable = (included | excluded) - set(known)
+    if unavailable:
+        first = min(unavailable, key=lambda check: check.id)
+        option = "--inventory" if first in AUDIT else "--upgrade-to"
+        raise UsageError(f"check {first.name} requires {option}")
+    chosen = [check for check in known if check not in excluded]
+    if only:
+        chosen = [check for check in chosen if check in included]
     if not chosen:
         raise UsageError("--only and --skip leave no check to run")
     return chosen

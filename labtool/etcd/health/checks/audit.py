@@ -158,18 +158,22 @@ def encryption_keys(evidence: Evidence) -> Iterator[HealthFinding]:
 
 def _keys_by_resource(server: NodeFacts) -> dict[str, list[Any]]:
     """Return (provider, key name, key digest) lists. The first entry of each is used to write."""
+    if not server.apiserver.get("encryption-provider-config"):
+        return {}
     by_resource: dict[str, list[Any]] = {}
-    encrypts = server.apiserver.get("encryption-provider-config")
-    for rule in server.encryption["resources"] if encrypts else ():
-        keys = [
-            (kind, key.get("name", ""), key.get("secret", "").strip())
-            for provider in rule["providers"]
-            for kind, options in provider.items()
-            for key in (options or {}).get("keys", [options or {}])
-        ]
+    for rule in server.encryption["resources"]:
+        keys = [key for provider in rule["providers"] for key in _provider_keys(provider)]
         for resource in rule["resources"]:
             by_resource.setdefault(resource, []).extend(keys)
     return by_resource
+
+
+def _provider_keys(provider: dict[str, Any]) -> Iterator[tuple[str, str, str]]:
+    for kind, value in provider.items():
+        options = value or {}
+        # A provider without a list of keys, such as kms or identity, counts as one key.
+        for key in options.get("keys", [options]):
+            yield kind, key.get("name", ""), key.get("secret", "").strip()
 
 
 def _keys_for(config: dict[str, list[Any]], resource: str) -> list[Any]:
@@ -220,7 +224,8 @@ def stale_members(evidence: Evidence) -> Iterator[HealthFinding]:
     alive = {s.name for s in (*cluster.responding, *cluster.unobserved)}
     candidates = ", ".join(m.name for m in evidence.machines if m.error or _is_down(m))
     for member in cluster.members:
-        name, subject = str(member), f"member {member} at {', '.join(member.peer_urls)}"
+        name = str(member)
+        subject = f"member {member} at {', '.join(member.peer_urls)}"
         if node := _node_of(evidence, member):
             yield HealthFinding(Level.OK, f"{subject} runs on {node.name}", name)
         elif name in alive:

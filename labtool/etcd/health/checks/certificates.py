@@ -59,7 +59,8 @@ def check_validity(cert: x509.Certificate, subject: str, fix: str, name: str = "
     days, start = days_left(cert), cert.not_valid_before_utc
     state = f"expires in {days:.0f} days" if days > 0 else f"expired {-days:.0f} days ago"
     if start > datetime.now(UTC):
-        days, state = 0, f"is not valid before {start:%Y-%m-%d %H:%M} UTC"
+        days = 0
+        state = f"is not valid before {start:%Y-%m-%d %H:%M} UTC"
     return finding_for(
         days > RENEW_BEFORE.days,
         Level.WARNING if days > 0 else Level.FAILED,
@@ -129,7 +130,8 @@ def certificate_problems(
     one_certificate = is_lab or any(
         m.etcd and "peer-client-cert-file" not in m.etcd for m in evidence.machines
     )
-    if uses and (lacking := _REQUIRED_USAGES[port if one_certificate else "client"] - uses):
+    required = _REQUIRED_USAGES[port if one_certificate else "client"]
+    if uses and (lacking := required - uses):
         problems.append(f"is not valid for {' and '.join(sorted(lacking))}")
     return problems
 

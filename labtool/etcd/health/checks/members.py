@@ -114,12 +114,10 @@ def one_cluster(evidence: Evidence) -> Iterator[HealthFinding]:
 def _check_agreement(
     evidence: Evidence, label: str, values: dict[str, str], fix: str
 ) -> HealthFinding:
-    display = {
-        name: evidence.cluster.name_of(value)
-        if label == "leader" and value != NO_LEADER_ID
-        else value
-        for name, value in values.items()
-    }
+    display = dict(values)
+    for name, value in values.items():
+        if label == "leader" and value != NO_LEADER_ID:
+            display[name] = evidence.cluster.name_of(value)
     if len({*values.values()}) > 1:
         per_member = ", ".join(f"{name}: {value}" for name, value in display.items())
         level = Level.WARNING if label == "version" else Level.FAILED
@@ -188,7 +186,8 @@ def data_consistency(evidence: Evidence) -> Iterator[HealthFinding]:
         if isinstance(result, str):
             yield HealthFinding(Level.WARNING, f"{name} reports no hash: {result}", name)
     reported = {name: h for name, h in evidence.hashes.items() if isinstance(h, Hash)}
-    if not reported or len(reported) == 1 < len(evidence.cluster.members):
+    required_hashes = 2 if len(evidence.cluster.members) > 1 else 1
+    if len(reported) < required_hashes:
         yield skipped("fewer than two members report a hash")
         return
     compacted = {h.compacted for h in reported.values()}

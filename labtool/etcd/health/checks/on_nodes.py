@@ -250,7 +250,8 @@ def snapshot_restore(evidence: Evidence) -> Iterator[HealthFinding]:
         yield HealthFinding(Level.FAILED, f"the test restore failed: {result.error}", result.member)
     else:
         comparison = result.compared
-        size, took = format_size(comparison.status.size), format_timing(comparison.seconds)
+        size = format_size(comparison.status.size)
+        took = format_timing(comparison.seconds)
         yield finding_for(
             comparison.same,
             Level.FAILED,

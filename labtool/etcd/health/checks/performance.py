@@ -87,7 +87,8 @@ def space(evidence: Evidence) -> Iterator[HealthFinding]:
     seconds = database_space.seconds_to_quota(evidence)
     horizon = GROWTH_HORIZON if evidence.window >= COMPACTION_INTERVAL else 2 * COMPACTION_INTERVAL
     if seconds is not None and seconds < horizon:
-        message, fix = database_space.forecast(evidence, seconds), database_space.advice(evidence)
+        message = database_space.forecast(evidence, seconds)
+        fix = database_space.advice(evidence)
         yield HealthFinding(Level.WARNING, message, advice=fix, impact=Impact.OUTAGE)
 
 
@@ -142,7 +143,8 @@ def latency(evidence: Evidence) -> Iterator[HealthFinding]:
             continue
         metrics, _, period = _period(evidence, member, member.metrics)
         for label, (metric, good, alert) in LIMITS.items():
-            count, took = metrics.count(metric), metrics.quantile(P99, metric)
+            count = metrics.count(metric)
+            took = metrics.quantile(P99, metric)
             # A slow disk completes few operations; that must not hide it.
             mostly_slow = (metrics.quantile(0.5, metric) or 0) > alert
             if took is None or (count < MIN_SAMPLES and not mostly_slow):

@@ -101,13 +101,17 @@ def measure(file: Path, source: str) -> Contents:
     Raises:
         LabtoolError: it is damaged.
     """
-    objects, live, old = Counter[str](), Counter[str](), Counter[str]()
+    objects = Counter[str]()
+    live = Counter[str]()
+    old = Counter[str]()
     seen = set()
     with _opened(file, source) as database:
-        fixed, buckets = _FIXED_PAGES * database.page_size, database.buckets()
+        fixed = _FIXED_PAGES * database.page_size
+        buckets = database.buckets()
         everything, latest = (_Rewrite(database.page_size, fixed) for _ in range(2))
         for entry in buckets.pop(b"key"):  # the newest revision comes first
-            key, size = _key(database, entry), bbolt.LEAF.size + len(entry.key) + entry.length
+            key = _key(database, entry)
+            size = bbolt.LEAF.size + len(entry.key) + entry.length
             resource = resource_type(key)
             everything.add(size)
             if key in seen or len(entry.key) > _REVISION_BYTES:

@@ -150,10 +150,12 @@ def _rival_members(cluster: ClusterStatus) -> list[MemberStatus]:
     # other.
     if not any(s.linear.succeeded for s in cluster.in_cluster):
         return []
-    return [
-        s for s in cluster.foreign
-        if s.linear.succeeded and 2 * sum(not m.learner for m in s.members) >= lab_size
-    ]  # fmt: skip
+    rivals = []
+    for endpoint in cluster.foreign:
+        voters = sum(not member.learner for member in endpoint.members)
+        if endpoint.linear.succeeded and 2 * voters >= lab_size:
+            rivals.append(endpoint)
+    return rivals
 
 
 def _split_brain_advice(etcd: Target, own_names: str, rival_names: str) -> str:

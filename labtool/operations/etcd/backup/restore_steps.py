@@ -177,7 +177,8 @@ class RestoreSteps:
         """
         token = self._token(plan)
         lab.save_etcd_token(self.topology, token)
-        file, reload_command = f"{STOPPED_MANIFESTS}/etcd.yaml", "true"
+        file = f"{STOPPED_MANIFESTS}/etcd.yaml"
+        reload_command = "true"
         if self.topology.etcd_external:
             file, reload_command = "/etc/systemd/system/etcd.service", "systemctl daemon-reload"
         self._on_each(

@@ -131,7 +131,8 @@ def trial_restore(cluster: ClusterStatus, *, measure: bool = False) -> TrialRest
         return TrialRestore("no reachable member has quorum")
     trial, binaries = TrialRestore(), None
     if member.status.size > MAX_CHECK_BYTES:
-        size, command = format_size(member.status.size), cluster.target.command("snapshot")
+        size = format_size(member.status.size)
+        command = cluster.target.command("snapshot")
         trial = TrialRestore(f"the database is too large for this check ({size}); run: {command}")
     else:
         try:
@@ -141,7 +142,8 @@ def trial_restore(cluster: ClusterStatus, *, measure: bool = False) -> TrialRest
     if not (binaries or measure):
         return trial
     with scratch.directory(shared=bool(binaries and not binaries.native)) as directory:
-        file, source = directory / "snapshot.db", f"a snapshot of {member.name}"
+        file = directory / "snapshot.db"
+        source = f"a snapshot of {member.name}"
         try:
             save(cluster.target, member, file)
         except (LabtoolError, OSError) as error:
@@ -225,7 +227,8 @@ def compare(binaries: Binaries, target: Target, member: MemberStatus, file: Path
         target.client(member.url) as source,
     ):
         revision = copy.status().revision
-        source_hash, copy_hash = source.hash_kv(revision), copy.hash_kv(revision)
+        source_hash = source.hash_kv(revision)
+        copy_hash = copy.hash_kv(revision)
         if source_hash.compacted > copy_hash.compacted:
             copy.compact(source_hash.compacted)
             copy_hash = copy.hash_kv(revision)

@@ -123,11 +123,13 @@ def require(
         )
     # Save the keys, for `adopt` to install, if the snapshot needs a key other than the lab's
     # current one, or if an API server's configuration lacks a needed key or resource.
-    needed = {*supplied.added.keys, *([encryption.own_key(matching_key)] if ciphertexts else [])}
+    needed = set(supplied.added.keys)
+    if ciphertexts:
+        needed.add(encryption.own_key(matching_key))
     resources = set(supplied.added.resources)
-    if matching_key != lab_keys[0] or any(
-        needed - set(config.keys) or resources - set(config.resources) for config in nodes.active
-    ):
+    lacks_key = any(needed - set(config.keys) for config in nodes.active)
+    lacks_resource = any(resources - set(config.resources) for config in nodes.active)
+    if matching_key != lab_keys[0] or lacks_key or lacks_resource:
         _write(key_file(saved_copy), Keys(matching_key, supplied.service_account_keys, added))
 
 
