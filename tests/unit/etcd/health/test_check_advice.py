@@ -27,7 +27,8 @@ REFUSING = [replace(unreachable(i), error="Connection refused") for i in (2, 3)]
 
 
 def test_lost_quorum_is_the_only_urgent_problem():
-    survivor = fake_node(1, etcd={"advertise-client-urls": SURVIVOR.url})
+    url = SURVIVOR.url
+    survivor = fake_node(1, etcd={"advertise-client-urls": url}, apiserver={"etcd-servers": url})
     nodes = (survivor, *(fake_node(i, etcd={}) for i in (2, 3)))
     facts = evidence(cluster=cluster_status(SURVIVOR, *REFUSING, topology=None), machines=nodes)
     report = Report.of(facts, checks.select((), (), audit=True))
