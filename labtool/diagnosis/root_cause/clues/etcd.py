@@ -131,8 +131,12 @@ def _members_without_node(topology: Topology, cluster: Cluster) -> Iterator[Clue
 
 
 def _changed_peer_urls(topology: Topology, cluster: Cluster) -> Iterator[Clue]:
+    configured_urls = {
+        node.name: etcd_clusters.advertised_peer_urls(topology, node)
+        for node in topology.etcd_members
+    }
     for node, member in cluster.by_node.items():
-        configured = etcd_clusters.advertised_peer_urls(topology, topology.node(node))
+        configured = configured_urls.get(node)
         if not configured or endpoints(configured) & endpoints(*member.peer_urls):
             continue
         # Both URLs may lead to the same port.
