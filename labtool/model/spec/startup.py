@@ -16,6 +16,7 @@ from labtool.errors import UsageError
 from labtool.model.spec import networks
 from labtool.model.spec.kubeadm_rules import NEED_FILES
 from labtool.model.spec.lab_spec import LabSpec
+from labtool.model.spec.topology_name import count_nodes
 
 # The flags whose files a component reads at startup.
 _FILE_FLAGS = {
@@ -145,13 +146,14 @@ def _node_cidr_problems(spec: LabSpec, *, new: bool) -> Iterator[str]:
         for flag, family in families.items()
         if family in cidrs and networks.IPV6 in cidrs
     }
+    counts = count_nodes(spec.topology)
     sizes = {
         flag: int(value)
         for flag, value in (defaults | flags).items()
         if flag in {_MASK_FLAG, *families} and re.fullmatch(r"[1-9][0-9]{0,8}", value)
     }
     # flannel does not start on a node without a pod CIDR. Other plugins may not need one.
-    nodes = spec.masters + spec.workers if new and spec.cni == "flannel" else 1
+    nodes = counts.masters + counts.workers if new and spec.cni == "flannel" else 1
     for flag, size in sizes.items():
         family = families.get(flag, next(iter(cidrs)))
         if flag == _MASK_FLAG and len(sizes) > 1:

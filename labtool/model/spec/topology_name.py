@@ -31,11 +31,11 @@ def quorum_arithmetic(members: int) -> str:
     )
 
 
-def parse_topology(text: str) -> Counts:
-    """Parse a name such as `3-master-2-worker`, `3-master-3-etcd` or `1-node`.
+def count_nodes(text: str) -> Counts:
+    """Return the numbers in a name without checking the limits, which an inventory may exceed.
 
     Raises:
-        ValueError: the name is invalid or exceeds a limit.
+        ValueError: the name is invalid.
     """
     match = _TOPOLOGY.fullmatch(text)
     if not match:
@@ -47,14 +47,24 @@ def parse_topology(text: str) -> Counts:
     is_single_node = counts.masters == 1 and not workers and not etcd
     if noun == "node" and not is_single_node:
         raise ValueError(f"{text!r}: -node is valid only in 1-node; use {counts.masters}-master")
+    if etcd and not counts.etcd:
+        raise ValueError(f"{text!r}: for stacked etcd, omit -{etcd}-etcd")
+    return counts
+
+
+def parse_topology(text: str) -> Counts:
+    """Parse a name such as `3-master-2-worker`, `3-master-3-etcd` or `1-node`.
+
+    Raises:
+        ValueError: the name is invalid or exceeds a limit.
+    """
+    counts = count_nodes(text)
     if counts.masters < 1:
         raise ValueError(f"{text!r}: a cluster needs at least one control-plane node")
     if counts.masters > MASTERS_MAX or counts.etcd > ETCD_MAX:
         raise ValueError(
             f"{text!r}: at most {MASTERS_MAX} control-plane nodes and {ETCD_MAX} etcd members"
         )
-    if etcd and not counts.etcd:
-        raise ValueError(f"{text!r}: for stacked etcd, omit -{etcd}-etcd")
     # With external etcd, the control-plane nodes need no quorum, so any number is valid.
     members = counts.etcd or counts.masters
     if members % 2 == 0:
