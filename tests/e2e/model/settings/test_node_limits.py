@@ -31,7 +31,7 @@ def assert_limited(lab, node="m1"):
     files = "memory.max kubepods*/pids.max memory/memory.limit_in_bytes pids/kubepods*/pids.max"
     enforced = lab.script(node, f"cd /sys/fs/cgroup; cat {files}", code=None)
     assert enforced.split() == [str(1536 << 20), "1536"]
-    # systemd's default would be 15% of the node's limit on cgroup v2, and of the host's on v1.
+    # systemd's default would be 15% of the node's limit. Containers are units only on cgroup v2.
     units = "kubelet.service 'cri-containerd-*.scope'"
     tasks_max = lab.script(node, f"systemctl show --value -p TasksMax {units}")
     assert set(tasks_max.split()) == {"infinity"}
