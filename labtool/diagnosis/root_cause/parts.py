@@ -49,8 +49,6 @@ LAYERS = (
 NEEDED_BY_PODS = {NODE, *runtimes.UNITS, KUBELET}
 # `labtool verify` creates its test objects in namespaces that start with this name.
 TEST_NAMESPACE = "labtool-verify"
-# Calico 3.33 has one binary for all components. Outside their pods, that is the CNI plugin.
-_RENAMED_PROCESSES = {"calico-node": ("calico",), "calico-kube-controllers": ("calico",)}
 _IN_PODS = {RunsAs.STATIC_POD, RunsAs.DAEMON_SET, RunsAs.DEPLOYMENT}
 
 
@@ -74,7 +72,8 @@ def pod_pattern(component: Component, node: Node) -> str:
 
 def process_names(component: Component) -> list[str]:
     """Return the names that a component's process has in different versions, labtool's first."""
-    return [component.process, *_RENAMED_PROCESSES.get(component.name, ())]
+    renamed = (network.renamed_processes.get(component.name) for network in NETWORKS.values())
+    return [component.process, *filter(None, renamed)]
 
 
 def address_of(topology: Topology, node: Node, name: str, default: int = 0) -> tuple[str, int]:

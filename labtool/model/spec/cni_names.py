@@ -16,3 +16,5 @@ class CniName(StrEnum):
 
 # These plugins always enforce NetworkPolicies, so `network_policies` does not apply to them.
 NATIVE_POLICIES = frozenset({CniName.CALICO, CniName.CILIUM})
+# These plugins do not start on a node without a pod CIDR.
+NEED_POD_CIDR = frozenset({CniName.FLANNEL})

@@ -14,6 +14,7 @@ from pathlib import Path, PurePosixPath
 
 from labtool.errors import UsageError
 from labtool.model.spec import networks
+from labtool.model.spec.cni_names import NEED_POD_CIDR
 from labtool.model.spec.kubeadm_rules import NEED_FILES
 from labtool.model.spec.lab_spec import LabSpec
 from labtool.model.spec.topology_name import count_nodes
@@ -152,8 +153,7 @@ def _node_cidr_problems(spec: LabSpec, *, new: bool) -> Iterator[str]:
         for flag, value in (defaults | flags).items()
         if flag in {_MASK_FLAG, *families} and re.fullmatch(r"[1-9][0-9]{0,8}", value)
     }
-    # flannel does not start on a node without a pod CIDR. Other plugins may not need one.
-    nodes = counts.masters + counts.workers if new and spec.cni == "flannel" else 1
+    nodes = counts.masters + counts.workers if new and spec.cni in NEED_POD_CIDR else 1
     for flag, size in sizes.items():
         family = families.get(flag, next(iter(cidrs)))
         if flag == _MASK_FLAG and len(sizes) > 1:

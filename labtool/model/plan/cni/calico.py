@@ -50,6 +50,8 @@ CALICO = PodNetwork(
     checks="calico",
     policy_kind="globalnetworkpolicies",
     has_own_state=True,
+    # Calico 3.33 has one binary for all components. Outside their pods, that is the CNI plugin.
+    renamed_processes={"calico-node": "calico", "calico-kube-controllers": "calico"},
     datastore=Datastore(
         api_version="crd.projectcalico.org/v1",
         plurals=(

@@ -111,6 +111,7 @@ class PodNetwork:
         has_own_state: it keeps state that a quick reset cannot compare, such as eBPF maps.
         needs_kube_proxy: it cannot replace kube-proxy.
         policy_kind: the plural of its own kind of network policy, if any.
+        renamed_processes: the process name in other versions, by component.
     """
 
     name: str
@@ -135,6 +136,7 @@ class PodNetwork:
     has_own_state: bool = False
     needs_kube_proxy: bool = False
     policy_kind: str = ""
+    renamed_processes: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def component(self) -> str:
