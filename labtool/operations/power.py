@@ -13,7 +13,7 @@ from dataclasses import replace
 from labtool import parallel
 from labtool.clients.kube import blank
 from labtool.console import Console, counted
-from labtool.errors import CrashLoopError, ProviderError, WaitTimeoutError
+from labtool.errors import CrashLoopError, LabtoolError, ProviderError, WaitTimeoutError
 from labtool.model.plan.node import Node
 from labtool.model.plan.restarted import Restarted
 from labtool.model.plan.topology import Topology
@@ -98,7 +98,12 @@ def wait_ready(
         except CrashLoopError:
             raise  # it quotes the cause
         except WaitTimeoutError:
-            quorum.reject_if_lost(topology)
+            try:
+                quorum.reject_if_lost(topology)
+            except LabtoolError as loss:  # some callers continue after a timeout
+                raise WaitTimeoutError(
+                    loss.what, cause=loss.cause, next_step=loss.next_step
+                ) from loss
             raise
         if restarted and restarted.nodes and restarted.pods:
             record_boot(topology, DockerProvider(), restarted.since.timestamp())
