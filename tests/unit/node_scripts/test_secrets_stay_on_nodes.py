@@ -139,6 +139,7 @@ def test_secrets_of_a_process_stay_on_the_node(tmp_path, monkeypatch):
         "--v=2",
     ]
     harmless = {"ETCD_DATA_DIR": "/data", "ETCD_HEARTBEAT_INTERVAL": "250", "ETCDCTL_KEY": "/k.pem"}
+    harmless["ETCD_QUOTA_BACKEND_BYTES"] = "-1"
     environment = harmless | {"ETCD_BACKUP_LOGIN": SECRET}
     with subprocess.Popen(argv, env=environment, stdin=-1, stdout=-1) as child:
         child.stdout.readline()
