@@ -499,6 +499,11 @@ def _exit_errors(part: Part, facts: NodeFacts, instance: Instance) -> Iterator[Q
         message = upstream_errors.readable(instance.containers[0]["message"])
         yield Quote("the container runtime", message, is_decisive=True)
     crash = upstream_errors.crash(instance, facts.time)
+    if crash and upstream_errors.killed_by(instance):
+        # Its last lines are not the reason, but a failed request may have failed its probe.
+        for line in filter(upstream_errors.is_significant, crash):
+            yield Quote(f"{source} logs", line, part, is_decisive=False)
+        return
     for number, line in enumerate(crash):
         is_reason = upstream_errors.classify(line) not in NO_RESPONSE_KINDS
         yield Quote(f"{source} {'logs' if number else 'exits with'}", line, part, is_reason)

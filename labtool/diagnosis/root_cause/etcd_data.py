@@ -17,7 +17,7 @@ def is_damaged(facts: NodeFacts) -> bool:
         return False  # any error is from before a repair
     member = facts.components.get(ETCD, Instance())
     errors = upstream_errors.crash(member, facts.time)
-    if not errors:
+    if not errors or upstream_errors.killed_by(member):
         return False
     has_no_data = (facts.drift or {}).get("etcd_data") is False
     if has_no_data and upstream_errors.CANNOT_JOIN.search(errors[0]):

@@ -203,6 +203,8 @@ def exited(instance: Instance, now: float) -> str:
     codes = [code for _, code in upstream_errors.unit_exits(instance)]
     status = int((instance.unit or {}).get("ExecMainStatus", 0)) or sum(codes[-1:])
     code = failed["exit_code"] if failed else status
+    if signal := upstream_errors.killed_by(instance):
+        return f"was killed by {signal} (exit code {code})"
     return f"exits with code {code}" if code else "exits"
 
 

@@ -29,6 +29,8 @@ _STANDBY_SECONDS = 60
 _RENEW_SECONDS = 10
 # A shell or a container runtime reports a process that a signal ended with this code or higher.
 _SIGNALLED = 128
+# The exit codes for the signals that another process or the kernel sends to end a process.
+_SIGNALS = {129: "SIGHUP", 130: "SIGINT", 137: "SIGKILL", 143: "SIGTERM"}
 _MAX_LENGTH = 420
 # Each step of a diagnosis reads the same log lines, and matching them is slow.
 _CACHED_LINES = 4096
@@ -109,6 +111,7 @@ _DAMAGED_DATA = re.compile(
 _UNAVAILABLE_DATA = re.compile(
     r"permission denied|not permitted|no space left|quota exceeded|read-only file system|timeout"
     r"|already locked|too many open files|cannot allocate memory|temporarily unavailable"
+    r"|input/output error"
 )
 # A member without data exits with these errors if it cannot join its peers.
 CANNOT_JOIN = re.compile(r"error validating peerURLs|cannot fetch cluster info")
@@ -223,6 +226,14 @@ def crash(instance: Instance, now: float) -> list[str]:
         error = next((line for line in reversed(run) if _BEFORE_FALLBACK.search(line)), error)
     requests = _by_kind(run)[:1] if classify(error) in NO_RESPONSE_KINDS else []
     return [readable(line) for line in (error, *requests)]
+
+
+def killed_by(instance: Instance) -> str:
+    """Return the signal that ended a container, or "" if it exited or logged a fatal error."""
+    code = next((c["exit_code"] for c in instance.containers or () if c["exit_code"]), 0)
+    if code not in _SIGNALS or _fatal(_errors(instance)):
+        return ""
+    return _SIGNALS[code]
 
 
 def unit_exits(instance: Instance) -> list[tuple[float, int]]:

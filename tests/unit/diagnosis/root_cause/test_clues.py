@@ -547,3 +547,15 @@ def test_note_about_a_deployed_file_has_no_value_of_a_variable(lab):
     lab.edit(drop_in, "[Service]", "[Service]\nEnvironment=OWN=hunter2")
     (note,) = lab.diagnose().notes
     assert note.what.startswith("`Environment=OWN=REDACTED` was added")
+
+
+@pytest.mark.parametrize("warning", ["request stats", "failed to find database snapshot"])
+@pytest.mark.parametrize(("code", "signal"), [(137, "SIGKILL"), (143, "SIGTERM")])
+def test_last_warning_is_not_the_reason_for_a_signal(lab, warning, code, signal):
+    lab.stop("etcd", json.dumps({"level": "warn", "msg": warning}))
+    lab.m2["etcd"] = {"error": "Connection refused"}
+    lab.m2["components"]["etcd"]["containers"][0]["exit_code"] = code
+    cause = lab.cause()
+    assert cause.what == f"etcd on m2 was killed by {signal} (exit code {code})"
+    assert cause.confidence is not Confidence.CONFIRMED
+    assert warning not in str(cause)

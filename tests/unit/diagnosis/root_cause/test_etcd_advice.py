@@ -156,7 +156,13 @@ def test_cluster_for_events_is_not_a_copy_of_the_main_data():
 
 
 @pytest.mark.parametrize(
-    "reason", ["permission denied", "no space left on device", "fileutil: file already locked"]
+    "reason",
+    [
+        "permission denied",
+        "no space left on device",
+        "fileutil: file already locked",
+        "input/output error",
+    ],
 )
 def test_data_that_cannot_be_opened_is_not_taken_for_damaged(reason):
     recording = crash(lab(), "m2", f"panic: failed to open WAL: {reason}")
