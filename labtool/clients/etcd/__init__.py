@@ -12,6 +12,7 @@ tls.py             reports how a port treats an unauthenticated client
 standalone.py      reads a snapshot's data through a local member
 target.py          identifies the cluster that a command works on
 cluster_status.py  queries all of its members; quorum.py decides whether it has a quorum
+data_hashes.py     compares the members' data
 advice.py          decides whether to advise replacing data
 etcd_members.py    adds, promotes and removes the members of a lab
 """

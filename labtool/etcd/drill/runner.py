@@ -13,6 +13,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 
 from labtool.clients.etcd.cluster_status import inspect_cluster
+from labtool.clients.etcd.data_hashes import hashes
 from labtool.clients.etcd.responses import Hash
 from labtool.console import Console
 from labtool.errors import LabtoolError
@@ -36,7 +37,6 @@ from labtool.etcd.drill.workloads.leadership import LeaderTerm
 from labtool.etcd.drill.workloads.store_workload import StoreWorkload
 from labtool.etcd.drill.workloads.watching import Watcher
 from labtool.etcd.drill.workloads.workload import Workload, key_prefix
-from labtool.etcd.health.evidence import hashes
 from labtool.wait import retry
 
 HISTORY_CHECK_SECONDS = 120.0

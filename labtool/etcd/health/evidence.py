@@ -18,6 +18,7 @@ from cryptography import x509
 from labtool import parallel
 from labtool.clients.etcd.client import Client
 from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
+from labtool.clients.etcd.data_hashes import hashes
 from labtool.clients.etcd.responses import Hash
 from labtool.clients.etcd.target import Target
 from labtool.clients.etcd.tls import PortProbe
@@ -158,33 +159,6 @@ def _probe_ports(cluster: ClusterStatus) -> tuple[dict[str, PortProbe], dict[str
     probes = parallel.each(lambda row: cluster.target.inspect(row[1]), [*clients, *peers])
     by_name = [(row[0], probe) for row, probe in zip([*clients, *peers], probes, strict=True)]
     return dict(by_name[: len(clients)]), dict(by_name[len(clients) :])
-
-
-def hashes(cluster: ClusterStatus) -> dict[str, Hash | str]:
-    """Return each member's hash at the newest revision that all have, retrying on compaction."""
-    results: dict[str, Hash | str] = {}
-    for _ in range(TRIES):
-        revision = min((status.revision for status in cluster.statuses), default=0)
-        # One member at a time, so that a quorum is never busy hashing.
-        results = {s.name: _hash(cluster.target, revision, s) for s in cluster.responding}
-        values = [h for h in results.values() if isinstance(h, Hash)]
-        compacted_away = any(
-            isinstance(h, str) and "required revision" in h for h in results.values()
-        )
-        retry = compacted_away or (cluster.target.routable and len(values) < len(results))
-        if not retry and len({h.compacted for h in values}) <= 1:
-            return results
-        time.sleep(_RETRY_SECONDS)
-        cluster = inspect_cluster(cluster.target)
-    return results
-
-
-def _hash(target: Target, revision: int, member: MemberStatus) -> Hash | str:
-    with target.client(member.url) as client:
-        try:
-            return client.hash_kv(revision)
-        except LabtoolError as error:
-            return error.what
 
 
 def _apply_lag(cluster: ClusterStatus) -> dict[str, int]:

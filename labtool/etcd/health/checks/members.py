@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 
 from labtool.clients.etcd.advice import KEEP_DATA
 from labtool.clients.etcd.alarms import MEANINGS
+from labtool.clients.etcd.data_hashes import outvoted
 from labtool.clients.etcd.quorum import describe, next_step, quorum, repair
 from labtool.clients.etcd.responses import NO_LEADER_ID, Hash, Member
 from labtool.etcd.health.evidence import TRIES, Evidence
@@ -205,17 +206,8 @@ def data_consistency(evidence: Evidence) -> Iterator[HealthFinding]:
         else f"the members have different data at the same revision: {per_member}",
         value=per_member,
         limit="one hash",
-        advice=repair(evidence.cluster, _outvoted(evidence, reported)),
+        advice=repair(evidence.cluster, outvoted(evidence.cluster, reported)),
     )
-
-
-def _outvoted(evidence: Evidence, hashes: dict[str, Hash]) -> list[str]:
-    """Return the members whose hash differs from one that a quorum of their cluster shares."""
-    usual, count = Counter((h.compacted, h.value) for h in hashes.values()).most_common(1)[0]
-    if evidence.cluster.foreign or count < quorum(evidence.cluster).needed:
-        return []
-    compacted, value = usual
-    return [name for name, h in hashes.items() if h.compacted == compacted and h.value != value]
 
 
 def alarms(evidence: Evidence) -> Iterator[HealthFinding]:

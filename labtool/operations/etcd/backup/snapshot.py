@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from labtool.clients.etcd import quorum
+from labtool.clients.etcd import data_hashes, quorum
 from labtool.clients.etcd.cluster_status import ClusterStatus, MemberStatus, inspect_cluster
 from labtool.clients.etcd.target import Target
 from labtool.console import Console
@@ -72,7 +72,7 @@ def save(target: Target, file: Path, console: Console) -> SavedSnapshot:
             )
     if not file.parent.is_dir():
         raise UsageError(f"directory not found: {file.parent}")
-    cluster = inspect_cluster(target)
+    cluster = _mark_corrupt_members(inspect_cluster(target), console)
     member = _choose_source(cluster, console)
     partial = file.with_name(f".{file.name}.partial")
     sha256 = ""
@@ -97,6 +97,17 @@ def save(target: Target, file: Path, console: Console) -> SavedSnapshot:
         partial.unlink(missing_ok=True)
         raise
     return saved
+
+
+def _mark_corrupt_members(cluster: ClusterStatus, console: Console) -> ClusterStatus:
+    """Count members with a wrong hash as diverged. A restore would spread their data."""
+    if len(cluster.with_quorum) <= quorum.quorum(cluster).needed:
+        return cluster  # none of them can be outvoted
+    candidates = replace(cluster, endpoints=cluster.with_quorum)
+    corrupt = data_hashes.outvoted(candidates, data_hashes.hashes(candidates))
+    for name in corrupt:
+        console.warn(f"skipping {name}: its data differs from that of the other members")
+    return replace(cluster, diverged=(*cluster.diverged, *corrupt))
 
 
 def _choose_source(cluster: ClusterStatus, console: Console) -> MemberStatus:

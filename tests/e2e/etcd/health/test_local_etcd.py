@@ -700,7 +700,8 @@ def test_etcd_recover_replays_the_most_up_to_date_stopped_member(
         for member in cluster.members:
             member.stop()
         file = tmp_path / "s.db"
-        assert recover._snapshot_newest_data(FakeLab(cluster), file) in {"n1", "n2"}  # type: ignore[arg-type]
+        newest = recover._snapshot_newest_data(FakeLab(cluster), file, Console(quiet=True))  # type: ignore[arg-type]
+        assert newest in {"n1", "n2"}
         with snapshot_check.serve_snapshot(etcd_binaries, file) as restored:
             assert restored.get("late") == b"2"
             assert isinstance(restored.hash_kv(), Hash)

@@ -4,10 +4,14 @@ import base64
 import hashlib
 import pickle
 import platform
+from contextlib import nullcontext
+from types import SimpleNamespace
 
 import pytest
 
 from labtool.clients.etcd.client import Client
+from labtool.clients.etcd.responses import Hash
+from labtool.clients.etcd.target import Target
 from labtool.console import Console
 from labtool.errors import CommandError, LabtoolError
 from labtool.operations.etcd import on_linux
@@ -16,6 +20,14 @@ from labtool.provision import artifacts
 from tests.fakes import etcd_fakes
 
 VERSION = "#!/bin/sh\n[ $1 = version ] && echo 'API version: 3.7' && exit\n"
+
+
+def report_hashes(monkeypatch, *values):
+    def client(_target, url):
+        value = values[etcd_fakes.URLS.index(url)]
+        return nullcontext(SimpleNamespace(hash_kv=lambda revision: Hash(value, revision, 1)))
+
+    monkeypatch.setattr(Target, "client", client)
 
 
 @pytest.fixture
@@ -35,7 +47,16 @@ def save(tmp_path, monkeypatch):
     monkeypatch.setattr(artifacts, "tool_path", lambda *_: tmp_path / "tool")
     monkeypatch.setattr(snapshot, "inspect_cluster", lambda _: etcd_fakes.cluster_status())
     monkeypatch.setattr(snapshot_check, "save", download)
+    report_hashes(monkeypatch, 7, 7, 7)
     return run
+
+
+@pytest.mark.parametrize(
+    ("hashes", "source"), [((7, 8, 7), "m3"), ((7, 7, 8), "m2"), ((7, 8, 9), "m2")]
+)
+def test_snapshot_is_not_taken_from_a_corrupt_member(save, monkeypatch, hashes, source):
+    report_hashes(monkeypatch, *hashes)
+    assert save("not a program").member == source
 
 
 @pytest.mark.parametrize(
