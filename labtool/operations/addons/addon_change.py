@@ -89,11 +89,13 @@ def change(  # noqa: PLR0913 - the last two are for the user's own add-ons
         count = len(removed) + len(new) + len(remove_own)
         for own in add_own:
             current, is_changed = own_addons.install(current, provider, console, own)
-            count += is_changed
-        is_exam_set = any({*names} <= {*add} for names in addon_names.presets().values())
+            if is_changed:
+                count += 1
+        is_exam_set = any(set(names).issubset(add) for names in addon_names.presets().values())
         if is_exam_set and current.lacks_exam_images:
             current = _preload_exam_images(current, provider, console)
-            count += current.exam_images
+            if current.exam_images:
+                count += 1
     return current, count
 
 
@@ -220,8 +222,9 @@ def _install_programs(
     package = f"labtool-{add_on.name}"
     nodes = topology.cluster_nodes
     files = addon_images.ensure_binaries(add_on, console) if add_on.binaries else []
-    candidates = nodes if add_on.packaged else ()
-    lacking = [n for n in candidates if not binaries.has_package(provider, topology, n, package)]
+    lacking = []
+    if add_on.packaged:
+        lacking = [n for n in nodes if not binaries.has_package(provider, topology, n, package)]
     cached = addon_images.ensure(add_on, console) if lacking else None
 
     def install_on(node: Node) -> None:

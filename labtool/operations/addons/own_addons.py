@@ -77,6 +77,7 @@ def install(
     record = add_on.record.model_dump(mode="json")
     namespace, files = add_on.record.namespace, dict(add_on.files)
     if namespace != "default":
+        # kubectl applies files in the order of their names, and `!` sorts before letters.
         files[f"{MANIFESTS}/!namespace.json"] = _as_json([("v1", "Namespace", "", namespace)])
     previous = topology.own_addons.get(name, {})
     kubectl = partial(_kubectl, topology, provider, namespace)
@@ -84,8 +85,8 @@ def install(
     if changed:
         image_load.pull(image_load.missing(topology, provider, record["images"]), console)
         with console.step(f"Prepare add-on {name}") as step:
-            wanted = {reference[1:] for reference in add_on.record.objects}
-            obsolete = [r for r in previous.get("objects", ()) if tuple(r[1:]) not in wanted]
+            wanted = {_identity(reference) for reference in add_on.record.objects}
+            obsolete = [r for r in previous.get("objects", ()) if _identity(r) not in wanted]
             _delete(topology, provider, name, obsolete)
             # Record it first, so that a failed installation can be removed.
             topology = save(topology, step, own_addons={**topology.own_addons, name: record})
@@ -163,11 +164,11 @@ def _delete(
 ) -> None:
     """Delete objects. Custom resources go first, while an operator can still finalize them."""
     others = (record for other, record in topology.own_addons.items() if other != name)
-    shared = {tuple(reference[1:]) for record in others for reference in record["objects"]}
+    shared = {_identity(reference) for record in others for reference in record["objects"]}
     custom, built_in = [], []
     for reference in references:
         api_version, kind = reference[:2]
-        if kind in _KEPT_KINDS or tuple(reference[1:]) in shared:
+        if kind in _KEPT_KINDS or _identity(reference) in shared:
             continue
         if "." in api_version and ".k8s.io/" not in api_version:
             custom.append(reference)
@@ -184,6 +185,11 @@ def _delete(
                 cause=result.error.strip()[-2000:],
                 next_step=f"labtool verify {topology.name}, then retry",
             )
+
+
+def _identity(reference: Sequence[str]) -> tuple[str, ...]:
+    """Drop the API version from `(apiVersion, kind, namespace, name)`; an object has several."""
+    return tuple(reference[1:])
 
 
 def _as_json(references: Iterable[Sequence[str]]) -> bytes:

@@ -102,25 +102,34 @@ def renew_locked(
     wait_for_ready = remains_valid and readiness.api_servers_ready(topology)
     task = _Task(provider, topology, store, "certs", wait_for_ready, since, request.days)
     renewed = {name: _renew_on_node(task, name, selected[name], console) for name in selected}
-    # Add-ons that mount control-plane certificates need a restart, as pods keep the old files.
-    components = [c.name for addon in topology.addons if addon.has_keys for c in addon.components]
-    if remains_valid and (interrupted := operations.find(topology.name, OperationKind.MEMBER)):
-        # The API server next to that etcd member cannot become ready until the operation is
-        # finished.
-        console.warn(str(interrupted))
-        if components:
-            console.warn("run the same command again afterwards to reload the certificates in pods")
-            return renewed
-    elif remains_valid:
-        power.wait_ready(topology, console)
-        if not wait_for_ready:  # otherwise `install_on_node` has already waited
-            for node in topology.masters:
-                wait_for_kubelet_connection(task, node)
-        if components:
-            with console.step("Reload certificates in pods") as progress:
-                restart_workloads.restart(topology, progress.update, only=components)
+    if remains_valid:
+        # Add-ons that mount control-plane certificates need a restart, as pods keep the old files.
+        workloads = [
+            c.name for addon in topology.addons if addon.has_keys for c in addon.components
+        ]
+        if interrupted := operations.find(topology.name, OperationKind.MEMBER):
+            # That etcd member's API server cannot become ready until the operation is finished.
+            console.warn(str(interrupted))
+            if workloads:
+                console.warn(
+                    "run the same command again afterwards to reload the certificates in pods"
+                )
+                return renewed
+        else:
+            _wait_and_reload_pods(task, workloads, console)
     operations.finish(topology.name, OperationKind.RENEWAL)
     return renewed
+
+
+def _wait_and_reload_pods(task: _Task, workloads: list[str], console: Console) -> None:
+    """Wait until the cluster works with the new certificates, then restart these workloads."""
+    power.wait_ready(task.topology, console)
+    if not task.wait_for_ready:  # otherwise `install_on_node` has already waited
+        for node in task.topology.masters:
+            wait_for_kubelet_connection(task, node)
+    if workloads:
+        with console.step("Reload certificates in pods") as progress:
+            restart_workloads.restart(task.topology, progress.update, only=workloads)
 
 
 def open_store(topology: Topology) -> Store:

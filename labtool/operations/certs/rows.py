@@ -77,17 +77,19 @@ def rows(
         name, leaf = expected.get(path, (path.removeprefix(f"{PKI}/"), None))
         for certificate in certificates:
             remarks = _expiry_remarks(certificate)
-            remarks += _spec_remarks(certificate, leaf, cas) if leaf else []
+            if leaf:
+                remarks += _spec_remarks(certificate, leaf, cas)
             remarks += _usage_remarks(observed, path, certificate, cas.get("ca", []))
             result.append(_row(observed, name, path, certificate, remarks))
+    # Some components serve a certificate that exists only in memory.
     for port, served in observed.served.items():
         if served and observed.serving_files.get(port) not in observed.files:
             result.append(_row(observed, f"port {port}", "", served, _expiry_remarks(served)))
-    missing = [(name, path) for path, (name, _) in expected.items() if path not in observed.files]
-    return [
-        *result,
-        *(_missing_row(observed, name, path) for name, path in missing if not observed.error),
-    ]
+    if not observed.error:
+        for path, (name, _) in expected.items():
+            if path not in observed.files:
+                result.append(_missing_row(observed, name, path))
+    return result
 
 
 def trusted_cas(observed: NodeCerts) -> dict[str, list[x509.Certificate]]:
@@ -122,7 +124,18 @@ def _consumers(name: str, path: str) -> tuple[str, ...]:
 def _missing_row(observed: NodeCerts, name: str, path: str) -> CertRow:
     remark = f"{path} is missing or contains no certificate"
     return CertRow(
-        observed.name, name, path, "", "", (), "", "", 0, _consumers(name, path), (), (remark,)
+        node=observed.name,
+        name=name,
+        path=path,
+        subject="",
+        issuer="",
+        names=(),
+        serial="",
+        expires="",
+        days=0,
+        used_by=_consumers(name, path),
+        ports=(),
+        remarks=(remark,),
     )
 
 

@@ -34,6 +34,7 @@ from labtool.provision.providers import Provider
 from labtool.provision.providers.archives import RECORDS
 from labtool.provision.providers.files import put_file
 
+_CNI_SECONDS = 60
 # Restarts the kubelet and recreates all pods except the static control-plane pods, then waits up to
 # $1 seconds for a CNI configuration and for the files in $2. A kubelet registers its Node only at
 # startup, and may then get another pod CIDR, so the bridge is deleted. A new sandbox makes the CNI
@@ -78,31 +79,56 @@ class Repair:
         """
         topology, console = self.topology, self._console
         with console.step("Check for manual changes", summary=False):
-            self._scan = result = scan.scan(topology, self._provider)
-        keys.adopt(topology, self._store, result.reports, console)
-        to_repair = [difference for difference in result.differences if not difference.kept]
+            self._scan = scan.scan(topology, self._provider)
+        reports = self._scan.reports
+        keys.adopt(topology, self._store, reports, console)
+        to_repair = [difference for difference in self._scan.differences if not difference.kept]
         self._announce(to_repair)
-        for node in result.reports:
-            self._restore(
-                node, [difference for difference in to_repair if difference.node == node.name]
-            )
-        if result.reports and self._store.undistributed.exists():
-            distribute.to_nodes(topology, self._provider, console, result.reports)
-        first_master = topology.masters[0]
-        objects_may_differ = result.unchecked or any(d.kind == "object" for d in to_repair)
-        if objects_may_differ and first_master in result.reports:
-            self._run(first_master, ["touch", f"{RECORDS}/drifted"])
+        for node in reports:
+            on_node = [difference for difference in to_repair if difference.node == node.name]
+            self._restore_node(node, on_node)
+        if reports and self._has_undistributed_ca():
+            distribute.to_nodes(topology, self._provider, console, reports)
+        self._mark_changed_objects(to_repair)
         if self._was_reset(to_repair):
             self._prepare_empty_cluster()
-            result.differences += [
-                Difference(n.name, "node", n.name, "missing") for n in topology.cluster_nodes
-            ]
-            return
+        else:
+            self._rejoin_etcd_members()
+
+    def after_roles(self) -> int:
+        """Restore Nodes and the files of the CNI pod; return the total number of repairs."""
+        # If the API server was down during the scan, the roles may have repaired it since.
+        if self._scan.unchecked and self.topology.configures_cluster:
+            with suppress(LabtoolError):  # the readiness check reports it
+                self._scan.differences += scan.api_differences(
+                    self.topology, self._provider, self._scan.reports
+                )
+        nodes = self._nodes_to_reregister()
+        for node in nodes:
+            self._reregister(node)
+        if self._has_undistributed_ca():
+            distribute.to_pods(self.topology, self._store, self._console)
+            self.changed += 1
+        return self.changed + len(nodes)
+
+    def _has_undistributed_ca(self) -> bool:
+        """Return whether the user replaced a CA, and nodes or pods may still trust another."""
+        return self._store.undistributed.exists()
+
+    def _mark_changed_objects(self, to_repair: list[Difference]) -> None:
+        """Make the roles run if API objects may differ. They skip a node that looks unchanged."""
+        first_master = self.topology.masters[0]
+        objects_may_differ = self._scan.unchecked or any(d.kind == "object" for d in to_repair)
+        if objects_may_differ and first_master in self._scan.reports:
+            self._run(first_master, ["touch", f"{RECORDS}/drifted"])
+
+    def _rejoin_etcd_members(self) -> None:
         # These operations add and remove members themselves.
         member_changes = (OperationKind.NODES, OperationKind.REBUILD)
-        if not any(operations.find(topology.name, kind) for kind in member_changes):
-            context = change.ChangeContext(self._provider, console)
-            self.topology = members.rejoin(topology, context, result)
+        if any(operations.find(self.topology.name, kind) for kind in member_changes):
+            return
+        context = change.ChangeContext(self._provider, self._console)
+        self.topology = members.rejoin(self.topology, context, self._scan)
 
     def _prepare_empty_cluster(self) -> None:
         """Delete the records that say that the cluster exists, so that the roles create it."""
@@ -113,6 +139,11 @@ class Repair:
         for node in topology.etcd_members:
             self._run(node, ["rm", "-f", f"{RECORDS}/etcd.json", f"{RECORDS}/settled"])
         lab.mark_not_created(topology)
+        # An empty cluster has no Node objects, so `after_roles` must register every kubelet again.
+        for node in topology.cluster_nodes:
+            self._scan.differences.append(
+                Difference(node.name, kind="node", name=node.name, change="missing")
+            )
 
     def _was_reset(self, to_repair: list[Difference]) -> bool:
         """Return whether `kubeadm reset` ran on all members. Moved data does not count."""
@@ -121,57 +152,45 @@ class Repair:
             for difference in to_repair
             if difference.change == "missing"
         }
-        signs = (scan.ETCD_DATA, f"{PKI}/etcd/ca.crt")
-        return all((n.name, sign) in missing for n in self.topology.etcd_members for sign in signs)
+        deleted_by_reset = (scan.ETCD_DATA, f"{PKI}/etcd/ca.crt")
+        return all(
+            (node.name, name) in missing
+            for node in self.topology.etcd_members
+            for name in deleted_by_reset
+        )
 
-    def after_roles(self) -> int:
-        """Restore Nodes and the files of the CNI pod; return the total number of repairs."""
-        differences = self._scan.differences
-        if self._scan.unchecked and self.topology.configures_cluster:
-            with suppress(LabtoolError):  # the readiness check reports it
-                differences += scan.api_differences(
-                    self.topology, self._provider, self._scan.reports
-                )
-        missing = [difference for difference in differences if difference.change == "missing"]
-        binaries = scan.cni_binaries(self.topology)
-        files = {scan.CNI_CONFIG, scan.KUBELET_CONF, *binaries}
-        names = {
-            difference.node
-            for difference in missing
-            if difference.kind == "node" or difference.name in files
-        }
-        nodes = [node for node in self._scan.reports if node.name in names]
-        seconds = 60 * self.topology.patience if self.topology.pod_network else 0
-        for node in nodes:
-            with self._console.step(f"Restart the kubelet and pods on {node.name}"):
-                self._run(node, ["sh", "-ec", _REREGISTER, "sh", str(seconds), " ".join(binaries)])
-        if self._store.undistributed.exists():
-            distribute.to_pods(self.topology, self._store, self._console)
-            self.changed += 1
-        return self.changed + len(nodes)
+    def _nodes_to_reregister(self) -> list[Node]:
+        """Return the nodes that lack their Node, or a file that the kubelet or CNI pod writes."""
+        generated_files = {scan.CNI_CONFIG, scan.KUBELET_CONF, *scan.cni_binaries(self.topology)}
+        missing = [d for d in self._scan.differences if d.change == "missing"]
+        names = {d.node for d in missing if d.kind == "node" or d.name in generated_files}
+        return [node for node in self._scan.reports if node.name in names]
+
+    def _reregister(self, node: Node) -> None:
+        seconds = _CNI_SECONDS * self.topology.patience if self.topology.pod_network else 0
+        binaries = " ".join(scan.cni_binaries(self.topology))
+        with self._console.step(f"Restart the kubelet and pods on {node.name}"):
+            self._run(node, ["sh", "-ec", _REREGISTER, "sh", str(seconds), binaries])
 
     def _announce(self, to_repair: list[Difference]) -> None:
-        """List the repairs. The roles list the edits that they overwrite, with their backups."""
         for difference in to_repair:
-            if difference.change != "modified" or difference.detail:
-                location = (
-                    f" on {difference.node}"
-                    if difference.node and difference.kind != "node"
-                    else ""
-                )
-                reason = difference.detail or difference.change
-                self._console.info(
-                    f"Restoring {difference.kind} {difference.name}{location} ({reason})."
-                )
+            if difference.change == "modified" and not difference.detail:
+                continue  # the roles list the edits that they overwrite, with their backups
+            subject = f"{difference.kind} {difference.name}"
+            if difference.node and difference.kind != "node":
+                subject += f" on {difference.node}"
+            reason = difference.detail or difference.change
+            self._console.info(f"Restoring {subject} ({reason}).")
 
-    def _restore(self, node: Node, to_repair: list[Difference]) -> None:
+    def _restore_node(self, node: Node, to_repair: list[Difference]) -> None:
+        """Repair those differences on a node that the roles do not."""
         installed = installed_files(self.topology, node)
         for difference in to_repair:
-            if source := installed.get(difference.name):
-                self._install(node, difference, source())
+            if find_source := installed.get(difference.name):
+                self._restore_file(node, difference, find_source())
             elif difference.kind == "sysctl":
-                value = self._scan.reports[node]["sysctls"][difference.name][0]
-                self._run(node, ["sysctl", "-w", f"{difference.name}={value}"])
+                expected, _current = self._scan.reports[node]["sysctls"][difference.name]
+                self._run(node, ["sysctl", "-w", f"{difference.name}={expected}"])
                 self.changed += 1
             elif difference.name == scan.PEER_URL:
                 Etcd(self._provider, self.topology).restore_peer_url(node)
@@ -179,9 +198,10 @@ class Repair:
             elif difference.kind == "unit":
                 self._run(node, ["systemctl", "unmask", difference.name])
         if images := {difference.name for difference in to_repair if difference.kind == "image"}:
-            self._import(node, images)
+            self._restore_images(node, images)
 
-    def _install(self, node: Node, file: Difference, source: Path) -> None:
+    def _restore_file(self, node: Node, file: Difference, source: Path) -> None:
+        """Copy a file from the cache if the node lacks it, and reset its mode."""
         if file.change == "missing":
             if not source.exists():
                 runtime = self.topology.runtime(node.name)
@@ -193,7 +213,8 @@ class Repair:
         self._run(node, ["chmod", "755" if file.kind == "binary" else "644", file.name])
         self.changed += 1
 
-    def _import(self, node: Node, images: set[str]) -> None:
+    def _restore_images(self, node: Node, images: set[str]) -> None:
+        """Import images from the add-ons' archives, and any others from the release archive."""
         topology, console = self.topology, self._console
         add_on_images = {image for add_on in topology.addons for image in add_on.images.values()}
         if images & add_on_images:
@@ -201,12 +222,12 @@ class Repair:
                 replace(topology, nodes=(node,)), self._provider, console
             )
             self.changed += 1
-        if not images - add_on_images:
+        if images.issubset(add_on_images):
             return
         if bundle := node_archive.for_node(topology, node, console):
             with console.step(f"Import images on {node.name}"):
                 archive = NodeBinaries(self._provider, topology, node, bundle)
-                archive.send()
+                archive.send()  # this imports the images, and installs no binaries
                 archive.remove()
             self.changed += 1
 

@@ -52,11 +52,13 @@ class Signers:
                 f"the replacement of a CA in lab {self._lab} was interrupted",
                 next_step=_RERUN_CREATE,
             )
-        # During labtool's own rotation, nodes differ from the store by design.
-        names = () if self._store.rotation else _CAS
-        cas = {name: pair for name in names if (pair := self._ca(name, repair=repair))}
-        account = self._service_account(repair=repair)
-        if repair and (cas or any(map(self._distrusted, names))):
+        ca_names = list(_CAS)
+        if self._store.rotation:
+            ca_names = []  # during labtool's own rotation, nodes differ from the store by design
+        cas = {name: pair for name in ca_names if (pair := self._replaced_ca(name, repair=repair))}
+        account = self._replaced_service_account(repair=repair)
+        if repair and (cas or any(self._distrusted(name) for name in ca_names)):
+            # This file makes the repair install the CAs on all nodes, and then in pods.
             self._store.undistributed.touch(mode=0o600)
         for name, pair in cas.items():
             self._store.replace_authority(name, pair)
@@ -64,12 +66,16 @@ class Signers:
         if account:
             self._store.replace_service_account(account)
             console.info("Keeping the manually replaced service account key.")
+        self._adopt_public_keys()
+
+    def _adopt_public_keys(self) -> None:
+        """Keep each valid key in an edited sa.pub, so that the tokens that it verifies work."""
         for pem in _PUBLIC_KEY.findall(b"".join(self._contents(f"{_SA}.pub").values())):
             with suppress(ValueError, UnsupportedAlgorithm):
                 load_pem_public_key(pem)
                 self._store.adopt(self._store.secrets["encryption_key"], pem + b"\n")
 
-    def _ca(self, name: str, *, repair: bool) -> Pair | None:
+    def _replaced_ca(self, name: str, *, repair: bool) -> Pair | None:
         """Return the CA that replaced the lab's on the nodes, or None if it was not replaced."""
         base, lab_ca = _CAS[name], self._store.authority(name)
         files = self._contents(f"{base}.crt")
@@ -102,7 +108,8 @@ class Signers:
         foreign = {node for node, bundle in bundles.items() if bundle and lab_ca not in bundle}
         return bool(foreign) and foreign >= self._holders(path)
 
-    def _service_account(self, *, repair: bool) -> Pair | None:
+    def _replaced_service_account(self, *, repair: bool) -> Pair | None:
+        """Return the key pair that replaced the lab's, or None if it was not replaced."""
         lab_key = _private_key(self._store.service_account().key)
         pairs = {}
         for node, pem in self._contents(f"{_SA}.key").items():

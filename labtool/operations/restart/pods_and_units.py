@@ -81,11 +81,11 @@ class Restart:
         selected = [c for c in self.topology.components(self.node) if c.name in names]
         first = [c for c in selected if c.name in {"etcd", "kube-apiserver"}]
         rest = [c for c in selected if c not in first]
+        if self.wait_for_ready and first and first[-1].name == "etcd":
+            report("transferring etcd leadership")
+            leader.transfer_leadership(self.provider, self.topology, self.node)
         for group in (first, rest):
             if group:
-                if self.wait_for_ready and group[-1].name == "etcd":
-                    report("transferring etcd leadership")
-                    leader.transfer_leadership(self.provider, self.topology, self.node)
                 report(f"restarting {', '.join(c.name for c in group)}")
                 self._restart_group(group)
         if self.wait_for_ready and "kube-apiserver" in names:

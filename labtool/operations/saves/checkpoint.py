@@ -42,12 +42,13 @@ _ATTEMPTS = 4
 _MIRROR_POD_SECONDS = 45
 # How long the user's pods may take to start after a load, which does not wait for them.
 _POD_SECONDS = 20
-# The keys that a restart of the nodes changes.
+# The keys that a restart of the nodes changes, such as /registry/leases/kube-node-lease/m1.
 _RENEWED = re.compile(
     "/[^/]+/(leases|csinodes|certificatesigningrequests|ranges)/"
     "|/[^/]+/(endpointslices|services/endpoints)/default/kubernetes$"
 )
 # Numbers, and the suffixes that Kubernetes generates (k8s.io/apimachinery/pkg/util/rand).
+# Without them, `web-5d78c9869d-x7k2p` becomes `web--`.
 _GENERATED = re.compile(r"(?<=-)[b-df-hj-np-tv-xz\d]{5,10}\b|\d+")
 _UNPROVEN = "a full load might not reproduce {}"
 
@@ -145,7 +146,7 @@ class Connection:
     def compare_nodes(
         self, action: Action, checkpoint: Checkpoint, writers: Collection[str]
     ) -> dict[str, Json]:
-        """Compare each node with the checkpoint, except for the volumes of some pods."""
+        """Compare each node with the checkpoint, except the volumes of `writers` (pod UIDs)."""
         requests = {
             name: {
                 "digest": digest,
@@ -333,7 +334,7 @@ def _observe_settled(connection: Connection, pod_seconds: float) -> Checkpoint:
     for _ in range(_ATTEMPTS):
         # Two equal observations show that the lab has settled. Pods may keep writing data.
         if checkpoint := _observe(connection):
-            checkpoint, differences = _compare(connection, checkpoint, checkpoint.pods)
+            checkpoint, differences = _compare(connection, checkpoint, writers=checkpoint.pods)
             if not differences:
                 return checkpoint
     raise NeedsFullLoadError("the lab keeps changing")
@@ -362,8 +363,16 @@ def _observe(connection: Connection) -> Checkpoint | None:
             contents[f"{name} on {node_name}"] = content
         unproven += [f"{name} on {node_name}" for name in result["unproven"]]
     contents["etcd's members, alarms, users and leases"] = settings
-    identity = (topology.as_json(), _containers(topology))
-    return Checkpoint(*identity, pods, objects, settings, digests, contents, unproven)
+    return Checkpoint(
+        lab_data=topology.as_json(),
+        containers=_containers(topology),
+        pods=pods,
+        objects=objects,
+        etcd_settings=settings,
+        digests=digests,
+        contents=contents,
+        unproven=unproven,
+    )
 
 
 def _record_request(topology: Topology, node: Node, pods: dict[str, Pod]) -> dict[str, Any]:
@@ -389,14 +398,16 @@ def _compare(
     differences = describe(stored_objects.compare(checkpoint.objects, objects), results)
     if stored_objects.settings(connection.etcd) != checkpoint.etcd_settings:
         differences.append("changed etcd members, alarms, users or leases")
-    return checkpoint if differences else checkpoint.updated(objects, results), differences
+    if differences:
+        return checkpoint, differences
+    return checkpoint.updated(objects, results), []
 
 
 def _compare_exactly(
     connection: Connection, checkpoint: Checkpoint
 ) -> tuple[Checkpoint, list[str]]:
     """Like `_compare`, but include all volumes, and the status of custom resources."""
-    updated, differences = _compare(connection, checkpoint, ())
+    updated, differences = _compare(connection, checkpoint, writers=())
     written = _changed_custom_resources(checkpoint, updated)
     return updated, [*differences, *(f"changed status of {key}" for key in written)]
 
@@ -407,16 +418,25 @@ def _changed_custom_resources(old: Checkpoint, new: Checkpoint) -> list[str]:
     return [key for key, value in written if value.startswith("{")]
 
 
+def _workload_name(metadata: Json) -> str:
+    """Return the name of a pod's Deployment or other owner, or an empty string."""
+    owners = metadata.get("ownerReferences")
+    if not owners:
+        return ""
+    name: str = owners[0]["name"]
+    if owners[0]["kind"] == "ReplicaSet":
+        return name.rpartition("-")[0]  # a ReplicaSet is named <deployment>-<hash>
+    return name
+
+
 def _pod(topology: Topology, pod: Json) -> Pod:
     metadata, spec = pod["metadata"], pod["spec"]
     name = f"{metadata['namespace']}/{metadata['name']}"
     node = spec["nodeName"]
-    owner = next(iter(metadata.get("ownerReferences", ())), {"kind": "", "name": ""})
-    # A ReplicaSet is named <deployment>-<hash>, and a static pod <component>-<node>.
-    workload = owner["name"].rpartition("-")[0] if owner["kind"] == "ReplicaSet" else owner["name"]
+    workload = _workload_name(metadata)
     components = topology.components(topology.masters[0])
     static = [f"kube-system/{c.name}-{node}" for c in components if c.runs_as is RunsAs.STATIC_POD]
-    # A workload's `where` is NAMESPACE/KIND/NAME.
+    # A workload's `where` is NAMESPACE/KIND/NAME. Compare the namespace and the name.
     system_workloads = [component.where.split("/")[::2] for component in components]
     is_system = name in static or [metadata["namespace"], workload] in system_workloads
     mounts = [mount for c in spec["containers"] for mount in c.get("volumeMounts", ())]

@@ -66,13 +66,22 @@ def save_lab(topology: Topology, console: Console, name: str, *, replace: bool) 
             with console.step("Compute checksums") as step:
                 entries = catalog.hash_files(sorted(directory.glob("*.tar")))
                 step.update(f"{sum(entry.size for entry in entries) / 1e6:.0f} MB")
+            expiry = state_directory.earliest_expiry(lab.state(topology))
             save = Save(
-                lab=topology.name, name=name, made=paused_at, labtool=__version__, images=images,
-                machine=platform.machine(), lab_data=json.loads(topology.as_json()),
-                states={n: _saved_state(s) for n, s in states.items()}, lacks=tuple(unready),
-                expires=state_directory.earliest_expiry(lab.state(topology)).isoformat(timespec="seconds"),
-                frozen_seconds=round(seconds, 2), removed=removed, kept=entries,
-            )  # fmt: skip
+                lab=topology.name,
+                name=name,
+                made=paused_at,
+                labtool=__version__,
+                images=images,
+                machine=platform.machine(),
+                lab_data=json.loads(topology.as_json()),
+                states={n: _saved_state(s) for n, s in states.items()},
+                lacks=tuple(unready),
+                expires=expiry.isoformat(timespec="seconds"),
+                frozen_seconds=round(seconds, 2),
+                removed=removed,
+                kept=entries,
+            )
             paths.write_private(directory / catalog.METADATA_FILE, save.as_json().encode())
         if seconds > _HARMLESS_PAUSE_SECONDS and not unready:
             _wait_for_leaders(topology, console)

@@ -136,14 +136,19 @@ def create(  # noqa: PLR0913 - one for each kind of content
         for number, save in enumerate(saves):
             name = f"{number}-{save.lab}-{save.name}.labtool"
             archive.export_save(save, scratch / "saves" / name, console, replace=False)
-        files = _files(versions, scratch)
+        files = _files(versions, scratch)  # now including the exported images and saves
         with console.step(f"Write {file.name}") as step:
-            metadata = (__version__, versions.kubernetes, platform.machine(), tuple(sorted(tags)))
             entries = tuple(
                 hashed[name].result() if name in hashed else FileEntry.of(name, path)
                 for name, path in files.items()
             )
-            contents = Contents(*metadata, entries)
+            contents = Contents(
+                labtool=__version__,
+                kubernetes=versions.kubernetes,
+                machine=platform.machine(),
+                images=tuple(sorted(tags)),
+                kept=entries,
+            )
             require_disk_space(file.absolute().parent, contents.size, "the bundle")
             archive.write(
                 file, (CONTENTS, json.dumps(asdict(contents), indent=1)), files, step.update
@@ -250,7 +255,7 @@ def _unpack(
     for file in (scratch / "saves").iterdir():
         try:
             with archive.open_save(file):
-                pass
+                pass  # opening a save validates its metadata
         except UsageError as error:
             raise ValueError(f"saves/{file.name}: {error.__cause__}") from error
 

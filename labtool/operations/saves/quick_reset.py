@@ -27,6 +27,7 @@ from labtool.wait import poll
 # How long restarted components may take, and how long the rest of the lab may then lag behind.
 _START_SECONDS = 90
 _LAG_SECONDS, _LAG_AFTER_RESTART_SECONDS = 4, 15
+# A difference is final only after this many comparisons in a row.
 _LAG_ROUNDS = 3
 # After an API server was down, its clients back off for this long before they watch it again.
 _RECONNECT_SECONDS = 45
@@ -137,21 +138,24 @@ class _Comparison:
             NeedsFullLoadError: a component does not become ready, or a difference remains.
         """
         patience = self.connection.topology.patience
-        pods = [self.checkpoint.pods[uid].name for r in self.restarts.values() for uid in r["pods"]]
-        lag = _LAG_AFTER_RESTART_SECONDS if pods else _LAG_SECONDS
-        lag = _RECONNECT_SECONDS if any("/kube-apiserver-" in pod for pod in pods) else lag
+        lag = self._lag_seconds()
         ready_at, rounds = time.monotonic(), 0
         for _ in poll(_START_SECONDS * patience, every=0.2):
-            pending = self._revert_late_writes() or self._starting_pods()
-            pending, differences = (pending, []) if pending else self._compare()
+            changes = self._refresh_changes()
+            self._revert_late_writes(changes)
+            pending = self._pending_leases(changes) or self._starting_pods()
+            differences: list[str] = []
+            if not pending:
+                pending, differences = self._compare()
             if pending:
                 reason = f"{pending[0]} is not ready"
                 ready_at = time.monotonic()
                 rounds = 0
             elif differences:
-                more = f", and {counted(len(differences) - 1, 'other difference')}"
-                reason = differences[0] + (more if differences[1:] else "")
-                rounds = rounds + 1
+                reason = differences[0]
+                if len(differences) > 1:
+                    reason += f", and {counted(len(differences) - 1, 'other difference')}"
+                rounds += 1
             else:
                 return
             report(reason)
@@ -159,28 +163,43 @@ class _Comparison:
                 break
         raise NeedsFullLoadError(reason)
 
-    def _changes(self) -> Changes:
+    def _restarted_uids(self) -> list[str]:
+        return [uid for restart in self.restarts.values() for uid in restart["pods"]]
+
+    def _lag_seconds(self) -> int:
+        """Return how long a difference may remain after everything is ready."""
+        restarted = [self.checkpoint.pods[uid].name for uid in self._restarted_uids()]
+        if any("/kube-apiserver-" in name for name in restarted):
+            return _RECONNECT_SECONDS
+        return _LAG_AFTER_RESTART_SECONDS if restarted else _LAG_SECONDS
+
+    def _refresh_changes(self) -> Changes:
+        """Read etcd into `objects`, and return how it differs from the checkpoint."""
         self.objects = stored_objects.read(self.connection.etcd, self.objects)
         return stored_objects.compare(self.checkpoint.objects, self.objects)
 
-    def _revert_late_writes(self) -> list[str]:
-        """Revert what controllers wrote about the former state, and return the Leases to await."""
-        changes = self._changes()
+    def _revert_late_writes(self, changes: Changes) -> None:
+        """Revert what controllers wrote about the former state. Holders recreate their Leases."""
         leases = [key for key in changes.deleted if resource(key) == "leases"]
         late = {*changes.deleted, *changes.edited} - {*leases}
         values = {key: self.checkpoint.objects.values[key] for key in late}
         stored_objects.write(self.connection.etcd, values, changes.added)
+
+    def _pending_leases(self, changes: Changes) -> list[str]:
+        """Describe the Leases that are deleted, or that a restarted kubelet has yet to renew."""
+        leases = [key for key in changes.deleted if resource(key) == "leases"]
         kubelets = [name for name, r in self.restarts.items() if "kubelet.service" in r["units"]]
         for key, revision in self.objects.revisions.items():
-            if key.partition("/kube-node-lease/")[2] in kubelets and revision <= self.reverted_at:
+            _, _, node = key.partition("/kube-node-lease/")
+            if node in kubelets and revision <= self.reverted_at:
                 leases.append(key)
         return [f"the holder of the Lease {key.rpartition('/')[2]}" for key in leases]
 
     def _compare(self) -> tuple[list[str], list[str]]:
         """Return what is not ready, and what differs. If neither, store the new checkpoint."""
-        restarted = [uid for restart in self.restarts.values() for uid in restart["pods"]]
+        restarted = self._restarted_uids()
         results = self.connection.compare_nodes(node_revert.confirm, self.checkpoint, restarted)
-        changes = self._changes()
+        changes = self._refresh_changes()
         differences = checkpoints.describe(changes, results)
         pending = self._starting_pods({id_ for r in results.values() for id_ in r["containers"]})
         if pending or differences:

@@ -145,12 +145,7 @@ def _load_fully(save: Save, provider: DockerProvider, console: Console) -> Loade
         console.warn(warning)
     running = [n for n in topology.nodes if n.name in save.running_nodes]
     with console.step("Restore nodes") as step:
-        with ThreadPoolExecutor(max_workers=1) as pool:
-            creating = pool.submit(provider.create_containers, topology, images)
-            with PausedNodes(provider, topology, images[topology.nodes[0].name]) as paused:
-                creating.result()
-                _restore_files(topology, save, paused, image_changed=image_changed)
-                paused.stop_held([n for n in topology.nodes if n not in running])
+        _recreate_nodes(topology, save, provider, images)
         step.update(counted(len(topology.nodes), "node"))
     restarted = power.power_on(topology, running, provider, console)
     if running:
@@ -166,6 +161,18 @@ def _load_fully(save: Save, provider: DockerProvider, console: Console) -> Loade
     if waited and name_servers.sync(topology, console):
         topology = lab.current(topology)
     return Loaded(topology, waited)
+
+
+def _recreate_nodes(
+    topology: Topology, save: Save, provider: DockerProvider, images: dict[str, str]
+) -> None:
+    """Create the containers with the saved files, and stop those that were saved as stopped."""
+    with ThreadPoolExecutor(max_workers=1) as pool:
+        creating = pool.submit(provider.create_containers, topology, images)
+        with PausedNodes(provider, topology, images[topology.nodes[0].name]) as paused:
+            creating.result()
+            _restore_files(topology, save, paused, image_changed=images != save.images)
+            paused.stop_held([n for n in topology.nodes if n.name not in save.running_nodes])
 
 
 def _require_compatible_host(save: Save, provider: DockerProvider) -> None:

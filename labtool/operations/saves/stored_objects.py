@@ -22,6 +22,7 @@ from labtool.clients.etcd.responses import revision_of
 
 # Keys and values are text with one character for each byte, so that they can be stored as JSON.
 _BYTES = "latin-1"
+# etcd reads a range from NUL to NUL, here in base64, as all keys.
 _ALL_KEYS = {"key": "AA==", "range_end": "AA=="}
 # The API servers' own bookkeeping.
 _IGNORED = re.compile(r"compact_rev_key$|/[^/]+/(masterleases|peerserverleases)/")
@@ -37,6 +38,8 @@ _WITH_STATUS = re.compile(
     "poddisruptionbudgets|resourcequotas|flowschemas|prioritylevelconfigurations"
 )
 _METADATA, _SPEC, _STATUS = 1, 2, 3
+# The object in its runtime.Unknown envelope, and the name in ObjectMeta.
+_RAW_OBJECT, _NAME = 2, 1
 _NAME_LABELS_ANNOTATIONS_FINALIZERS = (1, 11, 12, 14)
 _MANAGED_FIELDS, _LEASE_DURATION = 17, 2
 # Controllers act only on the current state of these, so they need no restart after one is reverted.
@@ -120,12 +123,12 @@ def settings(etcd: Client) -> str:
 
 def compare(saved: Objects, current: Objects) -> Changes:
     """Return what has changed. An Event counts as added if it was written, and never as deleted."""
-    is_event = {key for key in (*saved.values, *current.values) if resource(key) == "events"}
+    events = {key for key in (*saved.values, *current.values) if resource(key) == "events"}
     recent = [key for key, revision in current.revisions.items() if revision > saved.revision]
-    written = [key for key in recent if key in saved.values and key not in is_event]
+    written = [key for key in recent if key in saved.values and key not in events]
     return Changes(
         added=sorted({*recent} - {*written}),
-        deleted=sorted(saved.values.keys() - current.values.keys() - is_event),
+        deleted=sorted(saved.values.keys() - current.values.keys() - events),
         edited=[k for k in written if essence(k, saved.values[k]) != essence(k, current.values[k])],
         written=written,
     )
@@ -162,28 +165,42 @@ def essence(key: str, value: str) -> object:
 
     A value that is encrypted, or is not an API object, is returned unchanged.
     """
-    data, kind = value.encode(_BYTES), resource(key)
+    data = value.encode(_BYTES)
     try:
-        if not data.startswith(_PROTOBUF):
-            content = json.loads(data)
-            content["metadata"].pop("managedFields", None)
-            return {**content, "status": None}
-        fields = _fields(dict(_fields(data.removeprefix(_PROTOBUF)))[2])
-        metadata = [
-            field for field in _fields(dict(fields)[_METADATA]) if field[0] != _MANAGED_FIELDS
-        ]
-        if kind == "leases":  # its holder renews it, and recreates it after a restart
-            stable = [f for f in metadata if f[0] in _NAME_LABELS_ANNOTATIONS_FINALIZERS]
-            return stable, dict(_fields(dict(fields)[_SPEC])).get(_LEASE_DURATION)
+        if data.startswith(_PROTOBUF):
+            return _protobuf_essence(key, data)
+        content = json.loads(data)
+        content["metadata"].pop("managedFields", None)
     except (ValueError, LookupError, TypeError, AttributeError, DecodeError, RecursionError):
         return value
+    return {**content, "status": None}
+
+
+def _protobuf_essence(key: str, data: bytes) -> object:
+    kind = resource(key)
+    envelope = dict(_fields(data.removeprefix(_PROTOBUF)))
+    fields = _fields(envelope[_RAW_OBJECT])
+    by_number = dict(fields)
+    metadata = _without(_fields(by_number[_METADATA]), _MANAGED_FIELDS)
+    if kind == "leases":  # its holder renews it, and recreates it after a restart
+        stable = [
+            (number, content)
+            for number, content in metadata
+            if number in _NAME_LABELS_ANNOTATIONS_FINALIZERS
+        ]
+        spec = dict(_fields(by_number[_SPEC]))
+        return stable, spec.get(_LEASE_DURATION)
     if kind == "endpointslices" or "/services/endpoints/" in key:
         # A controller's addresses follow its pods. The firewall rules show whether they are right.
-        if re.search("endpoint(slice|slicemirroring)?-controller", value):
-            return dict(metadata).get(1)
+        if re.search(b"endpoint(slice|slicemirroring)?-controller", data):
+            return dict(metadata).get(_NAME)
     elif _WITH_STATUS.fullmatch(kind):
-        fields = [field for field in fields if field[0] != _STATUS]
-    return metadata, [field for field in fields if field[0] != _METADATA]
+        fields = _without(fields, _STATUS)
+    return metadata, _without(fields, _METADATA)
+
+
+def _without(fields: list[tuple[int, Any]], omitted: int) -> list[tuple[int, Any]]:
+    return [(number, content) for number, content in fields if number != omitted]
 
 
 def _fields(message: bytes) -> list[tuple[int, Any]]:

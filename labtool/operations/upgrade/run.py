@@ -116,7 +116,8 @@ def _prepare(
 
 def _unchanged_images(topology: Topology, provider: Provider, versions: Versions) -> set[str]:
     """Return the names of the images that both releases use, and that every node still has."""
-    before, after = ({n for i in images(v) for n in i.names} for v in (topology.versions, versions))
+    before = {name for image in images(topology.versions) for name in image.names}
+    after = {name for image in images(versions) for name in image.names}
     argv = ["crictl", "images", "--output=json"]
     listings = parallel.each(lambda n: provider.execute(topology, n, argv), topology.cluster_nodes)
     return {name for name in before & after if all(f'"{name}"' in r.output for r in listings)}
@@ -172,11 +173,14 @@ def _run_batch(
 
     Only the main thread writes the record, and the other threads do not delay an exit on Ctrl-C.
     """
-    by_node = [[*own] for _, own in groupby(batch, key=lambda step: step.node)]
 
-    # One action implements all steps that a node has in a batch.
-    for own in parallel.completed(lambda s: _run_step(s[0], context, record, progress), by_node):
-        record.done += [step.id for step in own]
+    def run_on_node(node_batch: list[UpgradeStep]) -> None:
+        # One action implements all steps that a node has in a batch.
+        _run_step(node_batch[0], context, record, progress)
+
+    by_node = [list(group) for _, group in groupby(batch, key=lambda step: step.node)]
+    for finished in parallel.completed(run_on_node, by_node):
+        record.done += [step.id for step in finished]
         record.save(context.before)
 
 
