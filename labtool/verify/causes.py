@@ -44,14 +44,7 @@ def find_causes(
     symptoms = _spread_pod_rejection([reader.symptom(r) for r in built_in if r.failure])
     not_run, user_causes = analyse_user_tests(results, facts)
     symptoms += not_run
-    # If a check failed on one node but passed on others, the parts involved there are less suspect.
-    passed_runs: dict[str, list[tuple[Part, ...]]] = {}
-    # An ID such as `V-ETCD-HEALTH[m2]` is the check's name followed by its target.
-    failed_names = {symptom.id.partition("[")[0] for symptom in symptoms}
-    for result in built_in:
-        name = result.id.partition("[")[0]
-        if result.passed and name in failed_names:
-            passed_runs.setdefault(name, []).append(reader.involved_parts(result))
+    passed_runs = _passed_elsewhere(reader, built_in, symptoms)
     diagnosis = diagnose(topology, observation, CheckResults(tuple(symptoms), passed_runs, facts))
     if symptoms:
         # The checks load the host themselves, which matters only if one of them timed out.
@@ -66,6 +59,20 @@ def find_causes(
         for c in diagnosis.causes
     )
     return Diagnosis(user_causes, (*warnings, *diagnosis.notes))
+
+
+def _passed_elsewhere(
+    reader: SymptomReader, built_in: Sequence[Result], symptoms: Sequence[Symptom]
+) -> dict[str, list[tuple[Part, ...]]]:
+    """Return the parts that each failed check involved where it passed. They are less suspect."""
+    passed_runs: dict[str, list[tuple[Part, ...]]] = {}
+    # An ID such as `V-ETCD-HEALTH[m2]` is the check's name followed by its target.
+    failed_names = {symptom.id.partition("[")[0] for symptom in symptoms}
+    for result in built_in:
+        name = result.id.partition("[")[0]
+        if result.passed and name in failed_names:
+            passed_runs.setdefault(name, []).append(reader.involved_parts(result))
+    return passed_runs
 
 
 def _spread_pod_rejection(symptoms: list[Symptom]) -> list[Symptom]:

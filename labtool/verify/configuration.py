@@ -9,6 +9,7 @@ such as `PROXY-MODE` identify checks of `labtool verify`; KCM is kube-controller
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 
 from labtool.model.plan.cni.pod_network import Tunnel
 from labtool.model.plan.topology import Topology
@@ -92,36 +93,60 @@ def is_default_backend(tunnel: Tunnel, net_conf: str) -> bool:
 
 def inapplicable(topology: Topology) -> set[str]:
     """Return the names of the checks whose features the lab's configuration disables."""
-    kubelet_flags = effective_flags(topology.spec)["kubelet"]
-    default_encryption = "set by labtool" if topology.configures_cluster else ""
-    # Maps the names of checks to a value that is true if they do not apply.
-    rules = {
-        ("APISERVER-AUDIT-LOG", "APISERVER-AUDIT-FILE"): not audit_log(topology),
-        # A custom policy need not record the test request, and a batch is written too late.
-        ("APISERVER-AUDIT-LOG",): flag(topology, "apiserver", "audit-policy-file")
-        or flag(topology, "apiserver", "audit-log-mode") == "batch",
-        _ENCRYPTION: not flag(
-            topology, "apiserver", "encryption-provider-config", default_encryption
-        ),
-        # HAProxy cannot request /readyz without credentials, so the user chose another check.
-        ("LB-CHECK",): not allows_anonymous(topology, "/readyz"),
-        _KUBE_PROXY: topology.spec.get("proxy_mode") == "none",
-        # Other schedulers may send all of a client's connections to one pod.
-        ("PROXY-BALANCE", "PROXY-AFFINITY"): topology.ipvs_scheduler
-        not in {"", *ipvs.SPREADING_SCHEDULERS},
-        # kubeadm's kubelets sign their own serving certificates.
-        ("KUBELET-SERVING-CERT",): not topology.owns_pki
-        or not flag(topology, "apiserver", "kubelet-certificate-authority", "set by labtool"),
-        ("KUBELET-ANONYMOUS",): kubelet_flags.get("anonymous-auth") == "true",
-        ("KUBELET-HEALTHZ",): kubelet_flags.get("healthz-port") == "0",
-        ("KUBELET-ROTATION",): kubelet_flags.get("rotate-certificates") == "false",
+    return {
+        *_disabled_api_server_checks(topology),
+        *_disabled_proxy_checks(topology),
+        *_disabled_kubelet_checks(topology),
+        *_disabled_metrics_and_leader_checks(topology),
+        *_disabled_plugin_checks(topology),
+        *_disabled_controller_checks(topology),
     }
+
+
+def _disabled_api_server_checks(topology: Topology) -> Iterator[str]:
+    if not audit_log(topology):
+        yield from ("APISERVER-AUDIT-LOG", "APISERVER-AUDIT-FILE")
+    # A custom policy need not record the test request, and a batch is written too late.
+    custom_policy = flag(topology, "apiserver", "audit-policy-file")
+    if custom_policy or flag(topology, "apiserver", "audit-log-mode") == "batch":
+        yield "APISERVER-AUDIT-LOG"
+    default_encryption = "set by labtool" if topology.configures_cluster else ""
+    if not flag(topology, "apiserver", "encryption-provider-config", default_encryption):
+        yield from _ENCRYPTION
+    # HAProxy cannot request /readyz without credentials, so the user chose another check.
+    if not allows_anonymous(topology, "/readyz"):
+        yield "LB-CHECK"
+
+
+def _disabled_proxy_checks(topology: Topology) -> Iterator[str]:
+    if topology.spec.get("proxy_mode") == "none":
+        yield from _KUBE_PROXY
+    # Other schedulers may send all of a client's connections to one pod.
+    if topology.ipvs_scheduler not in {"", *ipvs.SPREADING_SCHEDULERS}:
+        yield from ("PROXY-BALANCE", "PROXY-AFFINITY")
+
+
+def _disabled_kubelet_checks(topology: Topology) -> Iterator[str]:
+    kubelet_ca = flag(topology, "apiserver", "kubelet-certificate-authority", "set by labtool")
+    # kubeadm's kubelets sign their own serving certificates.
+    if not topology.owns_pki or not kubelet_ca:
+        yield "KUBELET-SERVING-CERT"
+    kubelet_flags = effective_flags(topology.spec)["kubelet"]
+    if kubelet_flags.get("anonymous-auth") == "true":
+        yield "KUBELET-ANONYMOUS"
+    if kubelet_flags.get("healthz-port") == "0":
+        yield "KUBELET-HEALTHZ"
+    if kubelet_flags.get("rotate-certificates") == "false":
+        yield "KUBELET-ROTATION"
+
+
+def _disabled_metrics_and_leader_checks(topology: Topology) -> Iterator[str]:
     for area, section in (("SCHEDULER", "scheduler"), ("KCM", "controller_manager")):
         public_paths = flag(topology, section, "authorization-always-allow-paths").split(",")
-        rules[f"{area}-METRICS",] = bool({"/metrics", "/metrics*", "/*", "*"} & set(public_paths))
-        rules[f"{area}-LEADER",] = flag(topology, section, "leader-elect") == "false"
-    disabled = {name for names, is_disabled in rules.items() if is_disabled for name in names}
-    return disabled | _disabled_plugin_checks(topology) | _disabled_controller_checks(topology)
+        if {"/metrics", "/metrics*", "/*", "*"} & set(public_paths):
+            yield f"{area}-METRICS"
+        if flag(topology, section, "leader-elect") == "false":
+            yield f"{area}-LEADER"
 
 
 def _disabled_plugin_checks(topology: Topology) -> set[str]:

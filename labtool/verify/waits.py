@@ -48,7 +48,7 @@ class Budget:
         self._max_seconds = math.inf
         self._lock = threading.Lock()
         # No wait times out while this is true, because pods are still starting.
-        self.is_busy: Callable[[], bool] = bool
+        self.is_busy: Callable[[], bool] = lambda: False
 
     def scale(self, patience: int) -> None:
         """Multiply the budget and all timeouts by a factor, for slow nodes."""
@@ -77,7 +77,7 @@ class Budget:
         accept: Callable[[Value], object],
         *,
         seconds: float,
-        give_up: Callable[[], bool] = bool,
+        give_up: Callable[[], bool] = lambda: False,
     ) -> Value:
         """Observe until `accept` is true of the value or time runs out. Return the last value."""
         started_at = time.monotonic()
@@ -112,7 +112,7 @@ class Budget:
         poll: Callable[[], Value | None],
         *,
         seconds: float,
-        last: Callable[[], object] = str,
+        last: Callable[[], object] = lambda: "",
         peer: Part | None = None,
     ) -> Value:
         """Poll until a function returns a true value, and return that value.
@@ -128,7 +128,6 @@ class Budget:
             CheckTimeout: the deadline passed.
         """
         started_at = time.monotonic()
-        # The default of `last`, str(), returns "".
         if value := self.poll(poll, bool, seconds=seconds):
             return value
         raise CheckTimeout(what, time.monotonic() - started_at, last(), peer)

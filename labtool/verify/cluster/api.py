@@ -87,7 +87,7 @@ class CheckApi:
         self._tolerations = tolerations
         self.server = str(http.base_url).rstrip("/")
         # Whether test pods are starting. It is called for each request, so it must not send one.
-        self.is_busy: Callable[[], bool] = bool
+        self.is_busy: Callable[[], bool] = lambda: False
         self._patience = patience
         self._http = http
         self._http.timeout = self._timeout()
@@ -225,7 +225,7 @@ class CheckApi:
         try:
             return self.call("POST", path, body, timeout=self._timeout(_CREATE_SECONDS))
         except ApiRejected as error:
-            if error.status != 409 or not error.retried:  # noqa: PLR2004
+            if error.status != HTTPStatus.CONFLICT or not error.retried:
                 raise
             # The first attempt created the object, but its response was lost.
             return self.get(f"{path.partition('?')[0]}/{body['metadata']['name']}")

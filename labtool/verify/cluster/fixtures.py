@@ -144,13 +144,15 @@ class Cluster(ObjectManager):
                 show=lambda _: self.describe_pod(name),
             )
         except CheckTimeout as error:
-            error.subject = pod_problem(self._event(name), self.node_name(name))[1]
+            _, error.subject = pod_problem(self._event(name), self.node_name(name))
             raise
 
     def running_pod(self, name: str) -> Json:
         """Wait until a pod is running, whether or not it is ready, and return it."""
         what = f"pod {name} is running"
-        return self.wait_for_pod(name, what, lambda p: p["status"].get("phase") == "Running", 25)
+        return self.wait_for_pod(
+            name, what, lambda p: p["status"].get("phase") == "Running", seconds=25
+        )
 
     def replace_pod(self, old: Json, what: str, seconds: float) -> None:
         """Delete a StatefulSet's pod, and wait until its replacement is ready."""
@@ -234,7 +236,9 @@ class Cluster(ObjectManager):
         if not messages:
             return f"its last event is {items[-1].get('reason')}" if items else "no events"
         # The runtime's error is more informative than the back-off event that follows it.
-        return _NOISE.sub("", next(filter(NOT_STARTED.search, reversed(messages)), messages[-1]))
+        runtime_errors = [message for message in messages if NOT_STARTED.search(message)]
+        latest = runtime_errors[-1] if runtime_errors else messages[-1]
+        return _NOISE.sub("", latest)
 
     def address(self, name: str, family: str = "") -> str:
         """Return a pod's IP address in a family, by default the primary one."""
@@ -404,4 +408,5 @@ def pod_problem(event: str, node: str) -> tuple[Kind, Part]:
         component = RUNTIME
     else:
         return Kind.TIMEOUT, Part("", node)
-    return Kind.TIMEOUT if "deadline exceeded" in event else Kind.NOT_STARTED, Part(component, node)
+    kind = Kind.TIMEOUT if "deadline exceeded" in event else Kind.NOT_STARTED
+    return kind, Part(component, node)

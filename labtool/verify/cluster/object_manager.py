@@ -110,8 +110,9 @@ class ObjectManager:
             CheckFailed: creation failed, or an object in these sets was rejected.
         """
         self.wait_until_created()
-        for rejection in (self._rejected[name] for name in uses if name in self._rejected):
-            raise rejection
+        for name in uses:
+            if name in self._rejected:
+                raise self._rejected[name]
 
     def has(self, name: str) -> bool:
         """Return whether a set of objects was created."""
@@ -182,11 +183,12 @@ class ObjectManager:
         On slow nodes, pods that start together all exceed the kubelet's timeout.
         """
         for name, path, body in objects:
-            if not self._create_in_set(name, path, body):
+            is_created = self._create_in_set(name, path, body)
+            if not is_created or body["kind"] != "Pod":
                 continue
             deadline = time.monotonic() + START_SECONDS * self.topology.patience
             pod = f"{CORE}/pods/{body['metadata']['name']}"
-            while body["kind"] == "Pod" and time.monotonic() < deadline:
+            while time.monotonic() < deadline:
                 if self.api.get(pod)["status"]["phase"] != "Pending":
                     break
                 time.sleep(STEP * self.topology.patience)
@@ -203,16 +205,13 @@ class ObjectManager:
                 if change := admission.describe_mutation(body, self.api.create(path, body)):
                     self._mutations[path, body["metadata"]["name"]] = change
             except CheckFailed as error:
-                status = error.status if isinstance(error, ApiRejected) else SERVER_ERROR
-                # The API server reports an etcd timeout on a Service as a validation error.
-                status = SERVER_ERROR if "request timed out" in error.got else status
+                status = _effective_status(error)
                 if status == CONFLICT:
                     return
                 # A failed webhook call returns 500. Retry, because the webhook may be starting.
                 may_retry_webhook = tries_left and not self._webhook_timeouts
-                is_rejection = status < SERVER_ERROR or (
-                    not may_retry_webhook and "webhook" in error.got
-                )
+                webhook_failed = "webhook" in error.got and not may_retry_webhook
+                is_rejection = status < SERVER_ERROR or webhook_failed
                 if isinstance(error, ApiRejected) and is_rejection:
                     raise self._rejection(body, error) from error
                 if not tries_left or not self.api.reachable:
@@ -224,3 +223,13 @@ class ObjectManager:
         if _WEBHOOK_TIMEOUT.search(error.message):
             self._webhook_timeouts[body["kind"]] = error
         return ObjectRejected(body, error)
+
+
+def _effective_status(error: CheckFailed) -> int:
+    """Return a failed request's HTTP status. No response counts as a server error."""
+    if not isinstance(error, ApiRejected):
+        return SERVER_ERROR
+    # The API server reports an etcd timeout on a Service as a validation error.
+    if "request timed out" in error.got:
+        return SERVER_ERROR
+    return error.status

@@ -29,7 +29,7 @@ _KUBELET_FLAGS = {
     "--rotate-certificates": "rotateCertificates",
 }
 # `ps` joins arguments with spaces, which a value may contain too. An argument therefore ends only
-# before a flag or after a flag's name.
+# before a flag or after a flag's name: `etcd --name m1 --x=a b` has `--name`, `m1` and `--x=a b`.
 _PS_ARGUMENT = re.compile(r"(?<= )--?[\w.-]+(?= |$)|\S.*?(?= --| -v\b|$)")
 
 
@@ -147,18 +147,24 @@ def _flags(node: Inspected, component: str) -> dict[str, str]:
 def _process(node: Inspected, name: str) -> Any:
     """Return a component's process, or None if it is not running."""
     component = next((c for c in node.topology.components(node.node) if c.name == name), None)
-    processes = node.host.process.filter(comm=component.process) if component else []
-    if component and component.runs_as is RunsAs.STATIC_POD and len(processes) > 1:
+    if component is None:
+        return None
+    processes = node.host.process.filter(comm=component.process)
+    if component.runs_as is RunsAs.STATIC_POD and len(processes) > 1:
         # Users run their own instances, such as a second scheduler. Find the manifest's process.
         manifest = node.host.run("cat %s", component.where).stdout
-
-        def mismatch(process: Any) -> tuple[int, int]:
-            listed = [argument in manifest for argument in process.args.split()[1:]]
-            return (not any(listed)) + listed.count(False), -len(listed)
-
-        return min(processes, key=mismatch)
+        return min(processes, key=lambda process: _mismatch(process.args, manifest))
     # Take the longest command line, because another check may be running `kubelet --version`.
     return max(processes, key=lambda process: len(process.args), default=None)
+
+
+def _mismatch(command_line: str, manifest: str) -> tuple[int, int]:
+    """Rank a process by the arguments that a manifest lacks. In a tie, more arguments win."""
+    arguments = command_line.split()[1:]
+    penalty = sum(argument not in manifest for argument in arguments)
+    if penalty == len(arguments):
+        penalty += 1  # nothing matches, even if that is because there are no arguments
+    return penalty, -len(arguments)
 
 
 def in_container(node: Inspected, component: str, path: str) -> str:

@@ -102,7 +102,10 @@ class Shell(BaseBackend):  # type: ignore[misc]
         return self.result(int(code), line.encode(), out, err)
 
     def _exchange(self, line: str) -> list[bytes]:
-        send, chunks = self._pipe = self._pipe or self._start(self._cleanup)
+        """Send a command to the shell, and return its stdout, stderr and exit code."""
+        if self._pipe is None:
+            self._pipe = self._start(self._cleanup)
+        send, chunks = self._pipe
         mark, received = secrets.token_hex(16), b""
         send(_SCRIPT.format(mark=mark, line=shlex.quote(line)).encode())
         for chunk in chunks:

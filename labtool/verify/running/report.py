@@ -152,7 +152,9 @@ def affected_checks(cause: Cause) -> str:
 
 def _show_example(report: Report, cause: Cause, console: Console) -> None:
     """Print the request and response of a cause's most informative check."""
-    result = next((r for r in report.results if r.id in cause.shown_by[:1]), None)
+    if not cause.shown_by:
+        return
+    result = next((r for r in report.results if r.id == cause.shown_by[0]), None)
     if result and result.failure:
         shown = replace(
             result.failure, log="\n".join(result.failure.log.splitlines()[-_LOG_LINES:])

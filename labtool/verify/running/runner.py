@@ -206,15 +206,21 @@ def _stopped_nodes(topology: Topology) -> dict[str, UnavailableNode]:
         return {}
 
 
-def _observe_after(topology: Topology, results: Sequence[Result]) -> Observation:
-    """Observe the lab. If the provider fails, the failed checks are the only evidence."""
-    failed = [result for result in results if result.failure and not result.is_opaque]
+def _involved_nodes(topology: Topology, failed: Sequence[Result]) -> set[str]:
     names = {node.name for node in topology.nodes}
     # A label is a node, or a pair such as `m1>m2:ipv6`. Any other check may have involved any node.
     suspects: set[str] = set()
     for result in failed:
-        named = names.intersection(result.label.partition(":")[0].split(">"))
+        node_or_pair, _, _ = result.label.partition(":")
+        named = names.intersection(node_or_pair.split(">"))
         suspects |= named or names
+    return suspects
+
+
+def _observe_after(topology: Topology, results: Sequence[Result]) -> Observation:
+    """Observe the lab. If the provider fails, the failed checks are the only evidence."""
+    failed = [result for result in results if result.failure and not result.is_opaque]
+    suspects = _involved_nodes(topology, failed)
     try:
         if not failed:
             return collect.Observer(topology, provider_for(topology)).survey()
@@ -231,13 +237,15 @@ def _batches(rows: Sequence[Row], patience: int) -> list[list[Row]]:
     max_sets = max(SETS_AT_ONCE // patience, 3)
     batches: list[list[Row]] = []
     for row in sorted(rows, key=lambda row: sorted(row.check.uses, reverse=True)):
-        merged = [*batches[-1], row] if batches else []
-        sets_with_pods = {n for member in merged for n in member.check.uses} - SETS_WITHOUT_PODS
-        if merged and len(sets_with_pods) <= max_sets:
-            batches[-1] = merged
+        if batches and len(_sets_with_pods([*batches[-1], row])) <= max_sets:
+            batches[-1].append(row)
         else:
             batches.append([row])
     return batches
+
+
+def _sets_with_pods(rows: Sequence[Row]) -> set[str]:
+    return {name for row in rows for name in row.check.uses} - SETS_WITHOUT_PODS
 
 
 def _scale_timeouts(topology: Topology, cores: int) -> Topology:

@@ -125,8 +125,10 @@ def test_pod_mtu(node: NodeView, cluster: Cluster) -> None:
     topology = node.topology
     _, device_mtu = node.device()
     # Pods have one MTU for both families, so the larger header applies.
-    headers = [CALICO.headers[f] for f in topology.families if _routing(topology) != "bgp"]
-    expected = str(topology.spec["calico"]["mtu"] or device_mtu - max(headers, default=0))
+    overhead = 0
+    if _routing(topology) != "bgp":
+        overhead = max(CALICO.headers[family] for family in topology.families)
+    expected = str(topology.spec["calico"]["mtu"] or device_mtu - overhead)
     out, error = cluster.shell(pod_on("probe", node.name), "cat /sys/class/net/eth0/mtu")
     expect(
         out.strip() == expected,
@@ -199,9 +201,8 @@ def test_bgp(node: NodeView, family: str, api: CheckApi) -> None:
     path = f"{_PODS}/{pods[0]['metadata']['name']}"
     command = ["birdcl", "-s", f"/var/run/calico/{daemon}.ctl", "show", "protocols"]
     output = api.execute(path, command)
-    # Names look like `Mesh_fd00__11`, or `Node_172_30_0_11_port_179` for a custom peer.
     names = [line.split()[0] for line in output.splitlines() if "Established" in line]
-    peers = {name.partition("_")[2].partition("_port_")[0] for name in names}
+    peers = {_peer_address(name) for name in names}
     others = [n for n in node.topology.cluster_nodes if n.name != node.name]
     missing = [
         n.name for n in others if peers.isdisjoint(re.sub("[.:]", "_", a) for a in n.addresses)
@@ -213,3 +214,10 @@ def test_bgp(node: NodeView, family: str, api: CheckApi) -> None:
         got=output,
         peer=Part("", missing[0]) if missing else None,
     )
+
+
+def _peer_address(session: str) -> str:
+    """Return the address in `Mesh_fd00__11`, or in a custom peer's `Node_172_30_0_11_port_179`."""
+    _, _, address_and_port = session.partition("_")
+    address, _, _ = address_and_port.partition("_port_")
+    return address

@@ -35,6 +35,7 @@ dns_check = partial(check, component="coredns", uses=["probes"])
 def parse_nslookup(text: str) -> list[str]:
     """Return the addresses in nslookup's output, excluding the server's own."""
     _, _, after = text.partition("\n\n")
+    # `Address: 10.96.0.1`, or `Address 1: fd00::1`
     return re.findall(r"^Address(?: \d+)?:\s+([\da-f.:]*[.:][\da-f]+)\s*$", after, re.MULTILINE)
 
 
@@ -46,7 +47,9 @@ def nslookup_command(name: str, family: str, server: str = "") -> str:
 
 def expect_live_endpoints(cluster: Cluster) -> None:
     """Fail immediately if DNS queries are still routed to a stopped node, to avoid timeouts."""
-    for pod in filter(is_ready, _replicas(cluster.api) if cluster.off else ()):
+    if not cluster.off:
+        return
+    for pod in filter(is_ready, _replicas(cluster.api)):
         node = pod["spec"]["nodeName"]
         message = f"the DNS Service still routes to a pod on {node}, which is off"
         cluster.expect_running(node, message, got=pod["metadata"]["name"])
@@ -210,6 +213,7 @@ def test_loop(api: CheckApi, lab: Lab) -> None:
     path = "/api/v1/namespaces/kube-system/configmaps/coredns"
     corefile = api.get(path)["data"]["Corefile"]
     own = {"127.0.0.1", "::1", lab.topology.dns_address}
+    # This captures the servers in `forward . 10.0.0.2 [fd00::2]:53 {`.
     for line in re.findall(r"^\s*forward\s+\S+([^#{\n]*)", corefile, re.MULTILINE):
         upstreams = {server.removesuffix(":53").strip("[]") for server in line.split()}
         expect(

@@ -75,14 +75,16 @@ def _tester(topology: Topology, member: Node) -> Node:
 def _mutual_tls_jobs(node: ProbeTarget, port: int) -> Jobs:
     """Return the node's requests to its own member, and to the members that it tests."""
     topology = node.topology
-    return (_port_jobs(node, port) if node.node in topology.etcd_members else {}) | {
-        f"etcd_{port}_{ca}:{member.name}": web(
-            urls.node_url(topology, member, port) + _PATHS[port], **credentials
-        )
-        for member in topology.etcd_members
-        if _tester(topology, member) == node.node
-        for ca, (_, credentials) in FOREIGN_CLIENTS.items()
-    }
+    jobs: Jobs = {}
+    if node.node in topology.etcd_members:
+        jobs |= _port_jobs(node, port)
+    for member in topology.etcd_members:
+        if _tester(topology, member) != node.node:
+            continue
+        url = urls.node_url(topology, member, port) + _PATHS[port]
+        for ca, (_, credentials) in FOREIGN_CLIENTS.items():
+            jobs[f"etcd_{port}_{ca}:{member.name}"] = web(url, **credentials)
+    return jobs
 
 
 @member_check(

@@ -169,17 +169,7 @@ def test_pairs(node: NodeView) -> None:
     ),
 )
 def test_expiry(node: NodeView) -> None:
-    configs = node["kubeconfigs"]
-    # Check only the cluster's own certificates, because users keep short-lived ones here too.
-    names = (*leaves(node), "ca", "front-proxy-ca", "etcd/ca")
-    paths = (*(f"{PKI}/{name}.crt" for name in names), f"{KUBELET_PKI}/kubelet.crt")
-    pems = {path: node.text(path) for path in paths if node.host.file(path).exists}
-    if node.node in node.topology.cluster_nodes:
-        pems[KUBELET_CLIENT] = node.output("client_cert")
-    for path, config in configs.items():
-        if config["client-certificate-data"]:
-            pems[path] = base64.b64decode(config["client-certificate-data"]).decode()
-    for path, pem in pems.items():
+    for path, pem in _cluster_certificates(node).items():
         certificate = cert_checks.load(pem)
         days = x509_info.days_left(certificate)
         lifetime = certificate.not_valid_after_utc - certificate.not_valid_before_utc
@@ -195,6 +185,21 @@ def test_expiry(node: NodeView) -> None:
             tried=f"openssl x509 -enddate -in {path}",
             got=certificate.not_valid_after_utc,
         )
+
+
+def _cluster_certificates(node: NodeView) -> dict[str, str]:
+    """Return the PEM text of the certificates in a node's files and kubeconfigs, by location."""
+    configs = node["kubeconfigs"]
+    # Check only the cluster's own certificates, because users keep short-lived ones here too.
+    names = (*leaves(node), "ca", "front-proxy-ca", "etcd/ca")
+    paths = (*(f"{PKI}/{name}.crt" for name in names), f"{KUBELET_PKI}/kubelet.crt")
+    pems = {path: node.text(path) for path in paths if node.host.file(path).exists}
+    if node.node in node.topology.cluster_nodes:
+        pems[KUBELET_CLIENT] = node.output("client_cert")
+    for path, config in configs.items():
+        if config["client-certificate-data"]:
+            pems[path] = base64.b64decode(config["client-certificate-data"]).decode()
+    return pems
 
 
 @pki_check(

@@ -51,10 +51,12 @@ def parse(text: str) -> list[Listener]:
     """Parse the output of `ss -Hlntuwp`."""
     listeners = []
     for line in text.splitlines():
+        # tcp LISTEN 0 4096 127.0.0.1:10248 0.0.0.0:* users:(("kubelet",pid=612,fd=17))
         fields = line.split()
         if len(fields) < 5:  # noqa: PLR2004 - netid, state, two queues, address
             continue
         address, _, port = fields[4].rpartition(":")
+        # Addresses also look like `127.0.0.53%lo` or `[::ffff:172.30.0.11]`.
         bare = address.strip("[]").split("%")[0].removeprefix("::ffff:")
         process = re.search(r'users:\(\("([^"]+)"', line)
         # For a raw socket, `ss` prints the protocol if the kernel reports it, such as icmp6.
@@ -115,7 +117,8 @@ def test_known(node: NodeView) -> None:
         on_port = listeners_on(node.host, port)
         if not any(matches(listener, component, port) for listener in on_port):
             # A raw socket has a protocol number, which any number of processes can share.
-            unknown += on_port if port.protocol != "raw" else ()
+            if port.protocol != "raw":
+                unknown += on_port
         elif is_unprotected(component, port) and _identity(port) not in planned:
             unknown += on_port
     processes = {listener.process for listener in unknown if listener.process}
