@@ -204,13 +204,15 @@ def _responds_ok(server: httpx2.Client, url: str) -> bool:
 def _missing_objects(topology: Topology, api: Client) -> list[str]:
     nodes = {n.metadata.name: n.status for n in api.list(KubeNode) if n.metadata}
     wanted = [n.name for n in topology.cluster_nodes]
-    # Without a CNI plugin, nodes register but never become Ready.
-    no_cni = not topology.pod_network
-    missing = [f"node {name}" for name in wanted if name not in nodes] if no_cni else []
+    if not topology.pod_network:
+        # Without a CNI plugin, nodes register but never become Ready.
+        unregistered = [f"node {name}" for name in wanted if name not in nodes]
+        return unregistered + workloads.unfinished(topology, api, without_network=True)
+    missing = []
     ready = [name for name in wanted if name in nodes and workloads.is_ready(nodes[name])]
-    if not no_cni and len(ready) < len(wanted):
+    if len(ready) < len(wanted):
         missing.append(f"nodes Ready {len(ready)}/{len(wanted)}")
-    return missing + workloads.unfinished(topology, api, without_network=no_cni)
+    return missing + workloads.unfinished(topology, api, without_network=False)
 
 
 def _missing_members(topology: Topology) -> list[str]:

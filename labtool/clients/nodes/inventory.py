@@ -40,7 +40,8 @@ def read_hosts(
     grouped = [*members[Role.ETCD], *members[Role.MASTER], *members[Role.WORKER]]
     if not (names := dict.fromkeys(grouped or groups.ungrouped())):
         raise MissingRoleError(groups, "control-plane")
-    names |= dict.fromkeys(members[Role.LOAD_BALANCER] if balancers else ())
+    if balancers:
+        names |= dict.fromkeys(members[Role.LOAD_BALANCER])
     skipped = [host for host in members[Role.LOAD_BALANCER] if host not in names]
     unused = groups.unused(names) | dict.fromkeys(skipped, "load balancers are not audited")
     for warning in (*inventory.warnings, *describe_unused(unused)):
