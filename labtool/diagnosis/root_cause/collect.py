@@ -91,8 +91,11 @@ class Observer:
     def survey(self) -> Observation:
         """Collect the facts that show whether anything is wrong."""
         topology = self._topology
-        probes: list[Collector] = [*_SURVEY, *([drift_probe.collect] if topology.is_lab else [])]
-        probes += [] if topology.configures_cluster else [unrecorded.collect]
+        probes: list[Collector] = list(_SURVEY)
+        if topology.is_lab:
+            probes.append(drift_probe.collect)
+        if not topology.configures_cluster:
+            probes.append(unrecorded.collect)
         return self._observe(
             dict.fromkeys(self._running, probes), follow_up.survey_queries(topology)
         )
@@ -181,9 +184,10 @@ class Observer:
         request = probe_request.for_node(self._topology, node, timeout, [p.name for p in peers])
         facts = parallel.start(self._facts, node, collector_command(functions, request))
         started = time.monotonic()
-        responds = _succeeds(facts, _LATE_SECONDS * self._topology.patience) or _succeeds(
-            parallel.start(self._run_trivial_command, node), _RESPOND * self._timeout
-        )
+        responds = _succeeds(facts, _LATE_SECONDS * self._topology.patience)
+        if not responds:
+            trivial_command = parallel.start(self._run_trivial_command, node)
+            responds = _succeeds(trivial_command, _RESPOND * self._timeout)
         try:
             return facts.result(_FINISH * self._timeout if responds else 0)
         except TimeoutError:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from labtool.diagnosis.root_cause import clues, messages, quorum_loss, symptoms, upstream_errors
 from labtool.diagnosis.root_cause.attribution import Attribution, Explanation, Fit, overlaps
@@ -16,6 +16,7 @@ from labtool.diagnosis.root_cause.model import (
     Diagnosis,
     Facts,
     Kind,
+    Note,
     Symptom,
     UnavailableNode,
     Weight,
@@ -37,36 +38,64 @@ def diagnose(
     """
     all_clues = clues.find(topology, observation)
     has_passed = checks is not None and not checks.symptoms
-    explanations, facts = _explain(
-        topology, observation, all_clues, checks or CheckResults(), has_passed=has_passed
-    )
-    if checks and checks.symptoms:
-        observed, _ = _explain(topology, observation, all_clues, CheckResults(facts=facts))
-        explanations = _anchored(observed, explanations)
-    for first in explanations[:1]:
-        _suspect_other_changes(first, _unused(all_clues, explanations))
+    checks = checks or CheckResults()
+    explanations, facts = _explain(topology, observation, all_clues, checks, has_passed=has_passed)
+    if checks.symptoms:
+        without_checks, _ = _explain(topology, observation, all_clues, CheckResults(facts=facts))
+        explanations = _anchored(without_checks, explanations)
+    if explanations:
+        _suspect_other_changes(explanations[0], _unused(all_clues, explanations))
+
     unused = _unused(all_clues, explanations)
-    components = [explanation.finding.part.component for explanation in explanations]
-    for explanation in (e for e in explanations if components.count(e.finding.part.component) == 1):
-        patterns = _include_twins(explanation, all_clues)
+    # Twins are the same clue on several nodes. Once a cause names them, they need no note.
+    for explanation in _alone_in_their_component(explanations):
+        patterns = _patterns(explanation)
         unused = [clue for clue in unused if clue.pattern not in patterns]
-    notes = map(messages.to_note, messages.merged(clue for clue in unused if clue.is_note))
-    unobserved = [messages.unobserved(topology, *item) for item in observation.unobserved.items()]
+        _include_twins(explanation, all_clues)
+
     causes = messages.to_causes(topology, explanations, facts)
     if not has_passed:
         causes = quorum_loss.put_first(topology, observation, causes)
-    return Diagnosis(causes, (*unobserved, *notes))
+    return Diagnosis(causes, _notes(topology, observation, unused))
 
 
-def _include_twins(explanation: Explanation, all_clues: Sequence[Clue]) -> set[str]:
-    """Make each clue of a cause name all nodes that have it. Return the clues' patterns."""
-    best: dict[str, Clue] = {}
+def _notes(
+    topology: Topology, observation: Observation, unused: Sequence[Clue]
+) -> tuple[Note, ...]:
+    """Describe the nodes that were not observed, and then the clues that explain nothing."""
+    unobserved = [
+        messages.unobserved(topology, node, reason)
+        for node, reason in observation.unobserved.items()
+    ]
+    notable = messages.merged(clue for clue in unused if clue.is_note)
+    return (*unobserved, *map(messages.to_note, notable))
+
+
+def _alone_in_their_component(explanations: Sequence[Explanation]) -> list[Explanation]:
+    components = [explanation.finding.part.component for explanation in explanations]
+    return [e for e in explanations if components.count(e.finding.part.component) == 1]
+
+
+def _patterns(explanation: Explanation) -> set[str]:
+    return {clue.pattern for clue in (*explanation.fits, explanation.origin) if clue}
+
+
+def _include_twins(explanation: Explanation, all_clues: Sequence[Clue]) -> None:
+    """Make each clue of a cause name all nodes that have it."""
+    best_by_pattern: dict[str, Clue] = {}
     for clue in explanation.fits:
-        best.setdefault(clue.pattern, clue)
-    fits, origin = explanation.fits, explanation.origin
-    explanation.fits = {messages.merged([c, *all_clues])[0]: fits[c] for c in best.values()}
-    explanation.origin = origin and messages.merged([origin, *all_clues])[0]
-    return {*best, origin.pattern if origin else ""}
+        best_by_pattern.setdefault(clue.pattern, clue)
+    explanation.fits = {
+        _with_twins(clue, all_clues): explanation.fits[clue] for clue in best_by_pattern.values()
+    }
+    if explanation.origin:
+        explanation.origin = _with_twins(explanation.origin, all_clues)
+
+
+def _with_twins(clue: Clue, all_clues: Sequence[Clue]) -> Clue:
+    twins = [other for other in all_clues if other.pattern == clue.pattern]
+    (merged,) = messages.merged([clue, *twins])
+    return merged
 
 
 def is_explained(topology: Topology, observation: Observation) -> bool:
@@ -89,34 +118,78 @@ def _explain(
     facts = replace(checks.facts, machines=stopped, load=max(checks.facts.load, observation.load))
     observed = _observed_symptoms(topology, observation, all_clues, has_passed=has_passed)
     faults = [clue for clue in all_clues if clue.weight is Weight.FAULT]
-    known = [
+    known_down = [
         BrokenPart(c.parts[0], down=True, blocked=c.parts[1:], fault=c) for c in faults if c.down
     ]
-    known += _broken_in_themselves(observed, all_clues, observation, known)
-    all_symptoms = [*observed, *checks.symptoms]
-    attribution = Attribution(topology, observation, all_clues)
-
-    def explain(slow: Sequence[Symptom], *separate: Explanation) -> list[Explanation]:
-        taken = {symptom for e in separate for symptom in e.finding.symptoms}
-        rest = [symptom for symptom in all_symptoms if symptom not in taken]
-        findings = localize(known, rest, slow, checks.passed_runs, facts, attribution.dependencies)
-        findings = [f for f in findings if f.symptoms or f.fault or f.part.component == NODE]
-        findings += [BrokenPart(clue.parts[0], fault=clue) for clue in faults if not clue.down]
-        explanations = attribution.explain(findings, *separate)
-        others = [] if separate else list(attribution.separate(explanations))
-        return explain(slow, *others) if others else explanations
-
-    explanations = explain(())
+    known_down += _broken_in_themselves(observed, all_clues, observation, known_down)
+    search = _CauseSearch(
+        symptoms=[*observed, *checks.symptoms],
+        known_down=known_down,
+        other_faults=[clue for clue in faults if not clue.down],
+        checks=checks,
+        facts=facts,
+        attribution=Attribution(topology, observation, all_clues),
+    )
     if facts.load > _OVERLOAD_THRESHOLD:
-        # The host explains only the timeouts that no defect explains, so a cause that the evidence
-        # supports does not depend on the load.
-        supported = [s for e in explanations if _is_supported(e) for s in e.finding.symptoms]
-        slow = [e.finding for e in explanations if not _is_supported(e)]
-        explanations = explain([s for s in all_symptoms if s.timed_out and s not in supported])
+        return search.explain_under_load(), facts
+    return search.explain(), facts
+
+
+@dataclass(frozen=True)
+class _CauseSearch:
+    """Finds the broken parts behind the symptoms, and the clue that explains each part.
+
+    Attributes:
+        known_down: the parts that are down for a reason of their own.
+        other_faults: the clues that show a part to be broken, but not down.
+    """
+
+    symptoms: list[Symptom]
+    known_down: list[BrokenPart]
+    other_faults: list[Clue]
+    checks: CheckResults
+    facts: Facts
+    attribution: Attribution
+
+    def explain(self, load_timeouts: Sequence[Symptom] = ()) -> list[Explanation]:
+        """Explain all symptoms. An overloaded host may have caused `load_timeouts`."""
+        explanations = self.attribution.explain(self._findings(self.symptoms, load_timeouts))
+        separate = list(self.attribution.separate(explanations))
+        if not separate:
+            return explanations
+        # Some symptoms have a cause of their own. The rest may point to other parts without them.
+        explained = {symptom for e in separate for symptom in e.finding.symptoms}
+        rest = [symptom for symptom in self.symptoms if symptom not in explained]
+        return self.attribution.explain(self._findings(rest, load_timeouts), *separate)
+
+    def explain_under_load(self) -> list[Explanation]:
+        """Like `explain`, but blame the host for the timeouts that no defect explains.
+
+        A cause that the evidence supports therefore does not depend on the load.
+        """
+        ignoring_load = self.explain()
+        explained = [s for e in ignoring_load if _is_supported(e) for s in e.finding.symptoms]
+        slow_parts = [e.finding for e in ignoring_load if not _is_supported(e)]
+        load_timeouts = [s for s in self.symptoms if s.timed_out and s not in explained]
+        explanations = self.explain(load_timeouts)
         for explanation in explanations:
             if explanation.finding.part.component == HOST:
-                explanation.slowest = _slowest(slow, explanation.finding.indirect)
-    return explanations, facts
+                explanation.slowest = _slowest(slow_parts, explanation.finding.indirect)
+        return explanations
+
+    def _findings(
+        self, unexplained: Sequence[Symptom], load_timeouts: Sequence[Symptom]
+    ) -> list[BrokenPart]:
+        candidates = localize(
+            self.known_down,
+            unexplained,
+            load_timeouts,
+            self.checks.passed_runs,
+            self.facts,
+            self.attribution.dependencies,
+        )
+        findings = [f for f in candidates if f.symptoms or f.fault or f.part.component == NODE]
+        return findings + [BrokenPart(clue.parts[0], fault=clue) for clue in self.other_faults]
 
 
 def _observed_symptoms(
@@ -171,22 +244,28 @@ def _anchored(observed: Sequence[Explanation], checked: Sequence[Explanation]) -
         if match is None:
             # The checks have shown that it follows from another cause, unless it is confirmed.
             is_named = any(anchor.clue in e.fits for e in (*anchored, *remaining))
-            anchored += [anchor] if anchor.fit >= Fit.RELATED_QUOTED and not is_named else []
+            if anchor.fit >= Fit.RELATED_QUOTED and not is_named:
+                anchored.append(anchor)
             continue
         remaining = [e for e in remaining if e is not match]
-        finding = anchor.finding
-        if finding.symptoms:
-            anchor.example = anchor.example or messages.best_symptom(finding)
-        if anchor.fit < min(match.fit, Fit.RELATED_QUOTED):
+        # Choose the headline now, so that a failed check cannot become it.
+        if anchor.finding.symptoms and not anchor.example:
+            anchor.example = messages.best_symptom(anchor.finding)
+        is_confirmed = anchor.fit >= Fit.RELATED_QUOTED
+        if match.fit > anchor.fit and not is_confirmed:
             anchored.append(replace(match, example=anchor.example))
-            continue
-        direct = [s for s in match.finding.direct if s not in finding.symptoms]
-        indirect = [s for s in match.finding.indirect if s not in finding.symptoms]
-        finding.direct += direct
-        finding.indirect += indirect
-        anchor.parts += [p for p in match.parts if p.component != finding.part.component]
-        anchored.append(anchor)
+        else:
+            _add_failed_checks(anchor, match)
+            anchored.append(anchor)
     return [*anchored, *remaining]
+
+
+def _add_failed_checks(anchor: Explanation, checked: Explanation) -> None:
+    finding = anchor.finding
+    known = finding.symptoms
+    finding.direct += [s for s in checked.finding.direct if s not in known]
+    finding.indirect += [s for s in checked.finding.indirect if s not in known]
+    anchor.parts += [p for p in checked.parts if p.component != finding.part.component]
 
 
 def _is_same_cause(anchor: Explanation, other: Explanation) -> bool:

@@ -29,9 +29,14 @@ DETAIL_QUERIES = ("events", "pending_csrs", "policies", "plugin_objects")
 
 def survey_queries(topology: Topology) -> list[str]:
     """Return the fields of a survey. A dry run calls webhooks, so it is only for labs."""
-    limited = ["out_of_memory"] if topology.spec.get("limits", {}).get("memory") else []
-    baselines = () if topology.configures_cluster else ("stored", "objects")
-    return [*_SURVEY_QUERIES, *limited, *baselines, *(["admission"] if topology.is_lab else [])]
+    queries = list(_SURVEY_QUERIES)
+    if topology.spec.get("limits", {}).get("memory"):
+        queries.append("out_of_memory")
+    if not topology.configures_cluster:
+        queries += ["stored", "objects"]
+    if topology.is_lab:
+        queries.append("admission")
+    return queries
 
 
 @dataclass(frozen=True, slots=True)
@@ -181,6 +186,7 @@ def _instance(old: Instance, new: Instance) -> Instance:
 
 
 def _api(old: ApiFacts, new: ApiFacts) -> ApiFacts:
+    """Merge the API's facts. Whatever the second attempt could not read keeps its first result."""
     if _timed_out(new.error) or (new.nodes is None and not new.error):
         return old
     values: dict[str, Any] = {field.name: getattr(new, field.name) for field in fields(new)}

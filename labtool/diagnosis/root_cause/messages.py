@@ -43,6 +43,8 @@ _SLOWED_BY_LOAD = {*CONTROL_PLANE, ETCD, KUBELET, *runtimes.UNITS}
 # The load average per CPU above which health checks of a working lab can time out.
 _BUSY_LOAD = 8
 _MAX_CLUES, _MAX_EFFECTS = 3, 3
+# Stands for the node in a sentence, as in `Clue.pattern`.
+_ANY_NODE = "\0"
 
 
 def to_causes(
@@ -55,24 +57,38 @@ def to_causes(
         causes[NODE, ""] = _stopped_nodes(topology, stopped, facts)
     for explanation in (e for e in explanations if not e.is_node_down):
         cause = _cause(topology, explanation, facts)
-        node = cause.nodes[0] if len(cause.nodes) == 1 else "\0"
-        key = (cause.component, re.sub(rf"\b{re.escape(node)}\b", "\0", cause.what))
-        if _is_only_known_as_down(explanation):
-            key = (cause.component, f"{cause.component} is down on \0")
-        if first := causes.get(key):
-            nodes = (*first.nodes, *cause.nodes)
-            clue = explanation.clue
-            twin = f"also: {clue.pattern.partition(chr(0))[0]}" if clue and clue.node else "\0"
-            cause = replace(
-                first,
-                evidence=tuple(line for line in first.evidence if not line.startswith(twin)),
-                nodes=nodes,
-                what=key[1].replace("\0", join_names(nodes)),
-                shown_by=first.shown_by + cause.shown_by,
-                follow=first.follow + cause.follow,
-            )
-        causes[key] = cause
+        pattern = _pattern(cause, explanation)
+        if first := causes.get((cause.component, pattern)):
+            cause = _joined(first, cause, pattern, explanation.clue)
+        causes[cause.component, pattern] = cause
     return tuple(causes.values())
+
+
+def _pattern(cause: Cause, explanation: Explanation) -> str:
+    """Return the sentence that a cause shares with the same cause on other nodes."""
+    if _is_only_known_as_down(explanation):
+        return f"{cause.component} is down on {_ANY_NODE}"
+    if len(cause.nodes) != 1:
+        return cause.what
+    return re.sub(rf"\b{re.escape(cause.nodes[0])}\b", _ANY_NODE, cause.what)
+
+
+def _joined(first: Cause, second: Cause, pattern: str, second_clue: Clue | None) -> Cause:
+    """Return one cause for the nodes of both."""
+    nodes = (*first.nodes, *second.nodes)
+    evidence = first.evidence
+    if second_clue and second_clue.node:
+        # The sentence now names the second node, so its clue is no longer a further one.
+        beginning, _, _ = second_clue.pattern.partition(_ANY_NODE)
+        evidence = tuple(line for line in evidence if not line.startswith(f"also: {beginning}"))
+    return replace(
+        first,
+        evidence=evidence,
+        nodes=nodes,
+        what=pattern.replace(_ANY_NODE, join_names(nodes)),
+        shown_by=first.shown_by + second.shown_by,
+        follow=first.follow + second.follow,
+    )
 
 
 def _is_only_known_as_down(explanation: Explanation) -> bool:
@@ -101,17 +117,21 @@ def _ids(symptoms: Sequence[Symptom]) -> tuple[str, ...]:
     return tuple(symptom.id for symptom in symptoms if not symptom.observed)
 
 
-def _cause(topology: Topology, explanation: Explanation, facts: Facts) -> Cause:
+def _evidence(
+    explanation: Explanation,
+    facts: Facts,
+    what: str,
+    confidence: Confidence,
+    stated: Sequence[Clue],
+) -> tuple[str, ...]:
+    """Return the lines that support the result of `_statement`, without repeating it."""
     finding, clue = explanation.finding, explanation.clue
-    example = _example(explanation) if finding.symptoms else None
-    what, confidence, stated = _statement(explanation, facts)
     quotes = [quote for quote in explanation.errors if quote.text not in what]
     evidence = [f"{quote.source}: {quote.text}" for quote in quotes]
-    stated_clue = clue if clue in stated else None
-    if stated_clue:
-        evidence += stated_clue.details
-        if stated_clue.age is not None:
-            evidence.append(_timing(stated_clue.age, explanation.age))
+    if clue and clue in stated:
+        evidence += clue.details
+        if clue.age is not None:
+            evidence.append(_timing(clue.age, explanation.age))
     others = _further_clues(explanation, stated, confidence)
     evidence += [f"also: {other.what}" for other in merged(others)[:_MAX_CLUES]]
     if finding.part.component == HOST:
@@ -121,6 +141,14 @@ def _cause(topology: Topology, explanation: Explanation, facts: Facts) -> Cause:
     if confidence is Confidence.UNKNOWN:
         evidence.append("The evidence does not identify the cause.")
     evidence += _effects([s for s in finding.symptoms if s.what not in what])
+    return tuple(evidence)
+
+
+def _cause(topology: Topology, explanation: Explanation, facts: Facts) -> Cause:
+    finding, clue = explanation.finding, explanation.clue
+    example = _example(explanation) if finding.symptoms else None
+    what, confidence, stated = _statement(explanation, facts)
+    stated_clue = clue if clue in stated else None
     logs = _logs_command(topology, explanation)
     if stated_clue and stated_clue.fix:
         next_step = stated_clue.fix
@@ -143,7 +171,7 @@ def _cause(topology: Topology, explanation: Explanation, facts: Facts) -> Cause:
         shown_by=_ids(sorted(finding.direct, key=lambda s: s is not example)),
         follow=_ids(finding.indirect),
         confidence=confidence,
-        evidence=tuple(evidence),
+        evidence=_evidence(explanation, facts, what, confidence, stated),
         command=command,
     )
 
@@ -192,7 +220,7 @@ def merged(clues: Iterable[Clue]) -> list[Clue]:
     for clue in clues:
         twins.setdefault(clue.pattern, []).append(clue)
     return [
-        replace(group[0], what=key.replace("\0", join_names(sorted({c.node for c in group}))))
+        replace(group[0], what=key.replace(_ANY_NODE, join_names(sorted({c.node for c in group}))))
         for key, group in twins.items()
     ]
 
@@ -318,12 +346,10 @@ def _describe(finding: BrokenPart, example: Symptom, facts: Facts) -> str:
     message = example.what
     if example.observed:
         return message
-    if part.component in _PARTS_WITHOUT_PREFIX or (
-        _mentions(message, part.component) and example.kind is not Kind.NOT_STARTED
-    ):
-        return (
-            message if not part.node or _mentions(message, part.node) else f"{part.node}: {message}"
-        )
+    names_component = _mentions(message, part.component) and example.kind is not Kind.NOT_STARTED
+    if names_component or part.component in _PARTS_WITHOUT_PREFIX:
+        lacks_node = part.node and not _mentions(message, part.node)
+        return f"{part.node}: {message}" if lacks_node else message
     location = f"{part.component} on {part.node}" if part.node else part.component
     return f"{location}: {message}"
 

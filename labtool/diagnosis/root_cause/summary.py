@@ -56,10 +56,9 @@ def _state(observation: Observation, node: Node, component: str) -> str:
     instance = observation.nodes.get(node.name, NodeFacts()).components.get(component)
     if instance is None:
         return NO_RESPONSE
-    status = (
-        instance.health["status"] if instance.health else HTTPStatus.OK * bool(instance.process)
-    )
-    if status in SERVING:
+    status = instance.health["status"] if instance.health else None
+    is_serving = status in SERVING if instance.health else bool(instance.process)
+    if is_serving:
         leases = observation.api.leases if observation.api else None
         holder = (leases or {}).get(component, {}).get("holder")
         return "leader" if holder == node.effective_hostname else "ready"
@@ -188,7 +187,7 @@ def not_observed(topology: Topology, observation: Observation) -> Iterator[str]:
         yield "etcd, whose hosts are not in the inventory"
     if not topology.pod_network:
         yield "the CNI plugin, which labtool does not know"
-    if topology.masters[1:]:
+    if len(topology.masters) > 1:
         yield "the load balancer's health checks"
     yield "new pods and their traffic, because nothing is created"
 

@@ -107,6 +107,7 @@ def of_changes(clues: Iterable[Clue], observation: Observation) -> Iterator[Symp
         if not is_recent_change or not clue.parts:
             continue
         part = clue.parts[0]
+        # Keep the addresses and domain names, such as `10.0.0.9` or `api.example.com`.
         terms = [term for term in clue.terms if re.search(r"\w[.:]\w+[.:/]", term)]
         errors = (
             line
@@ -149,7 +150,8 @@ def _components(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[Sy
 def _state(component: Component, instance: Instance, facts: NodeFacts) -> tuple[str, Kind, str]:
     """Return what is wrong with a unit or static pod ("" if nothing), the kind and the evidence."""
     health, unit = instance.health, instance.unit
-    if health["status"] in summary.SERVING if health else instance.process:
+    is_serving = health["status"] in summary.SERVING if health else bool(instance.process)
+    if is_serving:
         if instance.containers is None and _is_cri_failure(component, facts):
             return "is running, but its CRI service does not respond", Kind.REFUSED, ""
         return "", Kind.ABSENT, ""
@@ -199,13 +201,18 @@ def exited(instance: Instance, now: float) -> str:
         return "fails to start"
     if not upstream_errors.crash(instance, now):
         return ""
-    # ExecMainStatus is 0 again as soon as systemd has restarted the unit.
-    codes = [code for _, code in upstream_errors.unit_exits(instance)]
-    status = int((instance.unit or {}).get("ExecMainStatus", 0)) or sum(codes[-1:])
-    code = failed["exit_code"] if failed else status
+    code = failed["exit_code"] if failed else _unit_exit_code(instance)
     if signal := upstream_errors.killed_by(instance):
         return f"was killed by {signal} (exit code {code})"
     return f"exits with code {code}" if code else "exits"
+
+
+def _unit_exit_code(instance: Instance) -> int:
+    if status := int((instance.unit or {}).get("ExecMainStatus", 0)):
+        return status
+    # ExecMainStatus is 0 again as soon as systemd has restarted the unit.
+    logged = [code for _, code in upstream_errors.unit_exits(instance)]
+    return logged[-1] if logged else 0
 
 
 def _kubeconfigs(topology: Topology, node: Node, facts: NodeFacts) -> Iterator[Symptom]:
@@ -373,10 +380,12 @@ def _backlog(topology: Topology, observation: Observation, api: ApiFacts) -> Ite
         lease = (api.leases or {}).get(name, {})
         leaders = [n for n in topology.masters if n.effective_hostname == lease.get("holder")]
         is_renewed = lease and lease["age"] < _WORK_SECONDS
+        if not (leaders and is_renewed):
+            continue
         # A restarted instance waits for its former Lease, and then for its caches.
-        working = min(*_uptimes(observation, API), lease.get("held_for", 0)) if is_renewed else 0
+        working_seconds = min(*_uptimes(observation, API), lease.get("held_for", 0))
         for item in (item for item in api.backlog or () if item["component"] == name):
-            if leaders and min(item["age"], working) > _WORK_SECONDS * topology.patience:
+            if min(item["age"], working_seconds) > _WORK_SECONDS * topology.patience:
                 what = f"{name} on {leaders[0].name} is the leader, but {item['what']}"
                 part = Part(name, leaders[0].name)
                 yield _symptom(what, Kind.ABSENT, part, Part(API, part.node))

@@ -118,10 +118,13 @@ def _redacted_edits(path: str, deployed: str, current: str) -> list[Edit]:
 
 def replaced(view: NodeView, path: str, affects: list[str | Part]) -> Clue:
     """Return the clue for a changed file whose content is secret."""
-    what, terms = f"{path} on {view.name} was replaced", [posixpath.basename(path), path]
-    terms += ["decrypt", "transform"] if "encryption" in path else []
+    what = f"{path} on {view.name} was replaced"
+    terms = [posixpath.basename(path), path]
+    if "encryption" in path:
+        terms += ["decrypt", "transform"]
     if user := client_name(view, path):
-        what, terms = f"{what}, and identifies the user {user}", [*terms, f"user {user}"]
+        what = f"{what}, and identifies the user {user}"
+        terms.append(f"user {user}")
     return view.clue(Weight.CHANGE, what, affects, f"ls -l {path}", terms=tuple(terms), file=path)
 
 

@@ -59,13 +59,13 @@ def kubelet_client_has_group(observation: Observation) -> bool:
 
     An older kubeadm grants access that way, even if it installs a newer control plane.
     """
-    subjects = [
-        certificate.subject
+    chains = [
+        parse_chain(file.get("pem", ()))
         for facts in observation.nodes.values()
         for path, file in facts.certificates.items()
         if path.endswith("/apiserver-kubelet-client.crt")
-        for certificate in parse_chain(file.get("pem", ()))[:1]
     ]
+    subjects = [chain[0].subject for chain in chains if chain]
     groups = [name.get_attributes_for_oid(x509.NameOID.ORGANIZATION_NAME) for name in subjects]
     return bool(groups) and all(groups)
 
@@ -138,11 +138,9 @@ def _names_problem(view: NodeView, name: str, leaf: x509.Certificate) -> str:
 def _api_names(view: NodeView) -> list[str]:
     topology = view.topology
     endpoint = urlsplit(f"//{topology.endpoint}").hostname or ""
-    names = (
-        topology.api_service_address,
-        endpoint,
-        *(["127.0.0.1"] if topology.shares_host and topology.owns_pki else []),
-    )
+    names = [topology.api_service_address, endpoint]
+    if topology.shares_host and topology.owns_pki:
+        names.append("127.0.0.1")
     return [n for n in dict.fromkeys(names) if topology.creates_cluster and n in topology.api_sans]
 
 

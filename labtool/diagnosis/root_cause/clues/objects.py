@@ -45,17 +45,14 @@ def _object(topology: Topology, managed: Json) -> Iterator[Clue]:
     kind, _, qualified = managed["name"].partition("/")
     namespace, _, name = qualified.rpartition("/")
     where, parts = f"{kind} {qualified}", _owners(topology, namespace, name)
-    command = kubectl(
-        topology, f"get {kind} {shell_word(name)} -o yaml" + (namespace and f" -n {namespace}")
-    )
+    namespace_option = f" -n {namespace}" if namespace else ""
+    command = kubectl(topology, f"get {kind} {shell_word(name)} -o yaml{namespace_option}")
     if managed["deleted"]:
         weight = Weight.CHANGE if parts == (Part(KUBEADM),) else Weight.DEFECT
-        terms: tuple[str, ...] = (name, "is forbidden: User") if "role" in kind else (name,)
         if name == _KUBELET_BINDING:
-            parts, terms = (Part(API),), (name, "user=kube-apiserver-kubelet-client")
-        fix = "rerun the original `labtool create` command, which restores it"
-        if not topology.configures_cluster:
-            fix = "create it again; `kubeadm init phase --help` lists what kubeadm can recreate"
+            parts = (Part(API),)
+        terms = _deletion_terms(kind, name)
+        fix = _how_to_recreate(topology)
         yield Clue(weight, f"{where} was deleted", parts, "", command, terms, fix=fix, outlook="")
     for path, old, new in managed["fields"]:
         if "age" in managed:
@@ -64,6 +61,21 @@ def _object(topology: Topology, managed: Json) -> Iterator[Clue]:
             changes = _differences(kind, where, path, old, new)
         for what, terms in changes:
             yield Clue(Weight.CHANGE, what, parts, "", command, terms, age=managed.get("age"))
+
+
+def _deletion_terms(kind: str, name: str) -> tuple[str, ...]:
+    """Return what errors contain if this object is missing."""
+    if name == _KUBELET_BINDING:
+        return name, "user=kube-apiserver-kubelet-client"
+    if "role" in kind:
+        return name, "is forbidden: User"
+    return (name,)
+
+
+def _how_to_recreate(topology: Topology) -> str:
+    if topology.configures_cluster:
+        return "rerun the original `labtool create` command, which restores it"
+    return "create it again; `kubeadm init phase --help` lists what kubeadm can recreate"
 
 
 def _new_values(kind: str, where: str, path: str, changed: list[Edit]) -> _Descriptions:

@@ -7,7 +7,6 @@ import difflib
 import functools
 import itertools
 import json
-import operator
 import re
 import tomllib
 from collections.abc import Iterator
@@ -37,9 +36,11 @@ _EFFECTS = {
     "serverTLSBootstrap|--rotate-server-certificates": ("kubelet-serving",),
     "disabled_plugins": ("unknown service",),
 }
+# What messages omit from a field's path, such as `spec.containers.etcd.`.
 _LONG_PREFIX = re.compile(
     r"^spec\.(template\.spec\.)?(containers\.[^.]+\.)?|^plugins\.io\.containerd\.\w+\.v\d\.\w+\."
 )
+# The end of a path to variables or headers: `env`, `env.TOKEN` or `env.TOKEN.value`.
 _NAMED_VALUE = re.compile(r"\b(?P<list>env|httpHeaders)(\.(?P<name>.+?))?(?P<value>\.value)?$")
 _CRI_O_TOML = re.compile(r"/etc/(crio|containers)/.*\.conf")
 # A value does not include the separator that `_hunk` puts between lines.
@@ -102,7 +103,7 @@ class Edit:
 
     def describe(self, where: str) -> str:
         """Return a sentence about the edit of the file or object `where`."""
-        common = len(list(itertools.takewhile(bool, map(operator.eq, self.old, self.new))))
+        common = _common_prefix_length(self.old, self.new)
         # Skip a long common beginning, so that the difference is not cut off.
         start = common - _CONTEXT if common > _MAX_VALUE - _CONTEXT else 0
         old, new = (_excerpt(value, start) for value in (self.old, self.new))
@@ -132,6 +133,11 @@ class Edit:
             *(word.rpartition("://")[2] for word in (*names, *words) if word != MARK),
             *itertools.chain(*effects),
         )
+
+
+def _common_prefix_length(first: str, second: str) -> int:
+    shortest = min(len(first), len(second))
+    return next((i for i in range(shortest) if first[i] != second[i]), shortest)
 
 
 def _excerpt(value: str, start: int) -> str:
@@ -188,12 +194,15 @@ def _redacted(path: str, value: Any) -> Any:
 
 def _list_edits(old: list[Any], new: list[Any], path: str) -> Iterator[Edit]:
     """Yield the items that differ, or both lists if only their order does."""
-    removed, added = [item for item in old if item not in new], [i for i in new if i not in old]
+    removed = [item for item in old if item not in new]
+    added = [item for item in new if item not in old]
+    name = _LONG_PREFIX.sub("", path)
     if len(removed) == len(added) == 1:
         yield from edits(removed[0], added[0], path)
+    elif removed or added:
+        yield Edit(name, _show(removed or None), _show(added or None))
     else:
-        shown = (removed or None, added or None) if removed or added else (old, new)
-        yield Edit(_LONG_PREFIX.sub("", path), *map(_show, shown))
+        yield Edit(name, _show(old), _show(new))
 
 
 def _whole_lists(value: Any) -> Any:
@@ -219,11 +228,11 @@ def _show(value: Any) -> str:
 
 
 def _flag_edit(old: str, new: str) -> Edit:
-    if old and new:
-        return Edit(
-            new.partition("=")[0], old.partition("=")[2] or '""', new.partition("=")[2] or '""'
-        )
-    return Edit("", old, new)
+    if not (old and new):
+        return Edit("", old, new)
+    _, _, old_value = old.partition("=")
+    name, _, new_value = new.partition("=")
+    return Edit(name, old_value or '""', new_value or '""')
 
 
 def _hunk(lines: list[str], start: int, end: int) -> str:
@@ -243,8 +252,9 @@ def _text_edits(old: str, new: str) -> Iterator[Edit]:
         for text in (old, new)
     )
     matcher = difflib.SequenceMatcher(None, before, after, autojunk=False)
-    for tag, *bounds in matcher.get_opcodes():
-        removed, added = _hunk(before, *bounds[:2]), _hunk(after, *bounds[2:])
+    for tag, old_start, old_end, new_start, new_end in matcher.get_opcodes():
+        removed = _hunk(before, old_start, old_end)
+        added = _hunk(after, new_start, new_end)
         old_flags, new_flags = _flags_by_name(removed), _flags_by_name(added)
         if old_flags != new_flags:
             for name in old_flags | new_flags:

@@ -62,7 +62,7 @@ def _directory(view: NodeView) -> str:
     if not text:
         return DEFAULT_DIRECTORY
     configured = re.findall(r"(?m)^staticPodPath: *[\"']?([^\s\"']*)", text)
-    return "".join(configured[-1:]).rstrip("/")
+    return configured[-1].rstrip("/") if configured else ""
 
 
 def _missing(view: NodeView, directory: str, missing: dict[str, str]) -> Iterator[Clue]:
@@ -92,7 +92,9 @@ def _in_effect(view: NodeView, manifests: list[Manifest]) -> Manifest:
     matching = [
         m for m in manifests if any(parse_flags(arguments(c)) == running for c in m.containers)
     ]
-    return (matching if running and matching else manifests)[-1]
+    if running and matching:
+        return matching[-1]
+    return manifests[-1]
 
 
 def _duplicate(view: NodeView, manifests: list[Manifest], effective: Manifest) -> Clue:
