@@ -18,6 +18,15 @@ _TIERS = (Role.ETCD, Role.MASTER, Role.LOAD_BALANCER, Role.WORKER)
 _CARD_WIDTH, _HEADER, _PADDING = 304, 46, 22
 _CHIP_HEIGHT, _CHIP_GAP, _ARROW_GAP = 29, 6, 20
 _GAP, _MARGIN, _LEGEND = 52, 34, 40
+_BOTTOM_PADDING = 14
+# How far a line reaches out from a chip if it has no target, and if that is in the same card.
+_STUB_LENGTH, _LOOP_WIDTH = _PADDING + 8, 14
+# A line of the kind "other" ends this far below the arrow from the load balancer.
+_OTHER_SHIFT = 8
+# A channel below a card is this many times as far from it as one above.
+_BELOW_FACTOR = 1.6
+# A line between etcd members: its distance from the middle of a chip, a card's side and its top.
+_PEER_SHIFT, _PEER_LANE, _PEER_CHANNEL = 6, 14, 16
 _COLUMNS, _MIN_WIDTH = 5, 1040
 # For each kind of connection: the side of the cards on which its lane runs (-1 is left, 1 is
 # right), and the lane's distance from the cards.
@@ -69,7 +78,8 @@ class Layout:
         self.cards: dict[str, Box] = {}
         self.chips: dict[tuple[str, str], Box] = {}
         tiers = [[node for node in snapshot.nodes if node.role == role] for role in _TIERS]
-        columns = max(len(tiers[0]), len(tiers[1]), min(len(tiers[-1]), _COLUMNS))
+        etcd_nodes, masters, _, workers = tiers
+        columns = max(len(etcd_nodes), len(masters), min(len(workers), _COLUMNS))
         self.width = max(columns * (_CARD_WIDTH + _GAP) - _GAP + 2 * _MARGIN, _MIN_WIDTH)
         y: float = _MARGIN
         for tier in tiers:
@@ -91,7 +101,7 @@ class Layout:
                 chip = Box(x + _PADDING, y, _CARD_WIDTH - 2 * _PADDING, _CHIP_HEIGHT)
                 self.chips[name, node] = chip
                 y = chip.bottom + (_ARROW_GAP if name in _ABOVE_ARROW else _CHIP_GAP)
-                bottom = max(bottom, chip.bottom + 14)
+                bottom = max(bottom, chip.bottom + _BOTTOM_PADDING)
         self.cards |= {node: Box(x, top, _CARD_WIDTH, bottom - top) for node, x in xs.items()}
         return bottom - top
 
@@ -108,23 +118,31 @@ class Layout:
         target = self.chips.get((link.target, link.target_node))
         x1, y1 = source.side(side)
         if target is None:
-            return [(x1, y1), (x1 + side * (_PADDING + 8), y1)]
-        x2, y2 = target.side(side)
+            return [(x1, y1), (x1 + side * _STUB_LENGTH, y1)]
         if link.source_node == link.target_node:
-            if abs(y1 - y2) == _CHIP_HEIGHT + _ARROW_GAP:
-                x = source.side(0)[0]
-                half = _CHIP_HEIGHT / 2 * (1 if y2 > y1 else -1)
-                return [(x, y1 + half), (x, y2 - half)]
-            return [(x1, y1), (x1 + side * 14, y1), (x1 + side * 14, y2), (x2, y2)]
+            return _within_card(source, target, side)
         if kind == "raft":
             return _between_peers(source, target)
         start, end = self.cards[link.source_node], self.cards[link.target_node]
         offset = side * (_PADDING + distance)
-        if kind == "other":  # beside the arrow from the load balancer
-            y2, distance = y2 + 8, 8
-        channel = end.y - distance if start.y < end.y else end.bottom + max(distance, 8) * 1.6
+        x2, y2 = target.side(side)
+        if kind == "other":
+            y2 += _OTHER_SHIFT
+            distance = _OTHER_SHIFT
+        channel = end.y - distance if start.y < end.y else end.bottom + distance * _BELOW_FACTOR
         lane1, lane2 = x1 + offset, x2 + offset
         return [(x1, y1), (lane1, y1), (lane1, channel), (lane2, channel), (lane2, y2), (x2, y2)]
+
+
+def _within_card(source: Box, target: Box, side: int) -> list[Point]:
+    """Route straight across an arrow's gap, and in a loop to any other chip."""
+    (x1, y1), (x2, y2) = source.side(side), target.side(side)
+    if abs(y1 - y2) == _CHIP_HEIGHT + _ARROW_GAP:
+        centre, _ = source.side(0)
+        to_edge = _CHIP_HEIGHT / 2 * (1 if y2 > y1 else -1)
+        return [(centre, y1 + to_edge), (centre, y2 - to_edge)]
+    loop = x1 + side * _LOOP_WIDTH
+    return [(x1, y1), (loop, y1), (loop, y2), (x2, y2)]
 
 
 def _between_peers(source: Box, target: Box) -> list[Point]:
@@ -132,9 +150,9 @@ def _between_peers(source: Box, target: Box) -> list[Point]:
     side = 1 if target.x > source.x else -1
     (x1, y), (x2, _) = source.side(side), target.side(-side)
     if abs(x2 - x1) < _CARD_WIDTH:
-        return [(x1, y + 6), (x2, y + 6)]
-    offset = side * (_PADDING + 14)
-    above = source.y - _HEADER - 16
-    y = y - 6
+        return [(x1, y + _PEER_SHIFT), (x2, y + _PEER_SHIFT)]
+    offset = side * (_PADDING + _PEER_LANE)
+    above = source.y - _HEADER - _PEER_CHANNEL
+    y -= _PEER_SHIFT
     lane1, lane2 = x1 + offset, x2 - offset
     return [(x1, y), (lane1, y), (lane1, above), (lane2, above), (lane2, y), (x2, y)]

@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import replace
+from typing import NamedTuple
 
 from cryptography import x509
 
@@ -36,9 +37,17 @@ from labtool.model.plan.topology import Topology
 from labtool.model.state import lab
 from labtool.provision.providers import NodeAccess
 
-# The seconds between pulses and between socket samples. The slow intervals apply while nothing
-# changes, and the fast ones for _ALERT_SECONDS after a change.
-_SLOW_INTERVALS, _FAST_INTERVALS = (1.5, 10.0), (0.3, 2.0)
+
+class _Intervals(NamedTuple):
+    """The seconds between pulses, and between socket samples."""
+
+    pulse: float
+    sockets: float
+
+
+# The fast intervals apply for _ALERT_SECONDS after a change.
+_SLOW_INTERVALS = _Intervals(pulse=1.5, sockets=10.0)
+_FAST_INTERVALS = _Intervals(pulse=0.3, sockets=2.0)
 _ALERT_SECONDS = 30
 _API_TIMEOUT_SECONDS = 2
 # A leader keeps working for this long without the API (--leader-elect-renew-deadline).
@@ -168,7 +177,7 @@ class Monitor:
         self._changed.set()
 
     @property
-    def _intervals(self) -> tuple[float, float]:
+    def _intervals(self) -> _Intervals:
         return _FAST_INTERVALS if time.monotonic() < self._alert_until else _SLOW_INTERVALS
 
     def _publish(self) -> None:
@@ -209,7 +218,7 @@ class Monitor:
             for node in set(self._topology.nodes) - followed:
                 followed.add(node)
                 threading.Thread(target=self._follow_node, args=(node,), daemon=True).start()
-            self._closed.wait(self._intervals[0])
+            self._closed.wait(self._intervals.pulse)
 
     def _follow_leases(self) -> None:
         valid_until = 0.0
@@ -220,7 +229,7 @@ class Monitor:
                         self._leases = leases
                         self._changed.set()
                     valid_until = time.monotonic() + _LEASE_SECONDS
-                    self._closed.wait(2 * self._intervals[0])
+                    self._closed.wait(2 * self._intervals.pulse)
             if time.monotonic() > valid_until:
                 self._leases = {}
                 self._changed.set()
@@ -244,11 +253,13 @@ class Monitor:
             if sockets_at is not None and sample != previous:
                 self.alert()
                 self._store(agent.node, sample)  # an election must not wait for the sockets
-            if sockets_at is None or sample != previous or now > sockets_at + self._intervals[1]:
+            are_sockets_due = sockets_at is None or now > sockets_at + self._intervals.sockets
+            if are_sockets_due or sample != previous:
                 sample = _with_sockets(self._topology, agent, sample)
                 sockets_at = now
-            self._store(agent.node, previous := sample)
-            self._closed.wait(self._intervals[0])
+            self._store(agent.node, sample)
+            previous = sample
+            self._closed.wait(self._intervals.pulse)
 
     def _store(self, node: Node, sample: Sample) -> None:
         if self._samples.get(node.name) != sample:

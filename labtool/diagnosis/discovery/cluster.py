@@ -63,8 +63,10 @@ class InventoryNodes(httpx2.BaseTransport):
     def execute(self, _topology: Topology, node: Node, argv: Sequence[str]) -> ExecResult:
         """Run a command as root. A script goes through stdin, because sudo logs arguments."""
         ssh = self.connections.ssh[self._host(node)]
-        if tuple(argv[-4:-1]) == (*loader.PYTHON, "-c"):
-            return ssh.run([*argv[:-2], "-"], argv[-1].encode())
+        is_script = tuple(argv[-4:-1]) == (*loader.PYTHON, "-c")
+        if is_script:
+            *python, _, script = argv
+            return ssh.run([*python, "-"], script.encode())
         return ssh.run(argv)
 
     def argv(self, _topology: Topology, node: Node, argv: Sequence[str]) -> list[str]:
@@ -114,6 +116,7 @@ def connect(
         for name in sorted(errors.keys() - {node.machine for node in nodes}):
             warn(f"cannot determine which Node {name} is: {errors[name]}")
         errors |= {n.machine: _NOT_LISTED for n in nodes if n.machine not in connections.ssh}
+        # A node that is silent over SSH still runs if the API server reaches its kubelet.
         silent = [node for node in nodes if _NO_RESPONSE.search(errors.get(node.machine, ""))]
         lost = parallel.each(lambda n: "" if objects and _responds(api, n) else n.name, silent)
         yield layout.build(str(path), nodes, objects), replace(access, lost=frozenset(lost))
@@ -137,22 +140,33 @@ def _require_kubeadm(path: Path, hosts: list[ClusterHost]) -> None:
         )
 
 
+@dataclass(frozen=True)
+class _ApiAccess:
+    """A host's usable kubeconfig, if any, and whether its API server works with it."""
+
+    host: ClusterHost
+    kubeconfig: str
+    works: bool
+
+
 def _start_relay(connections: inventory.Connections, hosts: list[ClusterHost]) -> Channel | None:
     """Relay to the first API server that works. Unlike the endpoint, it needs no load balancer."""
     masters = [host for host in hosts if host.facts and host.node({}).role is Role.MASTER]
 
-    def test(host: ClusterHost) -> tuple[bool, str, ClusterHost]:
+    def test(host: ClusterHost) -> _ApiAccess:
         with suppress(ProviderError):
             python = connections.python(host.name)
             kubeconfig, works = call(python, cluster_probe.api_access, host.api_server, _SECONDS)
-            return works, kubeconfig, host
-        return False, "", host
+            return _ApiAccess(host, kubeconfig, works)
+        return _ApiAccess(host, kubeconfig="", works=False)
 
-    for _, kubeconfig, host in sorted(parallel.each(test, masters), key=lambda row: not row[0]):
-        if kubeconfig:
-            command = loader.command(api_relay.serve, kubeconfig, host.api_server, urgent=True)
-            return Channel(connections.argv(host.name, command))
-    return None
+    candidates = [access for access in parallel.each(test, masters) if access.kubeconfig]
+    if not candidates:
+        return None
+    # If none works, a relay still shows how the API fails.
+    best = next((access for access in candidates if access.works), candidates[0])
+    command = loader.command(api_relay.serve, best.kubeconfig, best.host.api_server, urgent=True)
+    return Channel(connections.argv(best.host.name, command))
 
 
 def _objects(api: httpx2.Client, warn: Callable[[str], None]) -> layout.Objects:

@@ -22,10 +22,13 @@ from labtool.model.spec.versions import Versions
 
 # The objects of each plural, by name.
 Objects = Mapping[str, Mapping[str, Json]]
+# `api.example.com`, `10.0.0.1:6443` or `[fd00::1]:6443`.
 _ENDPOINT = re.compile(
     r"(?P<host>[\w.-]+|\[[\da-fA-F:]+\])(?::(?P<port>[1-5]?\d{1,4}|6[0-4]\d{3}))?"
 )
 _DEFAULT_SERVICES = "10.96.0.0/12"
+# The positions of these Services' addresses in the Service CIDR.
+_API_OFFSET, _DNS_OFFSET = 1, 10
 
 
 def build(inventory: str, hosts: dict[Node, ClusterHost], objects: Objects) -> DiscoveredTopology:
@@ -34,8 +37,10 @@ def build(inventory: str, hosts: dict[Node, ClusterHost], objects: Objects) -> D
     stored = _cluster_configuration(objects)
     networking = stored.get("networking") or {}
     services = _service_cidr(masters)
-    api_address = _cluster_ip(objects, "kubernetes") or networks.host_address(services, 1)
-    dns_address = _cluster_ip(objects, "kube-dns", DNS) or networks.host_address(services, 10)
+    api_address = _cluster_ip(objects, "kubernetes") or networks.host_address(services, _API_OFFSET)
+    dns_address = _cluster_ip(objects, "kube-dns", DNS)
+    if not dns_address:
+        dns_address = networks.host_address(services, _DNS_OFFSET)
     endpoint = _endpoint(stored, hosts)
     cni = _cni(hosts.values(), objects)
     return DiscoveredTopology(
@@ -105,7 +110,7 @@ def _service_cidr(masters: Iterable[ClusterHost]) -> str:
     cidrs = _most_common(host.flags[API].get("service-cluster-ip-range", "") for host in masters)
     with suppress(ValueError, IndexError):
         cidr = networks.parts(cidrs)[0]
-        networks.host_address(cidr, 10)  # fails if the CIDR is invalid, or too small for DNS
+        networks.host_address(cidr, _DNS_OFFSET)  # fails if the CIDR is invalid or too small
         return cidr
     return _DEFAULT_SERVICES
 

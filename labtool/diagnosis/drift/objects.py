@@ -110,9 +110,8 @@ class Cluster:
             applied |= {name: _last_applied(obj) or applied[name] for name, obj in live.items()}
         # A dry run adds defaults and normalizes values, so any remaining difference is an edit.
         dry_run = ("replace", "-f-", "-ojson", "--dry-run=server", "--validate=false")
-        defaulted = _parse_output(
-            self.kubectl(*dry_run, objects=map(applied.__getitem__, live)).output
-        )
+        existing = [applied[name] for name in live]
+        defaulted = _parse_output(self.kubectl(*dry_run, objects=existing).output)
         return {n: _managed(obj, live.get(n, {}), defaulted.get(n)) for n, obj in applied.items()}
 
     def revert(self, backups: str) -> dict[str, str]:
@@ -151,15 +150,18 @@ class Cluster:
             if merge.conflict:
                 saved[name] = self._back_up(name, current.live, backups)
             self._replace(name, merged, new)
-        _require(self._run(["rm", "-rf", pending], b""), f"remove {pending}")
-        crds = [obj for obj in unedited if obj["kind"] == "CustomResourceDefinition"]
-        for file, manifests in (
-            ("crds", crds),
-            ("objects", [o for o in unedited if o not in crds]),
-        ):
-            if manifests:
-                self._write(f"{pending}/{file}.json", _stream(manifests))
+        self._write_pending(pending, unedited)
         return saved, bool(unedited)
+
+    def _write_pending(self, directory: str, manifests: list[Object]) -> None:
+        """Replace a directory's manifests. CRDs are separate, because they must exist first."""
+        _require(self._run(["rm", "-rf", directory], b""), f"remove {directory}")
+        crds = [obj for obj in manifests if obj["kind"] == "CustomResourceDefinition"]
+        others = [obj for obj in manifests if obj not in crds]
+        if crds:
+            self._write(f"{directory}/crds.json", _stream(crds))
+        if others:
+            self._write(f"{directory}/objects.json", _stream(others))
 
     def _manifests(self) -> str:
         return _require(self._run(["sh", "-c", _READ_MANIFESTS], b""), f"read {MANIFESTS}")

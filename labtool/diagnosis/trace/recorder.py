@@ -117,6 +117,12 @@ class Recorder:
         metrics = Metrics.parse("\n".join(x for x in lines if x.startswith(ATTEMPT_METRIC)))
         return metrics.count(ATTEMPT_METRIC), metrics.value(f"{ATTEMPT_METRIC}_sum") or 0
 
+    def _only_attempt_seconds(self) -> float | None:
+        """Return how long scheduling took, if there was exactly one attempt since the start."""
+        count_before, seconds_before = self._attempts_before
+        count, seconds = self._attempts()
+        return seconds - seconds_before if count - count_before == 1 else None
+
     def collect(self, pod_node: str) -> Evidence:
         """Return everything that was recorded since the start."""
         topology = self._topology
@@ -132,10 +138,7 @@ class Recorder:
         since = self._started + self._offsets.get(pod_node, 0)
         units = ("kubelet", topology.runtime(pod_node).unit)
         logs = {unit: entries(pod_node, "journal", unit, since) for unit in units}
-        count, seconds = (
-            a - b for a, b in zip(self._attempts(), self._attempts_before, strict=True)
-        )
-        attempt = seconds if count == 1 else None
+        attempt = self._only_attempt_seconds()
         requests = self._audited_requests(offsets)
         writes = entries(self._member, "writes")
         api_node = topology.masters[0].name if len(topology.masters) == 1 else ""

@@ -112,11 +112,11 @@ class Timeline:
         yield "request", self._request()
         yield "admission", self._admission()
         yield "etcd", self._stored() if progress.chain else None
-        owners = {"Pod": [], "Deployment": [kind, "ReplicaSet"]}.get(kind, [kind])
-        for depth, owner in enumerate(owners, start=1):
-            yield f"{owner.lower()}-controller", self._controller(progress.chain[depth : depth + 1])
-        spec = manifest["spec"] if self._pod else {}
-        if spec.get("template", {"spec": spec})["spec"].get("nodeName"):
+        for depth, owner in enumerate(_pod_owners(kind), start=1):
+            has_created = depth < len(progress.chain)
+            step = self._controller(progress.chain[depth]) if has_created else None
+            yield f"{owner.lower()}-controller", step
+        if self._pod and _pod_spec(manifest).get("nodeName"):
             skipped = TraceStep(state=StepState.SKIPPED, reason="the manifest sets nodeName")
             yield from (("scheduler", skipped), ("binding", skipped))
         else:
@@ -168,6 +168,8 @@ class Timeline:
         path = event["requestURI"].partition("?")[0]
         user = event["user"].get("username", "")
         evidence = [f"audit ID {event['auditID']} on {event['node']}, user {user}"]
+        if write:
+            evidence.append(f"etcd revision {write['revision']}")
         return TraceStep(
             node=node or event["client"],
             call=f"{event['verb']} {path} → {event['responseStatus']['code']}",
@@ -175,7 +177,7 @@ class Timeline:
             end_ms=self._ms(event["end"]),
             audit_id=event["auditID"],
             revision=write["revision"] if write else None,
-            evidence=(*evidence, *([f"etcd revision {write['revision']}"] if write else [])),
+            evidence=tuple(evidence),
         )
 
     def _request(self) -> TraceStep | None:
@@ -240,19 +242,17 @@ class Timeline:
             evidence=tuple(evidence),
         )
 
-    def _controller(self, created: list[Json]) -> TraceStep | None:
-        if not created:
-            return None
-        write = self._write(created[0])
-        events = self._creation_requests(created[0], write)
+    def _controller(self, created: Json) -> TraceStep | None:
+        write = self._write(created)
+        events = self._creation_requests(created, write)
         if not events:
-            return self._watched(write, f"creates the {created[0]['kind']}")
+            return self._watched(write, f"creates the {created['kind']}")
         if len(events) == 1:
             return self._api_call(events[0], write=write)
         clients = {event["client"] for event in events}
         return TraceStep(
             node=clients.pop() if len(clients) == 1 else "",
-            call=f"create {created[0]['kind']} {created[0]['metadata']['name']}",
+            call=f"create {created['kind']} {created['metadata']['name']}",
             start_ms=self._ms(write["time"]) if write else None,
             revision=write.get("revision"),
             evidence=(f"one of {len(events)} requests; the audit log omits generated names",),
@@ -354,6 +354,18 @@ class Timeline:
             start_ms=self._ms(rule["synced"], self._node) if rule["synced"] else None,
             evidence=(f"rule: {rule['rule']}",),
         )
+
+
+def _pod_owners(kind: str) -> list[str]:
+    """Return the kinds whose controllers lead from an object of this kind to its pod."""
+    if kind == "Pod":
+        return []
+    return [kind, "ReplicaSet"] if kind == "Deployment" else [kind]
+
+
+def _pod_spec(manifest: Json) -> Json:
+    spec: Json = manifest["spec"]
+    return spec["template"]["spec"] if "template" in spec else spec
 
 
 def milliseconds(seconds: float) -> float:

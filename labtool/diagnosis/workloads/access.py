@@ -11,6 +11,8 @@ from labtool.diagnosis.workloads.link import LinkBuilder, Links
 from labtool.diagnosis.workloads.names import listed, name_of, namespace_of, ref
 from labtool.model import Json
 
+# Matches: "db" is forbidden: User "system:serviceaccount:shop:web" cannot get resource "secrets"
+# in API group "" in the namespace "shop"
 # The groups that are named like the fields of a rule are compared with them.
 _FORBIDDEN = re.compile(
     r'(?:"(?P<resourceNames>[^"]+)" is forbidden: )?'
@@ -81,6 +83,7 @@ def pod_links(facts: ObjectFacts, pod: Json) -> Links:
         request = denial.groupdict("")
         if request["home"] != namespace_of(pod) or request["account"] != account:
             continue
+        # Report the rule that comes closest. If it has no obstacle, the request is now allowed.
         obstacles = min(_obstacles(facts, request), key=len, default=["no role allows it"])
         if obstacles:
             summary = f"ServiceAccount {account} cannot {request['verbs']} {request['resources']}"

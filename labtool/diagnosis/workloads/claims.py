@@ -104,9 +104,10 @@ def _first_consumer(
 def _provisioning(facts: ObjectFacts, claim: Json, provisioner: str, users: list[Json]) -> Link:
     check = LinkBuilder("provisioner", claim)
     if error := facts.event(claim, "ProvisioningFailed"):
-        cause = (
-            error.splitlines()[0].rpartition('": ')[2].removeprefix("event ProvisioningFailed: ")
-        )
+        # The message is usually `failed to provision volume with StorageClass "NAME": CAUSE`.
+        first_line = error.splitlines()[0]
+        _, _, cause = first_line.rpartition('": ')
+        cause = cause.removeprefix("event ProvisioningFailed: ")
         return check.broken(f"{provisioner} cannot provision the volume: {cause}", error)
     started = facts.event(claim, "Provisioning")
     age = min(facts.age(obj["metadata"]["creationTimestamp"]) for obj in (claim, *users))

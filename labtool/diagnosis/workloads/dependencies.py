@@ -23,11 +23,15 @@ _ERROR = re.compile(
 )
 # A host and port in a URL, a variable, an nc command, an IP address or a resolver's error.
 _ADDRESS = re.compile(
-    r"(?:(?P<scheme>\w+)://(?:[^/\s]*@)?|_(?:HOST|ADDR)=(?!\w+://)|\bnc (?:-\w+ (?:\d+ )?)*"
-    r"|(?=\b\d+\.\d+\.\d)"
-    r"|(?:lookup(?= \S+(?: on |: no such))|nslookup|resolve host:|ENOTFOUND|HostException:) "
-    r"|(?:bad address|in upstream|host name) ['\"])"
-    r"(?P<host>[a-z0-9][a-z0-9.-]*+)(?![\w$])(?:(?::| | port )(?P<port>\d+)\b(?!>))?"
+    r"(?:(?P<scheme>\w+)://(?:[^/\s]*@)?"  # postgres://user@db
+    r"|_(?:HOST|ADDR)=(?!\w+://)"  # DB_HOST=db
+    r"|\bnc (?:-\w+ (?:\d+ )?)*"  # nc -z -w 2 db
+    r"|(?=\b\d+\.\d+\.\d)"  # 10.96.0.7
+    r"|(?:lookup(?= \S+(?: on |: no such))"  # lookup db: no such host
+    r"|nslookup|resolve host:|ENOTFOUND|HostException:) "  # Could not resolve host: db
+    r"|(?:bad address|in upstream|host name) ['\"])"  # bad address 'db'
+    r"(?P<host>[a-z0-9][a-z0-9.-]*+)(?![\w$])"
+    r"(?:(?::| | port )(?P<port>\d+)\b(?!>))?"  # db:80, db 80 or db port 80, but not db 2>&1
 )
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 
@@ -82,8 +86,11 @@ def _settings(pod: Json) -> Iterator[str]:
 
 
 def _addresses(text: str) -> list[tuple[str, int]]:
-    matches = _ADDRESS.finditer(text)
-    pairs = ((m["host"], int(m["port"] or _DEFAULT_PORTS.get(m["scheme"], 0))) for m in matches)
+    """Return each distinct host and port in a text. An unknown port is 0."""
+    pairs = []
+    for match in _ADDRESS.finditer(text):
+        port = match["port"] or _DEFAULT_PORTS.get(match["scheme"], 0)
+        pairs.append((match["host"], int(port)))
     return list(dict.fromkeys(pairs))
 
 

@@ -50,10 +50,10 @@ def links(
         yield check.ok(f"connected to {listed(reached)}")
     if untested := [node for node in nodes if node not in {*connected, *failures}]:
         yield check.unknown(f"{subject} could not be tested on {listed(untested)}")
-    if dropped := {node: failures.pop(node) for node in sorted(dropping & {*failures})}:
+    if dropped := {node: failures[node] for node in sorted(failures) if node in dropping}:
         yield _dropped(service, subject, dropped, reachable=bool(hosts))
-    if failures:
-        yield _failure(facts, service, subject, failures, flows)
+    if unexpected := {node: error for node, error in failures.items() if node not in dropping}:
+        yield _failure(facts, service, subject, unexpected, flows)
 
 
 def _addresses(facts: ObjectFacts, service: Json) -> dict[str, str]:

@@ -41,7 +41,9 @@ def links(facts: ObjectFacts, pod: Json) -> Links:
 
 def _tail(event: str) -> str:
     """Return the cause in a message such as `MountVolume.SetUp failed for volume "a" : CAUSE`."""
-    return event.splitlines()[0].split(": ", 1)[1].rpartition(" : ")[2]
+    first_line = event.splitlines()[0]
+    _reason, message = first_line.split(": ", 1)
+    return message.rpartition(" : ")[2]
 
 
 def claim_links(facts: ObjectFacts, pod: Json) -> Links:

@@ -41,9 +41,11 @@ def links(facts: ObjectFacts, service: Json, client: Json | None = None) -> Link
     """Follow a Service from its pods to its external IP."""
     yield from cluster_links(facts, service, client)
     hosts = {item["nodeName"] for item in _ready(facts, service) if "nodeName" in item}
-    ports = service["spec"].get("ports", ()) if is_internal(facts, service) else ()
-    for port in (item for item in ports if "nodePort" in item):
-        yield from node_ports.links(facts, service, port, hosts, flows_to(facts, service, [port]))
+    if is_internal(facts, service):
+        for port in service["spec"].get("ports", ()):
+            if "nodePort" in port:
+                flows = flows_to(facts, service, [port])
+                yield from node_ports.links(facts, service, port, hosts, flows)
     yield from _external(facts, service)
 
 
